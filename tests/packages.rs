@@ -27,8 +27,16 @@ const PROCESSOR: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd
 
 pub(crate) fn suites() -> Vec<Suite> {
     vec![
-        Suite { name: "packages::deb", need: || need(&["dpkg-deb", "systemctl"]), run: deb },
-        Suite { name: "packages::rpm", need: || need(&["rpmbuild", "systemctl"]), run: rpm },
+        Suite {
+            name: "packages::deb",
+            need: || need(&["dpkg-deb", "systemctl", "lowdown"]),
+            run: deb,
+        },
+        Suite {
+            name: "packages::rpm",
+            need: || need(&["rpmbuild", "systemctl", "lowdown"]),
+            run: rpm,
+        },
         Suite { name: "packages::image", need: need_image, run: image },
     ]
 }
@@ -175,6 +183,7 @@ fn installed_used_upgraded_removed(place: &TempDir, install: &str, remove: &str)
         "rq 750\nrq 600"
     );
     machine.run("man --where rqd rqctl rqsh");
+    assert!(machine.run("cat $(man --where 7 rq-archive)").contains("back to any second"));
 
     machine.run("echo 'RQD_FLAGS=\"-fk\"' > /etc/default/rqd");
     let said = machine.run(install);

@@ -31,4 +31,5 @@ cp -a %{tree}/. %{buildroot}
 /usr/share/doc/rq
 /usr/share/fish/vendor_completions.d/*
 /usr/share/man/man1/*
+/usr/share/man/man7/*
 /usr/share/zsh/site-functions/*

@@ -59,6 +59,9 @@ pub(crate) fn run(arguments: &ReleaseArguments) -> Result<(), Failure> {
             Form::Image => tool::require("apt-get", "apt")?,
         }
     }
+    if forms != [Form::Image] {
+        tool::require("lowdown", "lowdown")?;
+    }
     if arguments.programs.is_none() {
         processors.iter().try_for_each(|processor| programs::require_compiler(*processor))?;
     }

@@ -98,7 +98,33 @@ fn lay_out(programs: &Path, root: &Path, zsh: &str) -> Result<(), Failure> {
     for (source, name) in FILES {
         copy(&workspace_root().join(source), &root.join(name), 0o644)?;
     }
+    for (topic, text) in rqctl::commands::PAGES {
+        put(
+            &man_page(topic, text)?,
+            &root.join(format!("usr/share/man/man7/rq-{topic}.7")),
+            0o644,
+        )?;
+    }
     Ok(())
+}
+
+/// Converts a page of the manual for `man`. Its title becomes the section NAME, which `apropos` searches.
+fn man_page(topic: &str, text: &str) -> Result<Vec<u8>, Failure> {
+    let (title, rest) = text.trim_start_matches("# ").split_once('\n').unwrap_or_default();
+    let work = tempfile::tempdir().map_err(Failure::system("making a directory to work in"))?;
+    let [source, page] = ["source", "page"].map(|name| work.path().join(name));
+    write(&source, format!("# NAME\n\nrq-{topic} - {title}\n\n# DESCRIPTION\n{rest}"))?;
+    let mut lowdown = Command::new("lowdown");
+    lowdown.args([
+        "-s",
+        "-Tman",
+        "--out-no-smarty",
+        "-Msection=7",
+        &format!("-Mtitle=rq-{topic}"),
+        "-o",
+    ]);
+    tool::run(lowdown.args([&page, &source]))?;
+    read(&page)
 }
 
 /// Copies a file to where there may be no folder yet.
