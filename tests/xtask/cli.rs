@@ -43,14 +43,14 @@ enum Task {
     Soak(SoakArguments),
     /// Makes what is published: packages for Debian and RPM, images for containers, a list of what is inside, checksums.
     ///
-    /// Needs Debian or Ubuntu with the packages rpm and, for the other processor, its C compiler and Rust's target.
+    /// Needs Debian or Ubuntu with the packages rpm and lowdown and, for the other processor, its C compiler and Rust's target.
     Release(ReleaseArguments),
     /// Serves a fixed answer to every GET and POST until it is killed (used by `bench`).
     ///
     /// Prints the address on the first line.
     NullServer(NullServerArguments),
     /// Sends one request again and again over several connections and prints what came of it, as
-    /// wrk does (used by `bench` for pauses, and where wrk is missing).
+    /// wrk does (used by `bench` where wrk is missing).
     Load(LoadArguments),
 }
 
@@ -70,6 +70,12 @@ pub(crate) struct BenchArguments {
     /// Measures this rqd instead of building one.
     #[arg(long, value_name = "PATH")]
     pub(crate) binary: Option<PathBuf>,
+    /// Measures this server in turn with rqd: rqlited, or another version of rqd. Without it, rqlited if it is installed.
+    #[arg(long, value_name = "PATH")]
+    pub(crate) peer: Option<PathBuf>,
+    /// How long `endurance` lasts.
+    #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) minutes: u64,
     /// For `shell`, measures this rqsh instead of building one.
     #[arg(long, value_name = "PATH")]
     pub(crate) shell: Option<PathBuf>,
@@ -80,7 +86,7 @@ pub(crate) struct BenchArguments {
     /// 100 MB: to see whether everything works, not to compare.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// The size of the database for `data` and `archive`.
+    /// The size of the database for `data`, `pauses` and `archive`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
     /// Leaves out the start with a large database.
@@ -101,6 +107,12 @@ pub(crate) enum Measured {
     Node,
     /// Three nodes on this machine; making the leader's disk hang needs root.
     Cluster,
+    /// How long writes wait beside snapshots, backups, long reads and a joining node, with one node and three.
+    Pauses,
+    /// Ordered inserts into a table of 100 million rows, beside one of a million.
+    Growth,
+    /// Memory, files, threads, log and WAL of three nodes through hours of mixed load, backups and restarts.
+    Endurance,
     /// Backups, loads and restores of a whole database, beside cp and sqlite3.
     Data,
     /// What the archive costs writers, and a restore beside cp and litestream.

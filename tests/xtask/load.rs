@@ -1,8 +1,7 @@
 //! A light load generator: one thread and one blocking connection for each client, each sending
 //! its request again as soon as the answer is there.
 //!
-//! It prints what wrk prints, so that one reader serves for both, and besides the longest time
-//! between two consecutive answers on one connection. It needs more processor time than wrk.
+//! It prints what wrk prints, so that one reader serves for both. It needs more processor time than wrk.
 
 use std::{
     io, thread,
@@ -18,8 +17,6 @@ use crate::{bench::samples::Samples, cli::LoadArguments, failure::Failure, outpu
 struct Seen {
     /// From request to answer, in microseconds.
     latencies: Vec<f64>,
-    /// The longest time between two consecutive answers.
-    longest_gap: Duration,
     /// Answers with a status other than 200.
     refused: u64,
     /// Connections that broke; each ends its client.
@@ -61,7 +58,6 @@ fn client(address: &str, request: &[u8], end: Instant) -> Seen {
 
 fn send_until(address: &str, request: &[u8], end: Instant, seen: &mut Seen) -> io::Result<()> {
     let mut connection = Connection::open(address)?;
-    let mut last_answer: Option<Instant> = None;
     loop {
         let sent = Instant::now();
         if sent >= end {
@@ -74,9 +70,6 @@ fn send_until(address: &str, request: &[u8], end: Instant, seen: &mut Seen) -> i
             seen.refused += 1;
         }
         seen.latencies.push((now - sent).as_secs_f64() * 1e6);
-        let gap = last_answer.map_or(Duration::ZERO, |last| now - last);
-        seen.longest_gap = seen.longest_gap.max(gap);
-        last_answer = Some(now);
     }
 }
 
@@ -98,8 +91,6 @@ fn describe(seen: &[Seen], elapsed: Duration) -> Option<String> {
     if broken > 0 {
         lines.push(format!("  Socket errors: connect 0, read {broken}, write 0, timeout 0"));
     }
-    let gap = seen.iter().map(|seen| seen.longest_gap).max()?;
-    lines.push(format!("Longest gap: {:.2}us", gap.as_secs_f64() * 1e6));
     lines.push(format!("Requests/sec: {:.2}", count as f64 / elapsed.as_secs_f64()));
     Some(lines.join("\n"))
 }
@@ -112,17 +103,8 @@ mod tests {
     #[test]
     fn what_is_printed_is_read_back() {
         let seen = [
-            Seen {
-                latencies: vec![100.0, 300.0],
-                longest_gap: Duration::from_micros(350),
-                ..Seen::default()
-            },
-            Seen {
-                latencies: vec![200.0],
-                longest_gap: Duration::from_millis(70),
-                refused: 2,
-                broken: 1,
-            },
+            Seen { latencies: vec![100.0, 300.0], ..Seen::default() },
+            Seen { latencies: vec![200.0], refused: 2, broken: 1 },
         ];
         let lines = describe(&seen, Duration::from_secs(2)).unwrap();
         let report = LoadReport::parse(&lines).unwrap();
@@ -130,7 +112,6 @@ mod tests {
         assert!((report.rate - 1.5).abs() < 1e-9);
         assert!((report.median_us - 200.0).abs() < 1e-9);
         assert_eq!(report.errors, 3);
-        assert!((report.longest_gap_us.unwrap() - 70_000.0).abs() < 1e-9);
     }
 
     #[test]

@@ -3,9 +3,13 @@
 use std::{fs, path::Path, process::Command, time::Instant};
 
 use rq_tests::Node;
-use serde_json::Value;
 
-use super::{Bench, data, programs, samples::Samples};
+use super::{
+    Bench, data,
+    programs::{curl, run},
+    samples::median,
+    steady::Load,
+};
 use crate::{failure::Failure, output};
 
 /// Rows a second.
@@ -17,9 +21,7 @@ const WORKLOADS: [(&str, &str); 2] = [("with a random index", "t"), ("without an
 
 /// Measures with a database of so many megabytes.
 pub(super) fn measure(bench: &mut Bench, megabytes: u64) -> Result<(), Failure> {
-    let beside = bench.programs.rqd.with_file_name("rqctl");
-    let rqctl =
-        if beside.is_file() { beside } else { programs::build("rqctl", "rqctl", "release")? };
+    let rqctl = bench.programs.rqctl()?;
     let url = format!("file://{}/archive", bench.directory.display());
     let archiving = ["-archive", &url, "-archive-proof-interval", "0"];
     let mut node = data::filled(bench, megabytes);
@@ -33,25 +35,23 @@ pub(super) fn measure(bench: &mut Bench, megabytes: u64) -> Result<(), Failure> 
     }
     restores(bench, &rqctl, &url)?;
     for (name, table) in WORKLOADS {
-        let script = bench.directory.join("write.sql");
-        let text = format!(
-            "\\set a text(20)\n\\set b text(120)\nINSERT INTO {table}(name, note) VALUES(:a, :b);"
-        );
-        fs::write(&script, text).map_err(Failure::system("writing a script"))?;
+        let load = Load::inserts(bench, table)?;
+        let mut points = Vec::new();
         let (mut waits, mut stored) = ([Vec::new(), Vec::new()], Vec::new());
         let seconds = bench.extent.pause_seconds;
         for _ in 0..bench.extent.rounds {
             for (flags, waits) in [&[][..], &archiving].into_iter().zip(&mut waits) {
                 restart(&mut node, flags)?;
                 let bytes = || node.get("/status?key=archive.bytes").json().as_f64();
-                let (before, mut command) = (bytes(), Command::new(&rqctl));
-                let words = format!(
-                    "bench -c 16 --rate {RATE} --warmup 0 --duration {seconds}s -o json --host {} -f",
-                    node.http_addr()
+                let files = || {
+                    fs::read_dir(bench.directory.join("archive/ltx/0")).map_or(0, Iterator::count)
+                };
+                let (before, files_before) = (bytes(), files());
+                let report =
+                    load.send(node.http_addr(), &format!("-c 16 --rate {RATE}"), seconds)?;
+                points.extend(
+                    before.map(|_| (files() - files_before) as f64 * 3600.0 / seconds as f64),
                 );
-                let report: Value =
-                    serde_json::from_slice(&run(command.args(words.split(' ')).arg(&script))?)
-                        .unwrap_or_default();
                 waits.extend(report["latency_ms"]["p99"].as_f64());
                 let written = f64::from(RATE) * seconds as f64 * ROW_BYTES;
                 stored
@@ -61,9 +61,10 @@ pub(super) fn measure(bench: &mut Bench, megabytes: u64) -> Result<(), Failure> 
         output::note(&format!("p99 without and with the archive: {waits:?}"));
         let [without, with] = waits.map(median);
         output::line(&format!(
-            "{RATE} rows a second {name}: p99 {without:.2} ms, with the archive {with:.2} ms ({:.2} ×); {:.1} bytes stored for each written",
+            "{RATE} rows a second {name}: p99 {without:.2} ms, with the archive {with:.2} ms ({:.2} ×); {:.1} bytes stored for each written; {:.0} points an hour",
             with / without,
-            median(stored)
+            median(stored),
+            median(points)
         ));
     }
     Ok(())
@@ -74,11 +75,8 @@ fn restart(node: &mut Node, flags: &[&str]) -> Result<f64, Failure> {
     node.stop();
     node.restart_with(flags);
     let (began, query) = (Instant::now(), if flags.is_empty() { "" } else { "?archived=10m" });
-    data::send(
-        node.http_addr(),
-        &format!("/db/execute{query}"),
-        br#"["INSERT INTO plain VALUES(1, 2)"]"#,
-    )?;
+    let mut insert = curl(node.http_addr(), &format!("/db/execute{query}"));
+    run(insert.args(["-d", r#"["INSERT INTO plain VALUES(1, 2)"]"#]))?;
     Ok(began.elapsed().as_secs_f64())
 }
 
@@ -111,17 +109,4 @@ fn restores(bench: &mut Bench, rqctl: &Path, url: &str) -> Result<(), Failure> {
         "restore: {ours:.1} s; cp and fsync: {copied:.1} s; litestream restore: {theirs:.1} s"
     ));
     Ok(())
-}
-
-fn median(values: Vec<f64>) -> f64 {
-    values.into_iter().collect::<Samples>().median().unwrap_or(f64::NAN)
-}
-
-fn run(command: &mut Command) -> Result<Vec<u8>, Failure> {
-    let name = format!("{command:?}");
-    let output = command.output().map_err(Failure::system(name.clone()))?;
-    if !output.status.success() {
-        return Err(Failure::program(&name, String::from_utf8_lossy(&output.stderr).into_owned()));
-    }
-    Ok(output.stdout)
 }

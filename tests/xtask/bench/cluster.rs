@@ -13,11 +13,11 @@ use std::{
 
 use rq_tests::{
     Node, Request,
-    cluster::{Caller, Cluster, Fate, Forming},
+    cluster::{Caller, Cluster, Fate},
 };
 
 use super::{
-    Bench,
+    Bench, data,
     figures::Figure,
     outages,
     programs::{NullServer, Traffic},
@@ -46,16 +46,18 @@ const FILL: &str = r#"["INSERT INTO large(data) WITH RECURSIVE n(i) AS (SELECT 1
 /// Measures rates, failovers, other outages and joins.
 pub(super) fn measure(bench: &mut Bench) -> Result<(), Failure> {
     let null = bench.programs.null_server()?;
-    let mut cluster = Cluster::builder(3)
-        .forming(Forming::Expect)
-        .program(bench.programs.rqd.clone())
-        .directories(directories(bench, "three", 3))
-        .start();
+    let mut cluster = data::three(bench, "three").start();
     create_table(cluster.node(cluster.wait_leader()));
+    let peers = bench.programs.peer.clone();
+    let peers =
+        peers.map(|program| data::three(bench, "peer").program(program).errors_expected().start());
+    let peer = peers.as_ref().map(|peers| peers.node(peers.wait_leader()));
+    peer.into_iter().for_each(create_table);
     for round in 1..=bench.extent.rounds {
         output::note(&format!("three nodes, round {round} of {}", bench.extent.rounds));
-        measure_rates(bench, &null, &cluster)?;
+        measure_rates(bench, &null, &cluster, peer)?;
     }
+    drop(peers);
     for member in 0..3 {
         let peak = cluster.node(member).peak_resident_bytes();
         bench.figures.note(Figure::ClusterPeakMemory, peak as f64);
@@ -78,7 +80,12 @@ pub(super) fn directories(bench: &Bench, name: &str, count: usize) -> Vec<PathBu
     (0..count).map(|member| bench.directory.join(format!("{name}-{member}"))).collect()
 }
 
-fn measure_rates(bench: &mut Bench, null: &NullServer, cluster: &Cluster) -> Result<(), Failure> {
+fn measure_rates(
+    bench: &mut Bench,
+    null: &NullServer,
+    cluster: &Cluster,
+    peer: Option<&Node>,
+) -> Result<(), Failure> {
     let seconds = bench.extent.seconds;
     let leader = cluster.wait_leader();
     let follower = cluster.a_follower();
@@ -91,6 +98,7 @@ fn measure_rates(bench: &mut Bench, null: &NullServer, cluster: &Cluster) -> Res
         traffic.address = cluster.http_addr(leader);
         let report = bench.send("inserts on the leader", traffic)?;
         bench.figures.note(Figure::ClusterInsert(connections), report.rate);
+        bench.send_to_peer(Figure::ClusterInsert(connections), peer, traffic)?;
     }
     let cases = [
         (Figure::NullGet, null.address(), "/"),

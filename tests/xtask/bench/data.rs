@@ -5,150 +5,180 @@ use std::{
     io::Write as _,
     path::Path,
     process::Command,
-    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
 
 use rq_tests::{
-    Connection, Node, Request,
+    Node, Request,
     cluster::{Cluster, ClusterBuilder, Forming},
 };
 use serde_json::{Value, json};
 
-use super::{Bench, samples::Samples};
+use super::{
+    Bench,
+    programs::{curl, discard, run},
+    samples::median,
+    table::Table,
+};
 use crate::{failure::Failure, output};
 
 /// How long a step may take.
 const PATIENCE: Duration = Duration::from_secs(3600);
-/// Rows a second that are written beside a backup.
-const WRITES_PER_SECOND: u64 = 500;
 
-/// A step, in seconds, with the peak of a node's memory where one did it.
-struct Step {
-    name: &'static str,
-    seconds: f64,
-    memory: Option<u64>,
+/// The seconds of each step in each round, with the peak of a node's memory where one did it.
+#[derive(Default)]
+struct Steps(Vec<(&'static str, Vec<f64>, u64)>);
+
+impl Steps {
+    /// Times a step, which returns the memory. The disk finishes earlier work first.
+    fn time(
+        &mut self,
+        name: &'static str,
+        step: impl FnOnce() -> Result<u64, Failure>,
+    ) -> Result<(), Failure> {
+        rustix::fs::sync();
+        let began = Instant::now();
+        let (memory, seconds) = (step()?, began.elapsed().as_secs_f64());
+        output::note(&format!("{name}: {seconds:.2} s"));
+        match self.0.iter_mut().find(|step| step.0 == name) {
+            Some((_, times, most)) => {
+                times.push(seconds);
+                *most = memory.max(*most);
+            }
+            None => self.0.push((name, vec![seconds], memory)),
+        }
+        Ok(())
+    }
 }
 
 /// Measures with a database of so many megabytes.
-#[expect(clippy::too_many_lines, reason = "one step after the other")]
 pub(super) fn measure(bench: &mut Bench, megabytes: u64) -> Result<(), Failure> {
-    let directory = bench.directory.clone();
     output::note(&format!("making a database of {megabytes} MB"));
-    let file = send(filled(bench, megabytes).http_addr(), "GET /db/backup", &[])?;
-    let path = directory.join("source.db");
-    fs::write(&path, &file).map_err(Failure::system("writing the database"))?;
-    let mut steps = Vec::new();
-    let mut note = |name, began: Instant, memory| {
-        let seconds = began.elapsed().as_secs_f64();
-        output::note(&format!("{name}: {seconds:.2} s"));
-        steps.push(Step { name, seconds, memory });
-    };
-
-    let began = Instant::now();
-    copy(&path, &directory.join("copy.db")).map_err(Failure::system("copying"))?;
-    note("cp and fsync", began, None);
-
-    let node = bench.node("one");
-    let began = Instant::now();
-    send(node.http_addr(), "/boot", &file)?;
-    note("POST /boot, one node", began, Some(node.peak_resident_bytes()));
-    drop(node);
-
-    let mut node = bench.node("two");
-    send(node.http_addr(), "/boot", &file)?;
-    // What the first step took in memory is not that of a backup.
-    node.kill();
-    node.restart();
-    let began = Instant::now();
-    let backup = send(node.http_addr(), "GET /db/backup", &[])?;
-    note("GET /db/backup", began, Some(node.peak_resident_bytes()));
-    let text = send(node.http_addr(), "GET /db/backup?fmt=sql", &[])?;
-    measure_writes(&node)?;
-
-    let rows = node.value("SELECT count(*) FROM t");
-    let restore = directory.join("restore.json");
-    fs::write(directory.join("backup.db"), &backup)
-        .and_then(|()| {
-            let sub = json!({ "dir": directory, "name": "backup.db" });
-            fs::write(&restore, json!({ "type": "file", "timeout": "1h", "sub": sub }).to_string())
-        })
-        .map_err(Failure::system("writing the backup"))?;
-    drop(backup);
-
-    node.kill();
-    let began = Instant::now();
-    let flag = format!("-auto-restore={}", restore.display());
-    let mut again = three(bench, "again").flags([flag]).prepare();
-    (0..3).for_each(|member| again.launch(member));
-    wait_for_rows(&again, &rows)?;
-    note("all is gone, until three new nodes answer", began, None);
-    drop((node, again));
-
-    let script = directory.join("dump.sql");
-    fs::write(&script, &text).map_err(Failure::system("writing the dump"))?;
-    let began = Instant::now();
-    let read = File::open(&script).map_err(Failure::system("reading the dump"))?;
-    let plain = Command::new("sqlite3").arg(directory.join("plain.db")).stdin(read).status();
-    match plain {
-        Ok(status) if status.success() => note("sqlite3 runs the dump", began, None),
-        _ => bench.doubts.push("sqlite3 is not installed".to_owned()),
+    let source = filled(bench, megabytes);
+    let rows = source.value("SELECT count(*) FROM t");
+    let [file, dump, round] =
+        ["source.db", "dump.sql", "round"].map(|name| bench.directory.join(name));
+    run(curl(source.http_addr(), "/db/backup").arg("--output").arg(&file))?;
+    run(curl(source.http_addr(), "/db/backup?fmt=sql").arg("--output").arg(&dump))?;
+    drop(source);
+    let mut steps = Steps::default();
+    for _ in 0..bench.extent.rounds {
+        drop(fs::remove_dir_all(&round));
+        fs::create_dir(&round).map_err(Failure::system("making a directory"))?;
+        measure_file(bench, &mut steps, &file, &rows)?;
+    }
+    let text = File::open(&dump).map_err(Failure::system("reading the dump"))?;
+    let plain = || run(Command::new("sqlite3").arg(round.join("plain.db")).stdin(text)).map(|_| 0);
+    if steps.time("sqlite3 runs the dump", plain).is_err() {
+        bench.doubts.push("sqlite3 is not installed".to_owned());
     }
     let node = bench.node("text");
-    let began = Instant::now();
-    send(node.http_addr(), "/db/load", &text)?;
-    note("POST /db/load of the dump, one node", began, Some(node.peak_resident_bytes()));
-    drop((node, text));
+    steps.time("/db/load of the dump, one node", || upload(&node, "/db/load", &dump))?;
 
-    let cluster = three(bench, "data").start();
-    let leader = cluster.wait_leader();
-    let began = Instant::now();
-    send(cluster.http_addr(leader), "/db/load", &file)?;
-    wait_for_rows(&cluster, &rows)?;
-    let peak = (0..3).map(|member| cluster.node(member).peak_resident_bytes()).max();
-    note("POST /db/load of the file, until three nodes have it", began, peak);
-
-    let copied = steps[0].seconds;
-    for Step { name, seconds, memory } in &steps {
-        let memory = memory.map_or_else(String::new, |bytes| format!("{} MB", bytes >> 20));
-        output::line(&format!(
-            "{name:<55}{seconds:>8.2} s {:>7.1} × cp {memory:>8}",
-            seconds / copied
-        ));
+    let mut table = Table::new(&["step", "seconds", "× cp", "memory"]);
+    let copied = median(steps.0[0].1.clone());
+    for (name, times, memory) in steps.0 {
+        let memory = if memory == 0 { String::new() } else { format!("{} MB", memory >> 20) };
+        let seconds = median(times);
+        table.push(vec![
+            name.to_owned(),
+            format!("{seconds:.2}"),
+            format!("{:.1}", seconds / copied),
+            memory,
+        ]);
     }
+    output::line(&table.render());
     Ok(())
 }
 
+fn measure_file(
+    bench: &Bench,
+    steps: &mut Steps,
+    file: &Path,
+    rows: &Value,
+) -> Result<(), Failure> {
+    let [copied, restore] =
+        ["round/copy.db", "round/restore.json"].map(|name| bench.directory.join(name));
+    steps.time("cp and fsync", || {
+        copy(file, &copied).map(|()| 0).map_err(Failure::system("copying"))
+    })?;
+    let mut node = bench.node("round/one");
+    steps.time("/boot, one node", || upload(&node, "/boot", file))?;
+    // What the first step took in memory is not that of a backup.
+    node.restart();
+    steps.time("/db/backup", || {
+        discard(node.http_addr(), "/db/backup").map(|()| node.peak_resident_bytes())
+    })?;
+    steps.time("transfer to two more nodes", || {
+        let others = ["round/two", "round/three"].map(|name| {
+            let builder =
+                Node::builder().program(&bench.programs.rqd).flags(["-join", node.raft_addr()]);
+            builder.directory(&bench.directory.join(name)).spawn()
+        });
+        wait_for_rows(&[&others[0], &others[1], &node], rows)
+    })?;
+    drop(node);
+
+    let cluster = three(bench, "round/data").start();
+    steps.time("/db/load, until three nodes have it", || {
+        upload(cluster.node(cluster.wait_leader()), "/db/load", file)?;
+        wait_for_rows(&[0, 1, 2].map(|member| cluster.node(member)), rows)
+    })?;
+    drop(cluster);
+
+    let sub = json!({ "dir": bench.directory, "name": "source.db" });
+    fs::write(&restore, json!({ "type": "file", "timeout": "1h", "sub": sub }).to_string())
+        .map_err(Failure::system("writing a file"))?;
+    let mut again = three(bench, "round/again")
+        .flags([format!("-auto-restore={}", restore.display())])
+        .prepare();
+    steps.time("all is gone, until three new nodes answer", || {
+        (0..3).for_each(|member| again.launch(member));
+        wait_for_rows(&[0, 1, 2].map(|member| again.node(member)), rows)
+    })
+}
+
+/// Sends a file, and returns the peak of the node's memory.
+fn upload(node: &Node, target: &str, file: &Path) -> Result<u64, Failure> {
+    let answer =
+        run(curl(node.http_addr(), target).args(["-X", "POST", "--upload-file"]).arg(file))?;
+    let answer = String::from_utf8_lossy(&answer);
+    if answer.contains("error") {
+        Err(Failure::program(target, answer))
+    } else {
+        Ok(node.peak_resident_bytes())
+    }
+}
+
 /// Three nodes that are about to be started, with data in directories of this name.
-fn three(bench: &Bench, name: &str) -> ClusterBuilder {
+pub(super) fn three(bench: &Bench, name: &str) -> ClusterBuilder {
     Cluster::builder(3)
         .forming(Forming::Expect)
         .program(bench.programs.rqd.clone())
         .directories(super::cluster::directories(bench, name, 3))
 }
 
-/// Waits until each of three nodes answers with so many rows.
-fn wait_for_rows(cluster: &Cluster, rows: &Value) -> Result<(), Failure> {
-    let count = Request::get("/db/query?level=none&q=SELECT%20count(*)%20FROM%20t");
+/// Waits until each node has the last row, and returns the highest peak of their memory.
+fn wait_for_rows(nodes: &[&Node], rows: &Value) -> Result<u64, Failure> {
+    let count = Request::get("/db/query?level=none&q=SELECT%20max(id)%20FROM%20t");
     let began = Instant::now();
-    for address in cluster.http_addrs() {
+    for node in nodes {
         loop {
             // A node that starts does not answer yet, or says so in words.
-            let answer =
-                Connection::open(&address).and_then(|mut connection| connection.request(&count));
+            let answer = node.try_connect().and_then(|mut connection| connection.request(&count));
             let answer = answer.ok().and_then(|answer| serde_json::from_slice(&answer.body).ok());
             let found: Value = answer.unwrap_or_default();
             if found["results"][0]["values"][0][0] == *rows {
                 break;
             }
             if began.elapsed() > PATIENCE {
-                return Err(Failure::program(address, cluster.logs()));
+                return Err(Failure::program(node.http_addr(), node.log()));
             }
             thread::sleep(Duration::from_millis(20));
         }
     }
-    Ok(())
+    Ok(nodes.iter().map(|node| node.peak_resident_bytes()).max().unwrap_or_default())
 }
 
 /// A node whose database has short rows, texts that hardly repeat, and an index.
@@ -171,62 +201,4 @@ pub(super) fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
     std::io::copy(&mut File::open(from)?, &mut to)?;
     to.flush()?;
     to.sync_all()
-}
-
-/// Sends a POST, or what `target` says, and gives the answer's body.
-pub(super) fn send(address: &str, target: &str, body: &[u8]) -> Result<Vec<u8>, Failure> {
-    let (method, path) = target.split_once(' ').unwrap_or(("POST", target));
-    let answer = || {
-        let mut connection = Connection::open_within(address, PATIENCE)?;
-        connection.set_read_timeout(PATIENCE)?;
-        connection.request(&Request::new(method, path, body))
-    };
-    let answer = answer().map_err(Failure::system(path.to_owned()))?;
-    if answer.status != 200 || (method == "POST" && answer.text().contains("error")) {
-        return Err(Failure::program(path, answer.text()));
-    }
-    Ok(answer.body)
-}
-
-/// How long steady writes wait, with and without a backup beside them.
-fn measure_writes(node: &Node) -> Result<(), Failure> {
-    for name in ["alone", "beside backups"] {
-        let is_over = AtomicBool::new(false);
-        let waits = thread::scope(|scope| {
-            if name != "alone" {
-                scope.spawn(|| {
-                    while !is_over.load(Ordering::Relaxed) {
-                        drop(send(node.http_addr(), "GET /db/backup", &[]));
-                    }
-                });
-            }
-            let waits = write_steadily(node);
-            is_over.store(true, Ordering::Relaxed);
-            waits
-        });
-        let [median, p99, longest] =
-            [waits.median(), waits.percentile(99), waits.largest()].map(Option::unwrap_or_default);
-        output::line(&format!(
-            "{WRITES_PER_SECOND} writes a second, {name}: median {median:.1} ms, p99 {p99:.1} ms, longest {longest:.1} ms"
-        ));
-    }
-    Ok(())
-}
-
-/// Milliseconds from when each write was due until it was answered.
-fn write_steadily(node: &Node) -> Samples {
-    let request =
-        Request::post("/db/execute", r#"["UPDATE t SET amount = amount + 1 WHERE id = 7"]"#);
-    let mut connection = node.connect();
-    let began = Instant::now();
-    let pause = Duration::from_micros(1_000_000 / WRITES_PER_SECOND);
-    let mut waits = Vec::new();
-    for number in 0..u32::try_from(WRITES_PER_SECOND * 20).unwrap_or(u32::MAX) {
-        let due = began + pause * number;
-        thread::sleep(due.saturating_duration_since(Instant::now()));
-        if connection.request(&request).is_ok_and(|answer| answer.status == 200) {
-            waits.push(due.elapsed().as_secs_f64() * 1000.0);
-        }
-    }
-    waits.into_iter().collect()
 }

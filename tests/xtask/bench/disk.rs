@@ -7,6 +7,7 @@ use std::{
     io::{self, Write as _},
     os::unix::fs::FileExt as _,
     path::Path,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -25,6 +26,8 @@ pub(crate) struct DiskReport {
     pub(crate) rate: f64,
     /// The median time of one, in microseconds.
     pub(crate) median_us: f64,
+    /// The longest time of one.
+    pub(crate) longest_us: f64,
 }
 
 /// A file to be overwritten.
@@ -47,8 +50,8 @@ impl Disk {
         Ok(Self { file })
     }
 
-    /// Overwrites block after block for so long, at least one.
-    pub(crate) fn measure(&self, duration: Duration) -> io::Result<DiskReport> {
+    /// Overwrites block after block for so long, at least one, with a pause after each.
+    pub(crate) fn measure(&self, duration: Duration, pause: Duration) -> io::Result<DiskReport> {
         let block = [0x5a; BLOCK_BYTES];
         let mut times = Vec::new();
         let mut offset = 0;
@@ -58,6 +61,7 @@ impl Disk {
             self.file.write_all_at(&block, offset)?;
             self.file.sync_data()?;
             times.push(start.elapsed().as_secs_f64() * 1e6);
+            thread::sleep(pause);
             offset = (offset + BLOCK_BYTES as u64) % FILE_BYTES;
             if begin.elapsed() >= duration {
                 break;
@@ -66,6 +70,7 @@ impl Disk {
         let times: Samples = times.into_iter().collect();
         Ok(DiskReport {
             rate: times.len() as f64 / begin.elapsed().as_secs_f64(),
+            longest_us: times.largest().expect("at least one overwrite was made"),
             median_us: times.median().expect("at least one overwrite was made"),
         })
     }

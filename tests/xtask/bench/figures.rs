@@ -4,7 +4,10 @@
 
 use std::collections::HashMap;
 
-use super::{samples::Samples, table::Table};
+use super::{
+    samples::{Samples, median},
+    table::Table,
+};
 
 /// What is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -29,6 +32,8 @@ pub(crate) enum Figure {
     ReadNone,
     /// The same, level `linearizable`.
     ReadLinearizable,
+    /// The same, level `strong`.
+    ReadStrong,
     /// Resident memory some seconds after the start.
     IdleMemory,
     /// The most resident memory there was through all loads.
@@ -41,14 +46,10 @@ pub(crate) enum Figure {
     StartEmpty,
     /// The same after `kill -9` under load, the database large.
     StartLarge,
-    /// The longest time between two answers to one writer while others write and checkpoints run.
-    Pause,
-    /// The median time that writer waited.
-    PauseMedian,
-    /// Checkpoints begun meanwhile.
-    PauseCheckpoints,
-    /// The longest time a checkpoint kept the applier waiting, as the node itself tells.
-    CheckpointPause,
+    /// Ordered inserts into a table of a million rows, 64 connections.
+    SmallTable,
+    /// The same into the large table.
+    LargeTable,
     /// Inserts of one row on the leader of three nodes, by connections.
     ClusterInsert(u32),
     /// Reads of one row, level `linearizable`, on the leader of three, 64 connections.
@@ -95,6 +96,8 @@ pub(crate) enum Figure {
     ShellTab,
     /// A million rows through `curl`.
     CurlRows,
+    /// The same rows as `sqlite3` prints them.
+    PlainRows,
     /// The same rows as CSV.
     ShellRows,
     /// The most resident memory of the shell while ten million rows pass.
@@ -168,7 +171,7 @@ const LINES: &[Line] = &[
         .to(Figure::NullPost(1), "null POST"),
     line(Figure::InsertMedian, "inserts, 1 connection, median", Unit::Microseconds)
         .to(Figure::DiskMedian, "fdatasync")
-        .floor(Floor::AtMostAbove(200.0)),
+        .floor(Floor::AtMostAbove(100.0)),
     line(
         Figure::AwakeDiskMedian,
         "disk: fdatasync, median, processors kept awake",
@@ -180,7 +183,7 @@ const LINES: &[Line] = &[
         Unit::Microseconds,
     )
     .to(Figure::AwakeDiskMedian, "fdatasync")
-    .floor(Floor::AtMostAbove(200.0)),
+    .floor(Floor::AtMostAbove(100.0)),
     line(Figure::Insert(16), "inserts, 16 connections", Unit::PerSecond)
         .to(Figure::NullPost(16), "null POST"),
     line(Figure::Insert(64), "inserts, 64 connections", Unit::PerSecond)
@@ -192,6 +195,8 @@ const LINES: &[Line] = &[
     line(Figure::ReadLinearizable, "point reads (linearizable), 64 connections", Unit::PerSecond)
         .to(Figure::NullGet, "null GET")
         .floor(Floor::AtLeastShare(0.50)),
+    line(Figure::ReadStrong, "point reads (strong), 64 connections", Unit::PerSecond)
+        .to(Figure::NullGet, "null GET"),
     line(Figure::IdleMemory, "memory, idle", Unit::Bytes).floor(Floor::AtMost(60e6)),
     line(Figure::PeakMemory, "memory, peak under load", Unit::Bytes).floor(Floor::AtMost(150e6)),
     line(Figure::MemoryAfterLoad, "memory, after load", Unit::Bytes),
@@ -200,12 +205,10 @@ const LINES: &[Line] = &[
         .floor(Floor::Below(1e6)),
     line(Figure::StartLarge, "start after kill -9, large", Unit::Microseconds)
         .floor(Floor::Below(1e6)),
-    line(Figure::Pause, "longest pause of a writer", Unit::Microseconds)
-        .to(Figure::PauseMedian, "its median")
-        .floor(Floor::AtMost(50e3)),
-    line(Figure::PauseMedian, "median of that writer", Unit::Microseconds),
-    line(Figure::PauseCheckpoints, "checkpoints meanwhile", Unit::Count),
-    line(Figure::CheckpointPause, "longest checkpoint pause (own count)", Unit::Microseconds),
+    line(Figure::SmallTable, "ordered inserts after a million rows", Unit::PerSecond),
+    line(Figure::LargeTable, "ordered inserts into the large table", Unit::PerSecond)
+        .to(Figure::SmallTable, "the small one")
+        .floor(Floor::AtLeastShare(0.8)),
     line(Figure::ClusterInsert(1), "inserts, 3 nodes, 1 connection", Unit::PerSecond)
         .to(Figure::NullPost(1), "null POST"),
     line(Figure::ClusterInsert(16), "inserts, 3 nodes, 16 connections", Unit::PerSecond)
@@ -250,7 +253,10 @@ const LINES: &[Line] = &[
         .floor(Floor::EachAtMost(10e3)),
     line(Figure::ShellTab, "shell: Tab to names, 5,000 tables", Unit::Microseconds)
         .floor(Floor::EachAtMost(10e3)),
-    line(Figure::CurlRows, "curl: a million rows", Unit::Microseconds),
+    line(Figure::PlainRows, "sqlite3 -json: a million rows", Unit::Microseconds),
+    line(Figure::CurlRows, "curl: a million rows", Unit::Microseconds)
+        .to(Figure::PlainRows, "sqlite3")
+        .floor(Floor::AtMostTimes(1.4)),
     line(Figure::ShellRows, "shell: the same rows as CSV", Unit::Microseconds)
         .to(Figure::CurlRows, "curl")
         .floor(Floor::AtMostTimes(1.5)),
@@ -262,6 +268,8 @@ const LINES: &[Line] = &[
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
     values: HashMap<Figure, Vec<f64>>,
+    /// The same of the program that is compared with ours.
+    of_peer: HashMap<Figure, Vec<f64>>,
 }
 
 impl Figures {
@@ -271,6 +279,23 @@ impl Figures {
         self.values.entry(figure).or_default().push(value);
     }
 
+    /// Notes what the peer reached directly after ours.
+    pub(crate) fn note_peer(&mut self, figure: Figure, value: f64) {
+        self.of_peer.entry(figure).or_default().push(value);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// The peer's median, and ours as a multiple of it.
+    fn beside_peer(&self, line: &Line) -> Option<String> {
+        let theirs = self.of_peer.get(&line.figure)?;
+        let ratios =
+            self.values(line.figure).iter().zip(theirs).map(|(ours, theirs)| ours / theirs);
+        Some(format!("{:.2} × {}", median(ratios), line.unit.show(median(theirs.clone()))))
+    }
+
     /// The values of a figure, in the order they were noted.
     fn values(&self, figure: Figure) -> &[f64] {
         self.values.get(&figure).map_or(&[], Vec::as_slice)
@@ -278,7 +303,8 @@ impl Figures {
 
     /// The table of everything that was measured.
     pub(crate) fn table(&self) -> String {
-        let heading = ["measure", "median", "min – max", "compared", "floor", "verdict"];
+        let mut heading = vec!["measure", "median", "min – max", "compared", "floor", "verdict"];
+        heading.extend((!self.of_peer.is_empty()).then_some("beside the peer"));
         let mut table = Table::new(&heading);
         for line in LINES {
             if let Some(row) = self.row(line) {
@@ -340,6 +366,7 @@ impl Figures {
             compared.unwrap_or_default(),
             floor,
             verdict.to_owned(),
+            self.beside_peer(line).unwrap_or_default(),
         ])
     }
 }
@@ -399,6 +426,10 @@ mod tests {
             row(&figures, "inserts, 64"),
             "| inserts, 64 connections | 9,000/s | 4,000/s – 12,000/s | 40.0 % of null POST | ≥ 33 % | met |"
         );
+        for theirs in [2_000.0, 6_000.0, 1_000.0] {
+            figures.note_peer(Figure::Insert(64), theirs);
+        }
+        assert!(row(&figures, "inserts, 64").ends_with("| met | 2.00 × 2,000/s |"));
     }
 
     #[test]
@@ -408,12 +439,12 @@ mod tests {
         let cases: [Case; 14] = [
             (&[(Figure::NullPost(64), 100.0), (Figure::Insert(64), 32.0)], "inserts, 64", "MISSED"),
             (
-                &[(Figure::DiskMedian, 100.0), (Figure::InsertMedian, 300.0)],
+                &[(Figure::DiskMedian, 100.0), (Figure::InsertMedian, 200.0)],
                 "1 connection, m",
                 "met",
             ),
             (
-                &[(Figure::DiskMedian, 100.0), (Figure::InsertMedian, 301.0)],
+                &[(Figure::DiskMedian, 100.0), (Figure::InsertMedian, 201.0)],
                 "1 connection, m",
                 "MISSED",
             ),
@@ -423,7 +454,7 @@ mod tests {
             (&[(Figure::StartEmpty, 1e6)], "-9, empty", "MISSED"),
             (&[(Figure::IdleMemory, 60e6)], "memory, idle", "met"),
             (&[(Figure::IdleMemory, 60.1e6)], "memory, idle", "MISSED"),
-            (&[(Figure::Pause, 51e3), (Figure::PauseMedian, 1e3)], "longest pause of", "MISSED"),
+            (&[(Figure::SmallTable, 100.0), (Figure::LargeTable, 79.0)], "large table", "MISSED"),
             (&[(Figure::RestartGap, 0.0), (Figure::RestartGap, 999e3)], "rolling", "met"),
             // The median is small, and does not count.
             (

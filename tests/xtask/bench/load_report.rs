@@ -11,8 +11,6 @@ pub(crate) struct LoadReport {
     pub(crate) median_us: f64,
     /// Answers that report failure, and connections that broke or waited too long.
     pub(crate) errors: u64,
-    /// The longest time between two answers on one connection, in microseconds; wrk does not tell.
-    pub(crate) longest_gap_us: Option<f64>,
 }
 
 impl LoadReport {
@@ -38,7 +36,6 @@ impl LoadReport {
             rate: after("Requests/sec:")?.trim().parse().ok()?,
             median_us: microseconds(after("50%")?)?,
             errors: refused + broken,
-            longest_gap_us: after("Longest gap:").and_then(microseconds),
         })
     }
 }
@@ -75,13 +72,8 @@ Transfer/sec:      5.07MB
 
     #[test]
     fn reads_what_wrk_prints() {
-        let expected = LoadReport {
-            requests: 97_012,
-            rate: 32_331.77,
-            median_us: 1880.0,
-            errors: 0,
-            longest_gap_us: None,
-        };
+        let expected =
+            LoadReport { requests: 97_012, rate: 32_331.77, median_us: 1880.0, errors: 0 };
         assert_eq!(LoadReport::parse(HEALTHY), Some(expected));
     }
 

@@ -14,12 +14,16 @@ mod awake;
 mod cluster;
 mod data;
 mod disk;
+mod endurance;
 mod figures;
+mod growth;
 mod outages;
+mod pauses;
 mod programs;
 mod restarts;
 mod shell;
 mod slow_link;
+mod steady;
 mod table;
 mod throughput;
 
@@ -115,10 +119,13 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
     match arguments.measured {
         Measured::Node => {
             throughput::measure(&mut bench)?;
-            throughput::measure_pauses(&mut bench)?;
+            shell::measure_stream(&mut bench)?;
             restarts::measure(&mut bench)?;
         }
         Measured::Cluster => cluster::measure(&mut bench)?,
+        Measured::Pauses => pauses::measure(&bench, arguments.megabytes)?,
+        Measured::Growth => growth::measure(&mut bench, if arguments.quick { 3 } else { 100 })?,
+        Measured::Endurance => endurance::measure(&bench, arguments.minutes)?,
         Measured::SlowLink => slow_link::measure(&mut bench)?,
         Measured::Data => data::measure(&mut bench, arguments.megabytes)?,
         Measured::Archive => archive::measure(&mut bench, arguments.megabytes)?,
@@ -134,15 +141,27 @@ impl Bench {
         Node::builder().program(&self.programs.rqd).directory(&self.directory.join(name)).start()
     }
 
+    /// The same of the program that is compared with ours, if there is one.
+    fn peer(&self) -> Option<Node> {
+        let builder = Node::builder().program(self.programs.peer.as_ref()?).errors_expected();
+        Some(builder.directory(&self.directory.join("peer")).start())
+    }
+
     fn report(&self, measured: Measured) {
         let cores = thread::available_parallelism().map_or(0, usize::from);
         let Extent { rounds, seconds, .. } = self.extent;
-        output::line(&self.figures.table());
+        if !self.figures.is_empty() {
+            output::line(&self.figures.table());
+        }
         let extent = match measured {
             Measured::SlowLink => format!("{rounds} joins"),
-            Measured::Data => "each once".to_owned(),
-            Measured::Archive | Measured::Shell => format!("{rounds} rounds"),
-            Measured::Node | Measured::Cluster => format!("each rate {rounds} × {seconds} s"),
+            Measured::Endurance => "each once".to_owned(),
+            Measured::Archive | Measured::Shell | Measured::Data | Measured::Pauses => {
+                format!("{rounds} rounds")
+            }
+            Measured::Node | Measured::Cluster | Measured::Growth => {
+                format!("each rate {rounds} × {seconds} s")
+            }
         };
         output::line(&format!(
             "\n{extent}; {cores} cores, shared with the load generator; {}",

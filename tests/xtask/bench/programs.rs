@@ -31,6 +31,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) struct Programs {
     /// The node.
     pub(crate) rqd: PathBuf,
+    /// A server that is measured in turn with it.
+    pub(crate) peer: Option<PathBuf>,
     /// This program, for its null server and its load generator.
     runner: PathBuf,
     /// Whether wrk is there; otherwise our own generator sends.
@@ -65,10 +67,15 @@ impl Programs {
             Some(path) => return Err(Failure::NoProgram(path.clone())),
             None => build("rqd", "rqd", profile)?,
         };
-        // Over the slow link this process sends the load itself, which is light; the other two need no generator.
-        let sends_itself =
-            matches!(arguments.measured, Measured::SlowLink | Measured::Shell | Measured::Archive);
-        let runner = if arguments.unoptimized || sends_itself {
+        let peer = match &arguments.peer {
+            Some(path) if !path.is_file() => return Err(Failure::NoProgram(path.clone())),
+            Some(path) => Some(path.clone()),
+            None => env::split_paths(&env::var_os("PATH").unwrap_or_default())
+                .map(|folder| folder.join("rqlited"))
+                .find(|path| path.is_file()),
+        };
+        let needs_null_server = matches!(arguments.measured, Measured::Node | Measured::Cluster);
+        let runner = if arguments.unoptimized || !needs_null_server {
             env::current_exe().map_err(Failure::system("finding this program"))?
         } else {
             build("rq-tests", "xtask", profile)?
@@ -80,13 +87,20 @@ impl Programs {
             (Some(_), false) => "rqd as given",
             (None, false) => profile,
         };
-        Ok(Self { rqd, runner, wrk, scratch: scratch.to_owned(), built })
+        Ok(Self { rqd, peer, runner, wrk, scratch: scratch.to_owned(), built })
     }
 
     /// What the figures were made with, for the report.
     pub(crate) fn describe(&self) -> String {
         let generator = if self.wrk { "wrk" } else { "our own (wrk is not installed)" };
-        format!("programs: {}; load generator: {generator}", self.built)
+        let peer = self.peer.as_ref().map_or("none".to_owned(), |peer| peer.display().to_string());
+        format!("programs: {}; peer: {peer}; load generator for rates: {generator}", self.built)
+    }
+
+    /// The operator's tool beside the node, or one that is built now.
+    pub(crate) fn rqctl(&self) -> Result<PathBuf, Failure> {
+        let beside = self.rqd.with_file_name("rqctl");
+        if beside.is_file() { Ok(beside) } else { build("rqctl", "rqctl", "release") }
     }
 
     /// Starts a null server.
@@ -113,8 +127,8 @@ impl Programs {
         report(command)
     }
 
-    /// Sends requests with our own generator, which also tells the longest gap.
-    pub(crate) fn send_ourselves(&self, traffic: Traffic<'_>) -> Result<LoadReport, Failure> {
+    /// Sends requests with our own generator.
+    fn send_ourselves(&self, traffic: Traffic<'_>) -> Result<LoadReport, Failure> {
         let mut command = Command::new(&self.runner);
         command
             .args(["load", "--address", traffic.address, "--target", traffic.target])
@@ -170,6 +184,28 @@ pub(super) fn build(
         .run()
         .map_err(|error| Failure::Build { program, reason: error.to_string() })?;
     Ok(run.path().to_owned())
+}
+
+/// Runs a program to its end, and returns what it printed.
+pub(super) fn run(command: &mut Command) -> Result<Vec<u8>, Failure> {
+    let name = format!("{command:?}");
+    let output = command.output().map_err(Failure::system(name.clone()))?;
+    if !output.status.success() {
+        return Err(Failure::program(&name, String::from_utf8_lossy(&output.stderr).into_owned()));
+    }
+    Ok(output.stdout)
+}
+
+/// A `curl` that asks a node for this path and query.
+pub(super) fn curl(address: &str, target: &str) -> Command {
+    let mut command = Command::new("curl");
+    command.args(["--silent", "--show-error", "--fail", &format!("http://{address}{target}")]);
+    command
+}
+
+/// Fetches an answer of any length and discards it.
+pub(super) fn discard(address: &str, target: &str) -> Result<(), Failure> {
+    run(curl(address, target).args(["--output", "/dev/null"])).map(drop)
 }
 
 /// The script that makes wrk send a POST. The brackets let the body hold quotes.

@@ -47,6 +47,11 @@ impl Samples {
     }
 }
 
+/// The median of values; NaN if there are none.
+pub(super) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
+    values.into_iter().collect::<Samples>().median().unwrap_or(f64::NAN)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

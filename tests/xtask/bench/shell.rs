@@ -3,8 +3,6 @@
 //! `script` gives it a terminal. What that program takes itself is part of the times.
 
 use std::{
-    fmt::Write as _,
-    fs::File,
     io::{Read as _, Write as _},
     path::Path,
     process::{Child, Command, Stdio},
@@ -14,7 +12,12 @@ use std::{
 
 use rq_tests::{Node, peak_resident_bytes};
 
-use super::{Bench, figures::Figure, programs::build, restarts::microseconds};
+use super::{
+    Bench,
+    figures::Figure,
+    programs::{build, curl, run},
+    restarts::microseconds,
+};
 use crate::{cli::BenchArguments, failure::Failure, output};
 
 /// Letters that stand in nothing else a terminal gets, so that each shows when its own key has arrived.
@@ -22,6 +25,8 @@ const LETTERS: &str = "äöüßéèêëàáâãåæçìíîïñòóôõø";
 
 /// How often the memory of a running shell is looked at.
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+
+const ALL_ROWS: &str = "/db/query?q=SELECT%20*%20FROM%20many";
 
 /// Ten million rows, as many as a result may have.
 const MANY_ROWS: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000000) SELECT i FROM n";
@@ -47,14 +52,14 @@ pub(super) fn measure(bench: &mut Bench, arguments: &BenchArguments) -> Result<(
 /// Makes 5,000 tables, and one with a million rows.
 fn fill(node: &Node) {
     output::note("making 5,000 tables and a million rows");
-    let mut tables =
-        r#"["CREATE TABLE many (id INTEGER PRIMARY KEY, name TEXT, amount REAL)""#.to_owned();
-    for number in 0..5_000 {
-        let table =
-            format!(r#","CREATE TABLE t{number:04} (id INTEGER PRIMARY KEY, a, b, c, d, e, f)""#);
-        write!(tables, "{table}").expect("a String takes everything");
-    }
-    node.execute(&(tables + "]"));
+    let table =
+        |number| format!("CREATE TABLE t{number:04} (id INTEGER PRIMARY KEY, a, b, c, d, e, f)");
+    node.execute(&(0..5_000).map(table).collect::<serde_json::Value>().to_string());
+    fill_rows(node);
+}
+
+fn fill_rows(node: &Node) {
+    node.execute(r#"["CREATE TABLE many (id INTEGER PRIMARY KEY, name TEXT, amount REAL)"]"#);
     for _ in 0..20 {
         node.execute(
             r#"["INSERT INTO many (name, amount) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) SELECT 'name ' || i, i / 7.0 FROM n"]"#,
@@ -86,21 +91,34 @@ fn measure_keys(bench: &mut Bench, shell: &Path, node: &Node) -> Result<(), Fail
 
 /// A million rows as CSV, and the same rows as `curl` gets them.
 fn measure_export(bench: &mut Bench, shell: &Path, node: &Node) -> Result<(), Failure> {
-    let address = node.http_addr();
-    let mut curl = Command::new("curl");
-    curl.args(["-sf", &format!("http://{address}/db/query?q=SELECT%20*%20FROM%20many")]);
-    let mut export = Command::new(shell);
-    export.args([address, "-o", "csv", "-c", "SELECT * FROM many"]);
-    for (figure, command) in [(Figure::CurlRows, &mut curl), (Figure::ShellRows, &mut export)] {
-        let file = File::create(bench.directory.join("rows"));
-        command.stdout(file.map_err(Failure::system("making a file"))?);
-        let began = Instant::now();
-        let status = command.status().map_err(Failure::system("getting rows"))?;
-        if !status.success() {
-            return Err(Failure::program("getting rows", status.to_string()));
-        }
-        bench.figures.note(figure, microseconds(began));
+    time_rows(bench, Figure::CurlRows, &mut curl(node.http_addr(), ALL_ROWS))?;
+    let words = [node.http_addr(), "-o", "csv", "-c", "SELECT * FROM many"];
+    time_rows(bench, Figure::ShellRows, Command::new(shell).args(words))
+}
+
+/// A million rows as `curl` gets them, and as `sqlite3` prints them from the same file.
+pub(super) fn measure_stream(bench: &mut Bench) -> Result<(), Failure> {
+    let node = bench.node("stream");
+    fill_rows(&node);
+    let mut plain = Command::new("sqlite3");
+    plain
+        .args(["-readonly", "-json"])
+        .arg(node.directory().join("db.sqlite"))
+        .arg("SELECT * FROM many");
+    for _ in 0..bench.extent.rounds {
+        time_rows(bench, Figure::CurlRows, &mut curl(node.http_addr(), ALL_ROWS))?;
+        // It may not be installed.
+        drop(time_rows(bench, Figure::PlainRows, &mut plain));
     }
+    Ok(())
+}
+
+fn time_rows(bench: &mut Bench, figure: Figure, command: &mut Command) -> Result<(), Failure> {
+    let file = tempfile::tempfile_in(&bench.directory).map_err(Failure::system("making a file"))?;
+    let command = command.stdout(file);
+    let began = Instant::now();
+    run(command)?;
+    bench.figures.note(figure, microseconds(began));
     Ok(())
 }
 

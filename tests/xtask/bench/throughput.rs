@@ -1,6 +1,6 @@
-//! Rates and latencies under load, and the pauses of a writer while checkpoints run.
+//! Rates and latencies under load.
 
-use std::{thread, time::Duration};
+use std::time::Duration;
 
 use rq_tests::Node;
 
@@ -27,17 +27,14 @@ const READ_NONE: &str = "/db/query?level=none&q=SELECT%20*%20FROM%20foo%20WHERE%
 pub(super) const READ_LINEARIZABLE: &str =
     "/db/query?level=linearizable&q=SELECT%20*%20FROM%20foo%20WHERE%20id%3D1";
 
+/// The same at level strong.
+const READ_STRONG: &str = "/db/query?level=strong&q=SELECT%20*%20FROM%20foo%20WHERE%20id%3D1";
+
 /// Where inserts go.
 pub(super) const EXECUTE: &str = "/db/execute";
 
 /// How many connections reads use, and the most that inserts use.
 const CONNECTIONS_MAX: u32 = 64;
-
-/// Connections that load the node while the pauses of another are measured.
-const LOADING_CONNECTIONS: u32 = 8;
-
-/// The bytes of a row while pauses are measured.
-const PAUSE_ROW_BYTES: usize = 1024;
 
 /// Measures rates of null server, disk and node in turn, and the node's memory.
 pub(super) fn measure(bench: &mut Bench) -> Result<(), Failure> {
@@ -46,17 +43,19 @@ pub(super) fn measure(bench: &mut Bench) -> Result<(), Failure> {
         .map_err(Failure::system("a file to overwrite"))?;
     let node = bench.node("throughput");
     node.execute(SCHEMA);
+    let peer = bench.peer().inspect(create_table);
+    let peer = peer.as_ref();
     let mut inserted = 0;
     for round in 1..=bench.extent.rounds {
         output::note(&format!("rates, round {round} of {}", bench.extent.rounds));
-        inserted += measure_writes(bench, &null, &node, 1)?;
+        inserted += measure_writes(bench, &null, &node, peer, 1)?;
         // Directly after the inserts that are compared with it; the disk's mood changes quickly.
         measure_disk(bench, &disk)?;
         inserted += measure_awake(bench, &node, &disk)?;
         for connections in [16, CONNECTIONS_MAX] {
-            inserted += measure_writes(bench, &null, &node, connections)?;
+            inserted += measure_writes(bench, &null, &node, peer, connections)?;
         }
-        measure_reads(bench, &null, &node)?;
+        measure_reads(bench, &null, &node, peer)?;
     }
     let stored = node.value("SELECT count(*) FROM foo").as_u64().unwrap_or_default();
     if stored < inserted {
@@ -70,7 +69,7 @@ pub(super) fn measure(bench: &mut Bench) -> Result<(), Failure> {
 
 fn measure_disk(bench: &mut Bench, disk: &Disk) -> Result<(), Failure> {
     let report = disk
-        .measure(Duration::from_secs(bench.extent.seconds))
+        .measure(Duration::from_secs(bench.extent.seconds), Duration::ZERO)
         .map_err(Failure::system("overwriting a file"))?;
     bench.figures.note(Figure::DiskRate, report.rate);
     bench.figures.note(Figure::DiskMedian, report.median_us);
@@ -92,7 +91,7 @@ fn measure_awake(bench: &mut Bench, node: &Node, disk: &Disk) -> Result<u64, Fai
     let report = bench.send("inserts, processors awake", traffic)?;
     bench.figures.note(Figure::AwakeInsertMedian, report.median_us);
     let disk = disk
-        .measure(Duration::from_secs(seconds))
+        .measure(Duration::from_secs(seconds), Duration::ZERO)
         .map_err(Failure::system("overwriting a file"))?;
     bench.figures.note(Figure::AwakeDiskMedian, disk.median_us);
     Ok(report.requests.saturating_sub(report.errors))
@@ -103,6 +102,7 @@ fn measure_writes(
     bench: &mut Bench,
     null: &NullServer,
     node: &Node,
+    peer: Option<&Node>,
     connections: u32,
 ) -> Result<u64, Failure> {
     let seconds = bench.extent.seconds;
@@ -114,19 +114,26 @@ fn measure_writes(
     traffic.address = node.http_addr();
     let report = bench.send("inserts", traffic)?;
     bench.figures.note(Figure::Insert(connections), report.rate);
+    bench.send_to_peer(Figure::Insert(connections), peer, traffic)?;
     if connections == 1 {
         bench.figures.note(Figure::InsertMedian, report.median_us);
     }
     Ok(report.requests.saturating_sub(report.errors))
 }
 
-fn measure_reads(bench: &mut Bench, null: &NullServer, node: &Node) -> Result<(), Failure> {
+fn measure_reads(
+    bench: &mut Bench,
+    null: &NullServer,
+    node: &Node,
+    peer: Option<&Node>,
+) -> Result<(), Failure> {
     let seconds = bench.extent.seconds;
     let connections = CONNECTIONS_MAX;
     let cases = [
         (Figure::NullGet, null.address(), "/"),
         (Figure::ReadNone, node.http_addr(), READ_NONE),
         (Figure::ReadLinearizable, node.http_addr(), READ_LINEARIZABLE),
+        (Figure::ReadStrong, node.http_addr(), READ_STRONG),
     ];
     for (figure, address, target) in cases {
         if address == node.http_addr() && !node.get(target).text().contains("fiona") {
@@ -135,54 +142,9 @@ fn measure_reads(bench: &mut Bench, null: &NullServer, node: &Node) -> Result<()
         let traffic = Traffic { address, target, body: None, connections, seconds };
         let report = bench.send(target, traffic)?;
         bench.figures.note(figure, report.rate);
+        bench.send_to_peer(figure, peer.filter(|_| figure != Figure::NullGet), traffic)?;
     }
     Ok(())
-}
-
-/// Measures how long one writer waits at most while others load the node and checkpoints run.
-pub(super) fn measure_pauses(bench: &mut Bench) -> Result<(), Failure> {
-    let row = "x".repeat(PAUSE_ROW_BYTES);
-    let body = format!(r#"["INSERT INTO foo(name) VALUES('{row}')"]"#);
-    for round in 1..=bench.extent.rounds {
-        output::note(&format!("pauses, round {round} of {}", bench.extent.rounds));
-        let node = bench.node(&format!("pauses-{round}"));
-        node.execute(SCHEMA);
-        let traffic = Traffic {
-            address: node.http_addr(),
-            target: EXECUTE,
-            body: Some(&body),
-            connections: LOADING_CONNECTIONS,
-            seconds: bench.extent.pause_seconds,
-        };
-        let programs = &bench.programs;
-        let (loading, writer) = thread::scope(|scope| {
-            let loading = scope.spawn(|| programs.send(traffic));
-            let writer = programs.send_ourselves(Traffic { connections: 1, ..traffic });
-            (loading.join().expect("a generator does not panic"), writer)
-        });
-        let writer = writer?;
-        bench.doubt_errors("inserts beside the writer", &loading?);
-        bench.doubt_errors("inserts of the writer", &writer);
-        bench.figures.note(Figure::Pause, writer.longest_gap_us.unwrap_or(f64::NAN));
-        bench.figures.note(Figure::PauseMedian, writer.median_us);
-        note_checkpoints(bench, &node);
-    }
-    Ok(())
-}
-
-/// What the node counted itself; without a checkpoint the pauses say nothing about them.
-fn note_checkpoints(bench: &mut Bench, node: &Node) {
-    let counters = node.get("/debug/vars").json();
-    let counter = |name: &str| counters["db"][name].as_f64();
-    match counter("checkpoints") {
-        Some(checkpoints) if checkpoints > 0.0 => {
-            bench.figures.note(Figure::PauseCheckpoints, checkpoints);
-        }
-        _ => bench.doubts.push("no checkpoint ran while pauses were measured".to_owned()),
-    }
-    if let Some(pause) = counter("checkpoint_pause_us_max") {
-        bench.figures.note(Figure::CheckpointPause, pause);
-    }
 }
 
 impl Bench {
@@ -191,6 +153,20 @@ impl Bench {
         let report = self.programs.send(traffic)?;
         self.doubt_errors(&format!("{what}, {} connections", traffic.connections), &report);
         Ok(report)
+    }
+
+    /// Sends the same traffic to the peer, if there is one, and notes its rate.
+    pub(super) fn send_to_peer(
+        &mut self,
+        figure: Figure,
+        peer: Option<&Node>,
+        traffic: Traffic<'_>,
+    ) -> Result<(), Failure> {
+        if let Some(peer) = peer {
+            let report = self.send("the peer", Traffic { address: peer.http_addr(), ..traffic })?;
+            self.figures.note_peer(figure, report.rate);
+        }
+        Ok(())
     }
 
     fn doubt_errors(&mut self, what: &str, report: &LoadReport) {

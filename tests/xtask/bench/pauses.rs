@@ -1,0 +1,136 @@
+//! How long writes wait while a node does something else, beside what a plain sync takes on the same disk.
+//!
+//! Each row changes a random page of an index, so checkpoints run all the time.
+
+use std::{
+    fs,
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::Duration,
+};
+
+use rq_tests::{Node, Request};
+
+use super::{
+    Bench, data, disk::Disk, programs::discard, samples::median, steady::Load, table::Table,
+};
+use crate::{failure::Failure, output};
+
+const STEADY: &str = "-c 16 --rate 500";
+/// The time between two syncs of the disk.
+const DISK_PAUSE: Duration = Duration::from_millis(5);
+const SECOND: Duration = Duration::from_secs(1);
+/// Reads the whole table.
+const LONG_READ: &str = "/db/query?q=SELECT%20max(note)%20FROM%20t";
+/// What is shown of the report of `rqctl bench`.
+const FIGURES: [&str; 5] = [
+    "/per_second",
+    "/latency_ms/p50",
+    "/latency_ms/p99",
+    "/latency_ms/p99.9",
+    "/latency_ms/longest",
+];
+
+/// What is done again and again beside the writes.
+type Work<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
+
+/// Measures with a database of so many megabytes.
+pub(super) fn measure(bench: &Bench, megabytes: u64) -> Result<(), Failure> {
+    let disk = Disk::prepare(&bench.directory.join("zeros"))
+        .map_err(Failure::system("a file to overwrite"))?;
+    let idle = longest_sync(bench, &disk)?;
+    output::line(&format!("longest sync of the idle disk: {idle:.1} ms\n"));
+    let node = data::filled(bench, megabytes);
+    snapshot(&node)?;
+    output::line(&cases(bench, &disk, &node, "one node")?);
+    let _others = ["second", "third"].map(|name| join(bench, &node, name, true));
+    output::line(&cases(bench, &disk, &node, "three nodes")?);
+    Ok(())
+}
+
+/// Measures each case in turn, and returns a table of the medians.
+fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String, Failure> {
+    let (load, address) = (Load::inserts(bench, "t")?, node.http_addr());
+    let nothing = || {
+        thread::sleep(SECOND);
+        Ok(())
+    };
+    let cases: [(&str, &str, Work<'_>); 6] = [
+        ("checkpoints alone", STEADY, &nothing),
+        ("a snapshot each second", STEADY, &|| snapshot(node).and_then(|()| nothing())),
+        ("long reads", STEADY, &|| discard(address, LONG_READ)),
+        ("backups", STEADY, &|| discard(address, "/db/backup")),
+        ("64 connections at full speed", "-c 64", &nothing),
+        ("nodes join", STEADY, &|| join_and_leave(bench, node)),
+    ];
+    let mut found = cases.map(|_| Vec::new());
+    for _ in 0..bench.extent.rounds {
+        for ((name, flags, work), found) in cases.iter().zip(&mut found) {
+            // What this program has written and removed is no work of the node.
+            drop(fs::remove_dir_all(bench.directory.join("guests")));
+            rustix::fs::sync();
+            let is_over = AtomicBool::new(false);
+            let (report, sync, worked) = thread::scope(|scope| {
+                let working = scope.spawn(|| {
+                    while !is_over.load(Ordering::Relaxed) {
+                        work()?;
+                    }
+                    Ok::<_, Failure>(())
+                });
+                let syncing = scope.spawn(|| longest_sync(bench, disk));
+                let report = load.send(address, flags, bench.extent.pause_seconds);
+                is_over.store(true, Ordering::Relaxed);
+                (report, syncing.join().expect("it ends"), working.join().expect("it ends"))
+            });
+            let report = worked.and(report)?;
+            if let Some(failure) = report["first_failure"].as_str() {
+                return Err(Failure::program(*name, failure));
+            }
+            let figure =
+                |name| report.pointer(name).and_then(serde_json::Value::as_f64).unwrap_or(f64::NAN);
+            let row: Vec<f64> = FIGURES.into_iter().map(figure).chain([sync?]).collect();
+            output::note(&format!("{title}, {name}: {row:.1?}"));
+            found.push(row);
+        }
+    }
+    let mut table =
+        Table::new(&[title, "per s", "p50 ms", "p99", "p99.9", "longest", "longest plain sync"]);
+    for ((name, ..), rows) in cases.iter().zip(found) {
+        let cell = |column: usize| format!("{:.1}", median(rows.iter().map(|row| row[column])));
+        table.push([(*name).to_owned()].into_iter().chain((0..=FIGURES.len()).map(cell)).collect());
+    }
+    Ok(table.render() + "\n")
+}
+
+/// In milliseconds.
+fn longest_sync(bench: &Bench, disk: &Disk) -> Result<f64, Failure> {
+    let report = disk.measure(Duration::from_secs(bench.extent.pause_seconds), DISK_PAUSE);
+    Ok(report.map_err(Failure::system("overwriting a file"))?.longest_us / 1000.0)
+}
+
+/// Also purges the log, so that a new node is sent the database.
+fn snapshot(node: &Node) -> Result<(), Failure> {
+    expect_success(node, &Request::post("/snapshot?trailing_logs=100", ""))
+}
+
+fn join(bench: &Bench, leader: &Node, name: &str, votes: bool) -> Node {
+    let flags = [
+        format!("-node-id={name}"),
+        format!("-join={}", leader.raft_addr()),
+        format!("-raft-non-voter={}", !votes),
+    ];
+    let builder = Node::builder().program(&bench.programs.rqd).flags(flags);
+    builder.directory(&bench.directory.join(name)).start()
+}
+
+fn join_and_leave(bench: &Bench, leader: &Node) -> Result<(), Failure> {
+    let number = fs::read_dir(bench.directory.join("guests")).map_or(0, Iterator::count);
+    let name = format!("guests/{number}");
+    drop(join(bench, leader, &name, false));
+    expect_success(leader, &Request::new("DELETE", "/remove", format!(r#"{{"id":"{name}"}}"#)))
+}
+
+fn expect_success(node: &Node, request: &Request) -> Result<(), Failure> {
+    let answer = node.request(request);
+    if answer.status < 300 { Ok(()) } else { Err(Failure::program(&request.target, answer.text())) }
+}
