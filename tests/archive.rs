@@ -2,6 +2,8 @@
 
 use std::{
     env, fs,
+    os::unix::fs::{DirBuilderExt as _, FileExt as _},
+    panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     process::Command,
     thread,
@@ -292,6 +294,73 @@ fn an_idle_node_notices_what_others_do_to_its_file_and_its_archive() {
     let next = archiving(url).flags(["-restore-from", url]).start();
     assert_eq!(next.value("SELECT length(t.a) FROM t, u"), 2_000_000);
     wait(|| status(&node)["error"].to_string().contains("it is the archive of cluster"));
+}
+
+#[test]
+fn google_and_azure_keep_archives_and_fence_former_writers() {
+    buckets::with_google_and_azure(|bucket, environment| {
+        let url = &format!("{bucket}/db");
+        let start = |builder: NodeBuilder| {
+            environment
+                .iter()
+                .fold(builder, |builder, (name, value)| builder.variable(name, value))
+                .start()
+        };
+        let first = start(archiving(url));
+        // Long enough for an upload in parts.
+        write(&first, "CREATE TABLE t (a, b); INSERT INTO t VALUES (0, randomblob(9000000))");
+        write(&first, "CREATE TABLE u AS SELECT 'first' AS a");
+        let second =
+            start(archiving(url).flags(["-restore-from", url, "-archive-proof-interval", "2s"]));
+        let index = write(&second, "UPDATE u SET a = a || ', second'");
+        first.execute(r#"["UPDATE u SET a = 'fenced'"]"#);
+        wait(|| status(&first)["error"].to_string().contains("it is the archive of cluster"));
+        wait(|| status(&second)["proof"]["txid"].as_u64() >= Some(1_000_000_000 + index));
+        let far = start(Node::builder().flags(["-follow-archive", url]));
+        assert_eq!(
+            far.rows("SELECT u.a, length(b) FROM u, t"),
+            [json!(["first, second", 9_000_000])]
+        );
+    });
+}
+
+#[test]
+fn interrupted_restores_into_a_node_or_a_cluster_go_on() {
+    let (folder, temporary) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let url = folder.path().to_str().unwrap();
+    let mut source = Node::start();
+    source.execute(r#"["CREATE TABLE t AS SELECT zeroblob(72000000) AS a"]"#);
+    source.restart_with(&["-archive", url]);
+    write(&source, "CREATE TABLE u (a)");
+    source.stop();
+    let (mut new, running) = (Node::start(), Node::builder().flags(["-node-id=1"]).start());
+    let mut catalog = Archive::open(url).unwrap().catalog().unwrap();
+    let plan = catalog.plan(At::Latest).unwrap();
+    let (txid, time) = (plan.point.txid, plan.point.time.as_millisecond());
+    let places = [
+        new.directory().join("restoring"),
+        temporary.path().join(format!("rqctl-tx{txid}-{time}")),
+    ];
+    for place in &places {
+        fs::DirBuilder::new().mode(0o700).create(place).unwrap();
+        let interrupt = &mut |_| assert!(!place.join("database.partial.json").exists());
+        let restore = || catalog.restore(txid, &place.join("database"), Pace::Fast, interrupt);
+        catch_unwind(AssertUnwindSafe(restore)).unwrap_err();
+    }
+    // A restore that began again would meet this damage.
+    let snapshot = fs::File::options().write(true).open(folder.path().join(&plan.files[0].name));
+    snapshot.unwrap().write_all_at(&[7; 100], 5000).unwrap();
+    rqctl(&format!("archive verify {url}"), 8, "");
+
+    new.restart_with(&["-restore-from", url]);
+    let mut command = Command::new(binaries::rqctl());
+    command.args(["restore", "run", url, "--confirm=1", "--host", running.http_addr()]);
+    let output = command.env("TMPDIR", temporary.path()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    for (node, place) in [new, running].iter().zip(places) {
+        assert_eq!(node.value("SELECT length(a) FROM t"), 72_000_000);
+        assert!(!place.exists());
+    }
 }
 
 #[test]

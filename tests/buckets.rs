@@ -103,8 +103,8 @@ fn a_copy_goes_to_a_bucket_and_comes_back() {
     assert_eq!(node.value("SELECT a FROM t"), json!(7));
 }
 
-#[test]
-fn google_and_azure_keep_copies_too() {
+/// Runs a test with the bucket of each, and the environment that leads to it.
+pub(crate) fn with_google_and_azure(test: impl Fn(&str, &[(&str, &str)])) {
     let runtime = Runtime::new().unwrap();
     let google = runtime.block_on(Server::start_as(Speaks::Google));
     let azure = runtime.block_on(azure_server::serve());
@@ -113,8 +113,6 @@ fn google_and_azure_keep_copies_too() {
     let key = json!({ "type": "service_account", "client_email": "a@example.com",
         "private_key_id": "1", "private_key": PRIVATE_KEY });
     fs::write(&account, key.to_string()).unwrap();
-    let node = Node::start();
-    node.execute(r#"["CREATE TABLE t(a, x)", "INSERT INTO t VALUES(7, randomblob(20000000))"]"#);
     let google = [
         ("GOOGLE_APPLICATION_CREDENTIALS", account.to_str().unwrap()),
         ("GOOGLE_BASE_URL", &google.address),
@@ -124,9 +122,16 @@ fn google_and_azure_keep_copies_too() {
         ("AZURE_STORAGE_ACCOUNT_KEY", azure_server::KEY),
         ("AZURE_STORAGE_ENDPOINT", &azure),
     ];
-    for (folder, environment) in
-        [("gs://backups/daily/", &google[..]), ("az://backups/daily/", &azure)]
-    {
+    test("gs://backups", &google);
+    test("az://backups", &azure);
+}
+
+#[test]
+fn google_and_azure_keep_copies_too() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t(a, x)", "INSERT INTO t VALUES(7, randomblob(20000000))"]"#);
+    with_google_and_azure(|bucket, environment| {
+        let folder = &format!("{bucket}/daily/");
         let run = |words: &[&str]| end(command(&node, words, environment));
         let copy = format!("{folder}copy.sqlite");
         let (code, said) = run(&["backup", "create", &copy]);
@@ -145,7 +150,7 @@ fn google_and_azure_keep_copies_too() {
         let (code, said) = run(&["backup", "prune", folder, "--keep-last", "1", "--yes"]);
         assert_eq!(code, 0, "{said}");
         assert_eq!(run(&["backup", "show", &copy]).0, 9);
-    }
+    });
 }
 
 #[test]

@@ -50,7 +50,10 @@ pub(super) async fn from_archive(
     config: &Config,
     node: &Node,
 ) -> Result<Option<Restore>, String> {
+    // Unlike `scratch/` it outlives a restart, so that an interrupted restore goes on.
+    let folder = node.status().directory.join("restoring");
     let skip = |reason| {
+        drop(fs::remove_dir_all(&folder));
         tracing::info!(component = "archive", "{reason}: -restore-from is skipped");
         node.set_awaits_beginning(false);
         Ok(None)
@@ -60,7 +63,9 @@ pub(super) async fn from_archive(
     }
     let is_own =
         config.archive.write.as_ref().is_some_and(|own| own.to_string() == archive.to_string());
-    let (source, at, file) = (archive.clone(), config.archive.at, node.scratch_file());
+    let failed = |error| format!("failed to restore into {}: {error}", folder.display());
+    fs::create_dir_all(&folder).map_err(failed)?;
+    let (source, at, path) = (archive.clone(), config.archive.at, folder.join("database"));
     let restoring = tokio::task::spawn_blocking(move || {
         let mut catalog = source.catalog()?;
         let plan = catalog.plan(at.unwrap_or_default())?;
@@ -69,11 +74,17 @@ pub(super) async fn from_archive(
             component = "archive",
             "restoring {point} from {source}: {bytes} bytes to fetch"
         );
-        catalog.restore(point.txid, file.path(), Pace::Fast, &mut drop)?;
-        Ok(Restore { file, goes_on: false, continues: is_own.then(|| Box::new(catalog)) })
+        catalog.restore(point.txid, &path, Pace::Fast, &mut drop)?;
+        Ok((catalog, path))
     });
     match restoring.await.map_err(|error| error.to_string())? {
-        Ok(restore) => Ok(Some(restore)),
+        Ok((catalog, path)) => {
+            let file = node.scratch_file();
+            fs::rename(path, file.path())
+                .and_then(|()| fs::remove_dir_all(&folder))
+                .map_err(failed)?;
+            Ok(Some(Restore { file, goes_on: false, continues: is_own.then(|| Box::new(catalog)) }))
+        }
         // The same flags serve the very first start.
         Err(rq_archive::Error::Empty) if is_own && at.is_none() => skip("nothing is archived yet"),
         Err(error) => Err(format!("failed to restore from {archive}: {error}")),

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     sync::{Arc, Mutex},
 };
 
@@ -61,7 +62,14 @@ async fn answer(
     let mut container = container.lock().unwrap();
     let Container { blocks, blobs } = &mut *container;
     let mut response = Response::new(Full::default());
-    response.headers_mut().insert("etag", HeaderValue::from_static("\"1\""));
+    if head.headers.contains_key("if-none-match") && blobs.contains_key(&name) {
+        *response.status_mut() = StatusCode::CONFLICT;
+        return Ok(response);
+    }
+    if head.headers.get("if-match").is_some_and(|expected| expected != tag(blobs.get(&name))) {
+        *response.status_mut() = StatusCode::PRECONDITION_FAILED;
+        return Ok(response);
+    }
     let modified = HeaderValue::from_static("Fri, 02 Jan 2026 03:04:05 GMT");
     response.headers_mut().insert("last-modified", modified);
     let block = query.split('&').find_map(|pair| pair.strip_prefix("blockid="));
@@ -72,7 +80,7 @@ async fn answer(
             *response.status_mut() = StatusCode::CREATED;
         }
         (&Method::PUT, None) if !query.contains("comp=blocklist") => {
-            blobs.insert(name, (body, None));
+            blobs.insert(name.clone(), (body, None));
             *response.status_mut() = StatusCode::CREATED;
         }
         (&Method::PUT, None) => {
@@ -80,11 +88,11 @@ async fn answer(
             let ids = list.split("Uncommitted>").skip(1).step_by(2);
             let content: Vec<u8> =
                 ids.flat_map(|id| blocks[id.trim_end_matches("</")].to_vec()).collect();
-            blobs.insert(name, (content.into(), head.headers.get(ID).cloned()));
+            blobs.insert(name.clone(), (content.into(), head.headers.get(ID).cloned()));
             *response.status_mut() = StatusCode::CREATED;
         }
         (&Method::GET, None) if query.contains("comp=list") => {
-            *response.body_mut() = list(blobs).into();
+            *response.body_mut() = list(blobs, query).into();
         }
         (&Method::POST, None) => {
             assert!(query.contains("comp=batch"), "{query}");
@@ -100,14 +108,36 @@ async fn answer(
                 if let Some(id) = id {
                     response.headers_mut().insert(ID, id.clone());
                 }
+                let content = cut(content, head.headers.get("range"), &mut response);
                 response.headers_mut().insert("content-length", content.len().into());
                 if head.method == Method::GET {
-                    *response.body_mut() = Full::new(content.clone());
+                    *response.body_mut() = Full::new(content);
                 }
             }
         },
     }
+    response.headers_mut().insert("etag", tag(blobs.get(&name)));
     Ok(response)
+}
+
+fn tag(blob: Option<&Blob>) -> HeaderValue {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(blob).into()
+}
+
+/// The part of a blob that a request asks for.
+fn cut(
+    content: &Bytes,
+    range: Option<&HeaderValue>,
+    response: &mut Response<Full<Bytes>>,
+) -> Bytes {
+    let Some(range) = range else { return content.clone() };
+    let (first, last) = range.to_str().unwrap()["bytes=".len()..].split_once('-').unwrap();
+    let (first, last): (usize, usize) = (first.parse().unwrap(), last.parse().unwrap());
+    let last = last.min(content.len() - 1);
+    *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+    let range = format!("bytes {first}-{last}/{}", content.len());
+    response.headers_mut().insert("content-range", range.try_into().unwrap());
+    content.slice(first..=last)
 }
 
 /// Does the requests in a batch, each of which deletes a blob.
@@ -124,7 +154,13 @@ fn delete(blobs: &mut BTreeMap<String, Blob>, batch: &str) -> String {
     answers + "--part--\r\n"
 }
 
-fn list(blobs: &BTreeMap<String, Blob>) -> String {
+fn list(blobs: &BTreeMap<String, Blob>, query: &str) -> String {
+    let prefix = query.split('&').find_map(|pair| pair.strip_prefix("prefix="));
+    let prefix = prefix.unwrap_or_default().replace("%2F", "/");
+    let is_listed = |name: &str| {
+        name.strip_prefix(&prefix)
+            .is_some_and(|rest| !(query.contains("delimiter=") && rest.contains('/')))
+    };
     let blob = |(name, (content, _)): (&String, &Blob)| {
         format!(
             "<Blob><Name>{name}</Name><Properties><Last-Modified>Fri, 02 Jan 2026 03:04:05 GMT</Last-Modified>\
@@ -132,6 +168,6 @@ fn list(blobs: &BTreeMap<String, Blob>) -> String {
             content.len()
         )
     };
-    let blobs: String = blobs.iter().map(blob).collect();
+    let blobs: String = blobs.iter().filter(|(name, _)| is_listed(name)).map(blob).collect();
     format!("<EnumerationResults><Blobs>{blobs}</Blobs><NextMarker /></EnumerationResults>")
 }

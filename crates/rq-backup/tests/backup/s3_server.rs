@@ -1,14 +1,15 @@
 //! An S3 server on 127.0.0.1 that checks signatures and keeps objects in a folder, with faults on demand.
 
 use std::{
-    collections::VecDeque,
+    collections::{HashMap, VecDeque},
     fs,
     io::ErrorKind,
     path::PathBuf,
     sync::{Arc, Mutex},
+    time::{Duration, Instant},
 };
 
-use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo},
@@ -26,7 +27,7 @@ use tokio::{net::TcpListener, task::JoinHandle};
 pub(crate) const KEY_ID: &str = "key-of-the-test";
 pub(crate) const SECRET: &str = "secret+of/the=test";
 
-/// Whose words the server understands. Google's are Amazon's but for the proof of who asks and the names of headers.
+/// Whose words the server understands. Google's are Amazon's but for authentication, the names of headers, and conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Speaks {
     Amazon,
@@ -57,6 +58,8 @@ type Planned = (&'static str, &'static str, Fault);
 struct Shared {
     planned: Mutex<VecDeque<Planned>>,
     seen: Mutex<Vec<String>>,
+    /// For Google: the generation of each object, and when it was written.
+    generations: tokio::sync::Mutex<HashMap<String, (u64, Instant)>>,
 }
 
 pub(crate) struct Server {
@@ -169,21 +172,51 @@ async fn answer(
         Some(Fault::Misdated) => misdate(request.headers_mut()),
         Some(Fault::Altered) | None => {}
     }
-    if speaks == Speaks::Google {
-        let token = request.headers_mut().remove("authorization");
-        assert!(token.is_some_and(|token| token.as_bytes().starts_with(b"Bearer ey")));
-        rename(request.headers_mut(), "x-goog-meta-", "x-amz-meta-");
-    }
-    let mut response = hyper::service::Service::call(&service, request).await?;
-    if speaks == Speaks::Google {
-        rename(response.headers_mut(), "x-amz-meta-", "x-goog-meta-");
-    }
+    let response = match speaks {
+        Speaks::Amazon => hyper::service::Service::call(&service, request).await?,
+        Speaks::Google => as_google(&service, &shared, request).await?,
+    };
     if !matches!(fault, Some(Fault::Altered)) {
         return Ok(response);
     }
     let (parts, _) = response.into_parts();
     let length = parts.headers["content-length"].to_str().unwrap().parse().unwrap();
     Ok(Response::from_parts(parts, vec![0; length].into()))
+}
+
+/// Google's conditions name generations, and it replaces an object at most once a second.
+async fn as_google(
+    service: &S3Service,
+    shared: &Shared,
+    mut request: Request<Incoming>,
+) -> Result<Response<Body>, HttpError> {
+    let token = request.headers_mut().remove("authorization");
+    assert!(token.is_some_and(|token| token.as_bytes().starts_with(b"Bearer ey")));
+    rename(request.headers_mut(), "x-goog-meta-", "x-amz-meta-");
+    let (name, method) = (request.uri().path().to_owned(), request.method().clone());
+    let is_of_upload = request.uri().query().is_some_and(|query| query.contains("uploadId"));
+    let mut generations = shared.generations.lock().await;
+    let (generation, written) = generations.get(&name).copied().unzip();
+    let generation = generation.unwrap_or(0);
+    if method == if is_of_upload { Method::POST } else { Method::PUT } {
+        let refusal = |status| Ok(Response::builder().status(status).body(Body::empty()).unwrap());
+        let expected = request.headers().get("x-goog-if-generation-match");
+        if expected.is_some_and(|expected| *expected != generation.to_string()) {
+            return refusal(StatusCode::PRECONDITION_FAILED);
+        }
+        if written.is_some_and(|written| written.elapsed() < Duration::from_secs(1)) {
+            return refusal(StatusCode::TOO_MANY_REQUESTS);
+        }
+        generations.insert(name.clone(), (generation + 1, Instant::now()));
+    } else if method == Method::DELETE && !is_of_upload {
+        generations.remove(&name);
+    }
+    let mut response = hyper::service::Service::call(service, request).await?;
+    rename(response.headers_mut(), "x-amz-meta-", "x-goog-meta-");
+    if let Some((generation, _)) = generations.get(&name) {
+        response.headers_mut().insert("x-goog-generation", (*generation).into());
+    }
+    Ok(response)
 }
 
 /// Moves the time of a request to the end of its day that is farther away.

@@ -1,6 +1,10 @@
 //! `restore plan`, `restore run` and `backup drill` with an archive as their source.
 
-use std::path::{Path, PathBuf};
+use std::{
+    env, fs,
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
+    path::{Path, PathBuf},
+};
 
 use rq_api::status::friendly_bytes;
 use rq_archive::{At, Catalog, Pace, Plan};
@@ -91,9 +95,36 @@ impl Chosen {
         let reader = Box::new(std::io::empty());
         let announced =
             Source { reader, kind: Kind::Sqlite, length, name: self.name(), is_empty: false, time };
-        // The file stays readable when its folder is gone.
-        let fetch = async |_| Source::examine(&self.fetch(context).await?.1, None);
-        replace::restore_later(context, announced, fetch).await
+        replace::restore_later(context, announced, async |_| self.fetch_resuming(context).await)
+            .await
+    }
+
+    /// Restores it into a temporary folder that is named after the point, so that an interrupted run can go on.
+    async fn fetch_resuming(&self, context: &Context) -> Result<Source, Failure> {
+        let (txid, time) = (self.plan.point.txid, self.plan.point.time.as_millisecond());
+        let folder = env::temp_dir().join(format!("rqctl-tx{txid}-{time}"));
+        drop(fs::DirBuilder::new().mode(0o700).create(&folder));
+        // Others can guess the name.
+        let is_private = fs::symlink_metadata(&folder).is_ok_and(|found| {
+            found.is_dir()
+                && found.mode() & 0o777 == 0o700
+                && found.uid() == rustix::process::geteuid().as_raw()
+        });
+        if !is_private {
+            return Source::examine(&self.fetch(context).await?.1, None);
+        }
+        let file = folder.join("database");
+        let restored = unless_stopped(self.restore(context, &file), "nothing was changed").await;
+        let source = restored.and_then(|()| Source::examine(&file, None));
+        // An open file stays readable without its name.
+        drop(fs::remove_file(&file));
+        if fs::remove_dir(&folder).is_err() && source.is_err() {
+            let folder = folder.display();
+            rq_terminal::terminal::warn(&format!(
+                "{folder} keeps what was fetched: run it again with --at tx{txid} to go on, or remove it"
+            ));
+        }
+        source
     }
 
     /// Restores it into a temporary folder.
