@@ -168,7 +168,11 @@ fn arrows_only_point_down() {
         let inner: Vec<_> =
             dependencies(ours[name]).into_iter().filter(|name| known.contains(name)).collect();
         for dependency in inner {
-            assert!(allowed.contains(&dependency), "{name} may not depend on {dependency}");
+            // A crate depends on itself to switch a feature on for its own tests.
+            assert!(
+                dependency == *name || allowed.contains(&dependency),
+                "{name} may not depend on {dependency}"
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 //! system.
 //!
 //! All code here that must survive a power cut reaches the disk through these traits, so that a
-//! test can stop the world at any operation ([`FaultFiles`](crate::FaultFiles)). Files are created
+//! test can stop the world at any operation (`FaultFiles`). Files are created
 //! with mode 0600 and directories with 0700. Nothing here retries, buffers or syncs by itself: a
 //! write is durable only after [`File::sync_data`], a name only after
 //! [`Files::sync_directory`].

@@ -41,7 +41,7 @@
 //!
 //! # Where to find what
 //!
-//! - [`Files`] and [`File`] are the interface to the disk; [`FaultFiles`] injects faults for tests.
+//! - [`Files`] and [`File`] are the interface to the disk; `FaultFiles` (feature `testing`) injects faults.
 //! - [`Log`] is the log with vote and purge marker. Its formats are described in `log/record.rs`,
 //!   `log/segment.rs` and `log/state.rs`, the repair after a crash in `log/repair.rs`.
 //! - [`DataDirectory`] is the lock, the identity and the layout of a node's directory. [`Look`] reads one without
@@ -51,6 +51,7 @@
 
 mod files;
 
+#[cfg(feature = "testing")]
 mod faults;
 
 mod log;
@@ -66,13 +67,16 @@ mod testing;
 
 pub use crate::{
     error::{Error, Found},
-    faults::{FaultFiles, FaultHook, Operation, OperationKind, Verdict},
     files::{DirectoryEntry, File, Files, RealFiles, read_small, replace_small},
     identity::{DIRECTORY_FORMAT, DataDirectory, Doubt, Identity, NodeIdentity},
     log::{
         Completion, Defect, Execution, Health, Log, LogOptions, LogState, Position,
         RECORD_BYTES_MAX, RECORD_HEADER_BYTES, Record, Recovery, Room, Salts, TornTail, Vote,
-        decode_records,
     },
     look::{Look, UntouchedFiles},
+};
+#[cfg(feature = "testing")]
+pub use crate::{
+    faults::{FaultFiles, FaultHook, Operation, OperationKind, Verdict},
+    log::decode_records,
 };

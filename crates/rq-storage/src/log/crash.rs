@@ -127,8 +127,7 @@ impl Life<'_> {
         match step {
             Step::Append(records) => self.log.append(records, done),
             Step::Truncate(after) => self.log.truncate_after(after, done),
-            Step::Purge(upto) => self.log.purge(upto, done),
-            Step::Reset(to) => self.log.reset_to(to, done),
+            Step::Purge(upto) | Step::Reset(upto) => self.log.purge(upto, done),
             Step::Vote(vote) => self.log.save_vote(vote, done),
         }
     }
@@ -149,7 +148,7 @@ impl Life<'_> {
                 Step::Purge(self.now.records[at].position())
             }
             4 if !blocked => {
-                let index = self.now.last().map_or(0, |last| last.index) + self.random.below(9);
+                let index = self.now.last().map_or(0, |last| last.index) + 1 + self.random.below(9);
                 Step::Reset(Position { term: self.term, index })
             }
             5..7 => {
@@ -223,10 +222,7 @@ impl Life<'_> {
                 0 => self.burst(),
                 1 => {
                     self.log.poll();
-                    match self.now.last() {
-                        Some(last) => self.log.save_committed(last),
-                        None => Ok(()),
-                    }
+                    Ok(())
                 }
                 _ => {
                     let step = self.random_step();

@@ -187,7 +187,7 @@ impl Flusher {
     }
 
     fn step(&mut self) -> Result<Step, Error> {
-        if matches!(self.pending[0], Operation::Append(_) | Operation::Committed(_)) {
+        if matches!(self.pending[0], Operation::Append(_)) {
             return self.append_run();
         }
         let operation = self.pending.pop_front().expect("not empty");
@@ -209,7 +209,7 @@ impl Flusher {
                 self.shared.lock().vote = Some(*vote);
                 Ok(())
             }
-            Operation::Append(_) | Operation::Committed(_) => {
+            Operation::Append(_) => {
                 unreachable!("appends are done in runs")
             }
         }
@@ -218,9 +218,7 @@ impl Flusher {
     /// Makes all appends at the front of the queue durable, with as few writes as segments are
     /// touched and one sync for each, then completes them.
     fn append_run(&mut self) -> Result<Step, Error> {
-        let run = |operation: &&Operation| {
-            matches!(operation, Operation::Append(_) | Operation::Committed(_))
-        };
+        let run = |operation: &&Operation| matches!(operation, Operation::Append(_));
         let length = self.pending.iter().take_while(run).count();
         let later = self.pending.split_off(length);
         let mut appends = std::mem::replace(&mut self.pending, later);
@@ -237,13 +235,6 @@ impl Flusher {
     }
 
     fn write_run(&mut self, run: &mut VecDeque<Operation>) -> Result<Step, Error> {
-        let committed = run.iter().rev().find_map(|operation| match operation {
-            Operation::Committed(committed) => Some(*committed),
-            _ => None,
-        });
-        if let Some(committed) = committed {
-            self.state_file.save_committed(committed)?;
-        }
         loop {
             let Some(next) = self.write_batch(run)? else { return Ok(Step::Done) };
             if self.begin_segment(&next)? == Step::NoSpace {

@@ -40,6 +40,8 @@ use std::{
 };
 
 use self::segment::HEADER_BYTES;
+#[cfg(feature = "testing")]
+pub use self::segment::decode_records;
 use self::{
     driver::Driver,
     flusher::Flusher,
@@ -49,7 +51,6 @@ use self::{
 pub use self::{
     driver::Execution,
     record::{Defect, Position, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, Record},
-    segment::decode_records,
     state::Vote,
 };
 use crate::{Error, files::Files};
@@ -256,13 +257,6 @@ impl Log {
             flushes: 0,
             segments,
             vote: opened.state_file.vote(),
-            // After a crash the noted position may be beyond the last record: other nodes may have committed records
-            // before they were durable here.
-            committed: opened.state_file.committed().filter(|committed| {
-                recovery.last.is_some_and(|last| {
-                    committed.index <= last.index && committed.term <= last.term
-                })
-            }),
         }));
         let preparer = Arc::new(Preparer::new(
             Arc::clone(&files),
@@ -313,29 +307,22 @@ impl Log {
     }
 
     /// Removes all records up to `upto` and frees the disk space of whole segments. The snapshot that
-    /// replaces them must already be durable. If `upto` is beyond the last record, this is the same as
-    /// [`reset_to`](Self::reset_to).
+    /// replaces them must already be durable. If `upto` is beyond the last record, all records are removed, and the log
+    /// continues after `upto`.
     pub fn purge(&self, upto: Position, done: Completion) -> Result<(), Error> {
         self.inner.shared.lock().purge(upto, done)?;
         self.kick();
         Ok(())
     }
 
-    /// Removes all records, because a snapshot has replaced them. The log continues after `purged`.
-    pub fn reset_to(&self, purged: Position, done: Completion) -> Result<(), Error> {
-        self.inner.shared.lock().reset(purged, done)?;
-        self.kick();
-        Ok(())
-    }
-
     /// Stores the vote, in the order of the other calls. It must not be answered before `done`.
     pub fn save_vote(&self, vote: Vote, done: Completion) -> Result<(), Error> {
-        self.enqueue(Operation::Vote { vote, done })
-    }
-
-    /// Notes how far the log is committed. This is only a hint: it is written with the next batch, but not waited for.
-    pub fn save_committed(&self, committed: Position) -> Result<(), Error> {
-        self.enqueue(Operation::Committed(committed))
+        let mut state = self.inner.shared.lock();
+        state.check_usable()?;
+        state.queue.push_back(Operation::Vote { vote, done });
+        drop(state);
+        self.kick();
+        Ok(())
     }
 
     /// Reads the records of a range, as far as the log holds them, in order and without gaps.
@@ -376,11 +363,6 @@ impl Log {
     /// Returns the newest durable vote.
     pub fn vote(&self) -> Option<Vote> {
         self.inner.shared.lock().vote
-    }
-
-    /// Returns the newest noted committed position; after opening never beyond the last record.
-    pub fn committed(&self) -> Option<Position> {
-        self.inner.shared.lock().committed
     }
 
     /// Returns whether the log can do its work.
@@ -428,7 +410,8 @@ impl Log {
         }
     }
 
-    /// Returns the bytes of records that are not durable yet, for backpressure.
+    /// Returns the bytes of records that are not durable yet.
+    #[cfg(feature = "testing")]
     pub fn unflushed_bytes(&self) -> u64 {
         self.inner.shared.lock().unflushed_bytes
     }
@@ -447,19 +430,6 @@ impl Log {
     /// waits for disk space fails with [`Error::Closed`], as does every later change.
     pub fn close(&self) {
         self.inner.driver.stop(&self.inner.shared, &self.inner.preparer);
-    }
-
-    fn enqueue(&self, operation: Operation) -> Result<(), Error> {
-        {
-            let mut state = self.inner.shared.lock();
-            state.check_usable()?;
-            if let Operation::Committed(committed) = operation {
-                state.committed = Some(committed);
-            }
-            state.queue.push_back(operation);
-        }
-        self.kick();
-        Ok(())
     }
 
     fn kick(&self) {

@@ -27,8 +27,9 @@
 
 use std::path::{Path, PathBuf};
 
-use super::record::{self, Defect, Position, RECORD_HEADER_BYTES, Record, read_u32, read_u64};
-use crate::Error;
+use super::record::{self, Defect, Position, RECORD_HEADER_BYTES, read_u32, read_u64};
+#[cfg(feature = "testing")]
+use crate::{Error, Record};
 
 /// Bytes of a segment before its first record.
 pub(super) const HEADER_BYTES: usize = 4096;
@@ -280,6 +281,7 @@ fn zeros(bytes: &[u8]) -> bool {
 ///
 /// Returns the records before the first bad one. Never panics, whatever the bytes; meant for fuzz
 /// targets and for tools that look at a stopped node's files.
+#[cfg(feature = "testing")]
 pub fn decode_records(segment: &[u8]) -> Result<Vec<Record>, Error> {
     let name = Path::new("segment");
     match examine(segment, None) {
@@ -298,6 +300,7 @@ pub fn decode_records(segment: &[u8]) -> Result<Vec<Record>, Error> {
     }
 }
 
+#[cfg(feature = "testing")]
 fn records_of(segment: &[u8], scan: &Scan) -> Vec<Record> {
     let mut records = Vec::new();
     let mut offset = HEADER_BYTES;

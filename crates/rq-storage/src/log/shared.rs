@@ -65,7 +65,6 @@ pub(super) struct State {
 
     pub(super) segments: Vec<SegmentView>,
     pub(super) vote: Option<Vote>,
-    pub(super) committed: Option<Position>,
 }
 
 /// A segment's synced records, as a reader needs them.
@@ -98,7 +97,6 @@ pub(super) enum Operation {
     Purge { upto: Position, done: Completion },
     Reset { to: Position, done: Completion },
     Vote { vote: Vote, done: Completion },
-    Committed(Position),
 }
 
 impl std::fmt::Debug for Operation {
@@ -109,7 +107,6 @@ impl std::fmt::Debug for Operation {
             Self::Purge { .. } => "Purge",
             Self::Reset { .. } => "Reset",
             Self::Vote { .. } => "Vote",
-            Self::Committed(_) => "Committed",
         })
     }
 }
@@ -133,7 +130,6 @@ impl Operation {
             | Self::Purge { done, .. }
             | Self::Reset { done, .. }
             | Self::Vote { done, .. } => done(result),
-            Self::Committed(_) => {}
         }
     }
 }
@@ -270,7 +266,7 @@ impl State {
     }
 
     /// Replaces the whole log by a purged position and queues that.
-    pub(super) fn reset(&mut self, to: Position, done: Completion) -> Result<(), Error> {
+    fn reset(&mut self, to: Position, done: Completion) -> Result<(), Error> {
         self.check_usable()?;
         self.purged = Some(to);
         self.last = Some(to);

@@ -1,4 +1,4 @@
-//! The log's state file: vote, purge marker, truncation in progress, committed position.
+//! The log's state file: vote, purge marker, truncation in progress.
 //!
 //! The file `state` stores each of them in a cell. A cell consists of two copies on separate pages, each
 //! with a sequence number and a checksum. A durable cell is written copy by copy, each synced
@@ -14,6 +14,8 @@
 //! page 0          "rqdstate", format (4 bytes), CRC-32C of these 12 bytes
 //! page 1+2c+k     copy k of cell c: CRC-32C of the rest, cell number (4), sequence (8), 5 × 8 bytes
 //! ```
+//!
+//! The fourth cell is reserved.
 
 use std::{
     path::{Path, PathBuf},
@@ -71,7 +73,6 @@ enum Cell {
     Vote,
     Purged,
     Truncation,
-    Committed,
 }
 
 type Words = [u64; WORDS];
@@ -130,10 +131,6 @@ impl StateFile {
         for (cell, current) in unequal {
             state.write_both(cell, current.sequence, &current.words.unwrap_or_default())?;
         }
-        let copies = [0, 1].map(|copy| read_copy(&bytes, Cell::Committed, copy).value());
-        if let Some((sequence, words)) = copies.into_iter().flatten().max() {
-            state.cells[Cell::Committed as usize] = Current { sequence, words: Some(words) };
-        }
         // A killed process may have left these values only in the page cache.
         state.sync()?;
         Ok(Some(state))
@@ -152,11 +149,6 @@ impl StateFile {
     pub(super) fn truncation(&self) -> Option<Truncation> {
         let [running, some, after, ..] = self.words(Cell::Truncation)?;
         (running != 0).then(|| Truncation { after: (some != 0).then_some(after) })
-    }
-
-    pub(super) fn committed(&self) -> Option<Position> {
-        let [term, index, ..] = self.words(Cell::Committed)?;
-        Some(Position { term, index })
     }
 
     /// Stores a vote; durable when this returns.
@@ -183,16 +175,6 @@ impl StateFile {
                 0,
             ],
         )
-    }
-
-    /// Stores the committed position without waiting for the disk. The copies alternate, so that
-    /// one of them survives a torn write; losing both loses only a hint.
-    pub(super) fn save_committed(&mut self, committed: Position) -> Result<(), Error> {
-        let sequence = self.cells[Cell::Committed as usize].sequence + 1;
-        let words = [committed.term, committed.index, 0, 0, 0];
-        self.write(Cell::Committed, sequence % 2, sequence, &words)?;
-        self.cells[Cell::Committed as usize] = Current { sequence, words: Some(words) };
-        Ok(())
     }
 
     fn words(&self, cell: Cell) -> Option<Words> {
@@ -244,15 +226,6 @@ enum Copy {
     Bad,
     /// Sequence and value.
     Good(u64, Words),
-}
-
-impl Copy {
-    fn value(self) -> Option<(u64, Words)> {
-        match self {
-            Self::Bad | Self::Good(NEVER, _) => None,
-            Self::Good(sequence, words) => Some((sequence, words)),
-        }
-    }
 }
 
 fn check_header(path: &Path, bytes: &[u8]) -> Result<(), Error> {
@@ -314,7 +287,6 @@ fn number(cell: Cell) -> u32 {
         Cell::Vote => 0,
         Cell::Purged => 1,
         Cell::Truncation => 2,
-        Cell::Committed => 3,
     }
 }
 

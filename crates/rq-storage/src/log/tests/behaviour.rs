@@ -176,16 +176,12 @@ fn purging_everything_keeps_the_last_position() {
 }
 
 #[test]
-fn purging_beyond_the_end_and_resetting_restart_the_log_there() {
-    for beyond in [true, false] {
+fn purging_beyond_the_end_restarts_the_log_there() {
+    for index in [10, 20] {
         with_log(|log, reopen| {
             log.append(records(0..10, 3, 300), ok()).unwrap();
-            let to = Position { term: 5, index: if beyond { 20 } else { 4 } };
-            if beyond {
-                log.purge(to, ok()).unwrap();
-            } else {
-                log.reset_to(to, ok()).unwrap();
-            }
+            let to = Position { term: 5, index };
+            log.purge(to, ok()).unwrap();
             assert_eq!((log.state().last, log.state().segments), (Some(to), 0));
             let next = to.index + 1;
             assert!(log.append(records(next + 1..next + 2, 5, 10), ok()).is_err());
@@ -218,22 +214,16 @@ fn calls_against_the_rules_change_nothing() {
 }
 
 #[test]
-fn vote_and_committed_position_are_kept() {
+fn the_vote_is_kept() {
     with_log(|log, reopen| {
-        assert_eq!((log.vote(), log.committed()), (None, None));
+        assert_eq!(log.vote(), None);
         log.append(records(0..3, 1, 10), ok()).unwrap();
         for term in 1..5 {
             log.save_vote(Vote { term, node_id: term * 7, committed: term == 4 }, ok()).unwrap();
         }
-        log.save_committed(Position { term: 1, index: 1 }).unwrap();
         drop(log);
         let log = reopen.open();
         assert_eq!(log.vote(), Some(Vote { term: 4, node_id: 28, committed: true }));
-        assert_eq!(log.committed(), Some(Position { term: 1, index: 1 }));
-        log.save_committed(Position { term: 1, index: 2 }).unwrap();
-        log.truncate_after(Some(0), ok()).unwrap();
-        drop(log);
-        assert_eq!(reopen.open().committed(), None, "it is never beyond the last record");
     });
 }
 
@@ -245,7 +235,7 @@ fn foreign_files_are_left_alone() {
             fs::write(reopen.directory.join(name), name).unwrap();
         }
         log.append(records(0..50, 1, 300), ok()).unwrap();
-        log.reset_to(Position { term: 1, index: 90 }, ok()).unwrap();
+        log.purge(Position { term: 1, index: 90 }, ok()).unwrap();
         drop(log);
         drop(reopen.open());
         for name in foreign {
