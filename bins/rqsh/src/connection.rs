@@ -8,7 +8,8 @@ use std::{
 
 use bytes::{Buf as _, Bytes};
 use rq_api::{
-    error::{Code, HEADER, read_header},
+    error::{Code, read_header},
+    headers,
     nodes::{Contact, Node},
     params::Params,
     results::stream::{self, Receiver, Tail},
@@ -25,12 +26,6 @@ use tokio::{
 };
 
 use crate::mistake;
-
-/// The header in which a node says who did what was asked.
-const SERVED_BY: &str = "x-rqlite-served-by";
-
-/// The header in which rq says how fresh a read was.
-const LEVEL: &str = "x-rq-level";
 
 /// How long the members may take to be listed.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -218,10 +213,10 @@ impl Connection {
         let was_interrupted = call.effect == Effect::Write && self.interrupt.send_replace(false);
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let mut answer = Answer {
-            served_by: header(SERVED_BY),
-            level: header(LEVEL),
+            served_by: header(headers::SERVED_BY),
+            level: header(headers::LEVEL),
             was_write: call.effect == Effect::Write,
-            has_infinity: header(HEADER)
+            has_infinity: header(headers::ERROR)
                 .is_some_and(|value| read_header(&value).0 == Some(Code::ValueNotRepresentable)),
             waited: began.elapsed(),
             ..Answer::default()

@@ -7,9 +7,6 @@ use std::fmt;
 
 use rq_sql::ErrorKind;
 
-/// The name of the header that names the first error of an answer.
-pub const HEADER: &str = "X-Rq-Error";
-
 /// What is known about the effect of a request that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome {
@@ -170,7 +167,7 @@ impl Code {
         self.entry().is_retryable
     }
 
-    /// The value of the header [`HEADER`]: `CODE; outcome=not-done` or `CODE; outcome=unknown`.
+    /// The value of the header [`ERROR`](crate::headers::ERROR): `CODE; outcome=not-done` or `CODE; outcome=unknown`.
     pub fn header_value(self) -> String {
         self.header_value_with(self.outcome())
     }
@@ -181,7 +178,7 @@ impl Code {
     }
 }
 
-/// Parses the value of the header [`HEADER`]. An unknown code comes from a newer server; an unknown outcome counts as
+/// Parses the value of the header [`ERROR`](crate::headers::ERROR). An unknown code comes from a newer server; an unknown outcome counts as
 /// [`Outcome::Unknown`].
 pub fn read_header(value: &str) -> (Option<Code>, Outcome) {
     let (name, rest) = value.split_once(';').unwrap_or((value, ""));

@@ -12,6 +12,7 @@
 
 mod json;
 
+pub mod headers;
 pub mod paths;
 
 pub mod params;

@@ -72,7 +72,7 @@ impl Direct {
         Ok(format!("POST {}{query} HTTP/1.1\r\n{}", url.path(), self.headers))
     }
 
-    /// The error that an answer stands for. `named` is its header [`HEADER`](rq_api::error::HEADER).
+    /// The error that an answer stands for. `named` is its header [`ERROR`](rq_api::headers::ERROR).
     pub fn refusal(
         &self,
         effect: Effect,

@@ -6,6 +6,7 @@ use reqwest::{
     Url,
     header::{CONTENT_TYPE, LOCATION},
 };
+use rq_api::headers;
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
@@ -19,9 +20,6 @@ use crate::{
 
 /// How many redirects are followed for one request.
 const REDIRECTS_MAX: usize = 5;
-
-/// The header that asks rq for codes of failed statements. Others pass over it.
-const STRICT: &str = "x-rq-strict";
 
 /// Why a host gave no answer.
 pub(crate) enum Failure {
@@ -111,7 +109,8 @@ async fn send(
     deadline: Option<Deadline>,
 ) -> Result<reqwest::Response, Failure> {
     let progress = Progress::new(&request.body);
-    let mut builder = client.http.request(request.method.clone(), url.clone()).header(STRICT, "1");
+    let mut builder =
+        client.http.request(request.method.clone(), url.clone()).header(headers::STRICT, "1");
     if let Some(credentials) = &client.options.credentials {
         builder = builder.basic_auth(&credentials.user, Some(&credentials.password));
     }

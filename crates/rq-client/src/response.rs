@@ -7,19 +7,14 @@ use reqwest::{
     StatusCode,
     header::{CONTENT_TYPE, HeaderMap},
 };
-use rq_api::error::{Code, HEADER, Outcome, read_header};
+use rq_api::error::{Code, Outcome, read_header};
+use rq_api::headers;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{Effect, Error, Host, error::seconds, options::Deadline};
 
 /// The most bytes of an answer that is taken as a whole. Backups are streamed.
 const WHOLE_BYTES_MAX: usize = 1 << 30;
-
-/// The header in which every node says its version.
-const VERSION: &str = "x-rqlite-version";
-
-/// The header in which rq says more about a refusal.
-const DETAIL: &str = "x-rq-detail";
 
 /// The most bytes that are read of the text of a refusal; what follows is left out.
 const REFUSAL_BYTES_MAX: usize = 64 << 10;
@@ -117,7 +112,7 @@ impl Response {
 
     /// Whether the answer comes from a node of rq or rqlite, and not from something in between.
     pub(crate) fn is_rq(&self) -> bool {
-        self.headers().contains_key(HEADER) || self.headers().contains_key(VERSION)
+        self.headers().contains_key(headers::ERROR) || self.headers().contains_key(headers::VERSION)
     }
 
     /// Whether something in between says that it reaches no node.
@@ -172,7 +167,7 @@ impl Response {
 
     /// What the header of rq says about a failure.
     fn named(&self) -> Option<(Option<Code>, Outcome)> {
-        self.headers().get(HEADER)?.to_str().ok().map(read_header)
+        self.headers().get(headers::ERROR)?.to_str().ok().map(read_header)
     }
 
     /// Reads the text of a refusal, as far as it comes.
@@ -208,7 +203,9 @@ impl Response {
                 (None, status) => format!("refused with status {status}"),
             };
         }
-        if let Some(detail) = self.headers().get(DETAIL).and_then(|detail| detail.to_str().ok()) {
+        if let Some(detail) =
+            self.headers().get(headers::DETAIL).and_then(|detail| detail.to_str().ok())
+        {
             message = format!("{message} ({detail})");
         }
         self.failure(message)

@@ -15,13 +15,13 @@ use crate::{
     routes::{JSON, TEXT},
 };
 
-const X_RQLITE_VERSION: HeaderName = HeaderName::from_static("x-rqlite-version");
-const X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static("x-rqlite-served-by");
-pub(crate) const X_RQ_ERROR: HeaderName = HeaderName::from_static("x-rq-error");
-const X_RQ_DETAIL: HeaderName = HeaderName::from_static("x-rq-detail");
-const X_RQ_LEVEL: HeaderName = HeaderName::from_static("x-rq-level");
-const X_RQ_INDEX: HeaderName = HeaderName::from_static("x-rq-index");
-pub(crate) const X_RQ_SHA256: HeaderName = HeaderName::from_static("x-rq-sha256");
+const X_RQLITE_VERSION: HeaderName = HeaderName::from_static(rq_api::headers::VERSION);
+const X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static(rq_api::headers::SERVED_BY);
+pub(crate) const X_RQ_ERROR: HeaderName = HeaderName::from_static(rq_api::headers::ERROR);
+const X_RQ_DETAIL: HeaderName = HeaderName::from_static(rq_api::headers::DETAIL);
+const X_RQ_LEVEL: HeaderName = HeaderName::from_static(rq_api::headers::LEVEL);
+const X_RQ_INDEX: HeaderName = HeaderName::from_static(rq_api::headers::INDEX);
+pub(crate) const X_RQ_SHA256: HeaderName = HeaderName::from_static(rq_api::headers::SHA256);
 
 /// Who did the work of a request, as reported to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]

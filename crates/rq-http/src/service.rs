@@ -375,7 +375,7 @@ impl Call<'_> {
 
     /// Whether the client asked for the strict forms (`X-Rq-Strict: 1`).
     pub(crate) fn is_strict(&self) -> bool {
-        self.head.headers.get("x-rq-strict").is_some_and(|value| value == "1")
+        self.head.headers.get(rq_api::headers::STRICT).is_some_and(|value| value == "1")
     }
 }
 

@@ -1,7 +1,7 @@
 //! The texts that follow the flags in the man page.
 
 /// Headings, and texts whose lines stay as they are.
-pub const MAN_SECTIONS: [(&str, &str); 6] = [
+pub const MAN_SECTIONS: [(&str, &str); 5] = [
     (
         "EXAMPLES",
         "\
@@ -42,13 +42,7 @@ KILL        loses nothing that was acknowledged",
         "\
 0   stopped by TERM or INT; after -version, -h and -inspect
 1   flags that do not go together, a failure at start or later, or a second signal
-2   a flag that is none, a value that is not of its kind, or an error in the program itself",
-    ),
-    (
-        "NOT IN THIS VERSION",
-        "\
-Flags whose help says \"Refused in this version\" are accepted at their default only. Otherwise the node
-says so and does not start.",
+2   an unknown flag, a value of the wrong kind, or an error in the program itself",
     ),
     (
         "SEE ALSO",

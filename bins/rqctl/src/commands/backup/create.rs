@@ -7,6 +7,7 @@ use std::{
 
 use jiff::Timestamp;
 use rq_api::{
+    headers,
     params::{BackupFormat, Compression as Asked, Params},
     paths,
     results::{Cell, StatementResult},
@@ -33,15 +34,6 @@ use crate::{
     signals::unless_stopped,
     target::Target,
 };
-
-/// The header in which rq names the SHA-256 of a copy it knows before.
-const SHA256: &str = "x-rq-sha256";
-
-/// The header in which rq names the last log entry in a copy.
-const INDEX: &str = "x-rq-index";
-
-/// The header in which a node says where the work was done.
-const SERVED_BY: &str = "x-rqlite-served-by";
 
 /// The pause before the first retry. Each is twice as long as the one before.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -329,9 +321,9 @@ impl Told {
     fn read(copy: &Response) -> Self {
         let header = |name| Some(copy.headers().get(name)?.to_str().ok()?.to_owned());
         Self {
-            sha256: header(SHA256),
-            index: header(INDEX).and_then(|index| index.parse().ok()),
-            node: header(SERVED_BY).unwrap_or_else(|| copy.host().to_string()),
+            sha256: header(headers::SHA256),
+            index: header(headers::INDEX).and_then(|index| index.parse().ok()),
+            node: header(headers::SERVED_BY).unwrap_or_else(|| copy.host().to_string()),
         }
     }
 }

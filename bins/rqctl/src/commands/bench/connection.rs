@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_api::error::HEADER;
+use rq_api::headers::ERROR;
 use rq_client::{Client, Direct, Effect, Error, Miss, Request};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -93,7 +93,7 @@ pub(super) struct Plain {
 #[derive(Debug, PartialEq, Eq)]
 struct Head {
     status: u16,
-    /// What its header [`HEADER`] says.
+    /// What its header [`ERROR`] says.
     named: Option<String>,
     /// Whether the connection ends with the answer.
     closes: bool,
@@ -280,7 +280,7 @@ impl Head {
                 head.length = Length::Chunks;
             } else if header.name.eq_ignore_ascii_case("connection") {
                 head.closes |= value().eq_ignore_ascii_case("close");
-            } else if header.name.eq_ignore_ascii_case(HEADER) {
+            } else if header.name.eq_ignore_ascii_case(ERROR) {
                 head.named = Some(value().into_owned());
             }
         }

@@ -1,0 +1,18 @@
+//! The names of the API's own headers, in lower case.
+
+/// The version of the API that the server speaks.
+pub const VERSION: &str = "x-rqlite-version";
+/// The node that ran the request.
+pub const SERVED_BY: &str = "x-rqlite-served-by";
+/// The [code](crate::error::Code) of a failure, and whether the request had an effect.
+pub const ERROR: &str = "x-rq-error";
+/// More about a failure than its body says.
+pub const DETAIL: &str = "x-rq-detail";
+/// The level at which a read was served.
+pub const LEVEL: &str = "x-rq-level";
+/// The last log entry in a backup.
+pub const INDEX: &str = "x-rq-index";
+/// The SHA-256 of a backup; a trailer if it is not known before.
+pub const SHA256: &str = "x-rq-sha256";
+/// With the value 1 in a request, no text is taken for a BLOB, and each failed result has a code.
+pub const STRICT: &str = "x-rq-strict";
