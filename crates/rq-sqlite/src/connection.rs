@@ -23,7 +23,7 @@ use rusqlite::{
 };
 
 use crate::{
-    apply::entry_context::EntryContext,
+    entry_context::EntryContext,
     error::SqliteError,
     extension, functions,
     limits::{BUSY_TIMEOUT, LONGEST_PATTERN, LONGEST_VALUE},

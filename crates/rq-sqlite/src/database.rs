@@ -4,6 +4,8 @@
 //! wherever reads are answered. They share only the file. To close, call [`Writer::close`] and drop the rest. Closing
 //! is quick, as it makes no checkpoint; the next start finds the WAL as it was left.
 
+pub(crate) mod replace;
+
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
     io,
@@ -13,22 +15,21 @@ use std::{
 };
 
 use crate::{
-    apply::entry_context::EntryContext,
     apply::writer::{Writer, WriterOptions, WriterParts},
+    checkpoint::{Checkpointer, WalGauge},
     compile_options, connection,
+    database::replace::Replacer,
+    entry_context::EntryContext,
     error::{LocalError, OpenError, SqliteError, io_error, local_error},
-    file::checkpoint::{Checkpointer, WalGauge},
-    file::disk_full,
     file::header::{Mark, change_counter},
     file::notes::Notes,
     file::pairing,
-    file::replace::Replacer,
     file::state::{self, Found, State, StoredState, table},
-    memory,
+    library::prepare_library,
     options::Options,
-    prng,
     read::readers::Readers,
-    vfs::{Vfs, remote::PageSource},
+    vfs::Vfs,
+    vfs::remote::PageSource,
 };
 
 /// What was found when a database was opened.
@@ -246,20 +247,6 @@ pub(crate) fn noted_state(
 fn rebuilt(writer: &rusqlite::Connection, notes: &Notes) -> Result<Option<u64>, SqliteError> {
     let cookie = writer.pragma_query_value(None, "schema_version", |row| row.get(0))?;
     Ok(notes.rebuilt(cookie, change_counter(writer)?))
-}
-
-/// Sets up what all connections of the process share, once. Must be called before SQLite is used.
-///
-/// # Errors
-/// SQLite was used before: then the random numbers it draws would differ between nodes.
-pub(crate) fn prepare_library() -> Result<(), OpenError> {
-    memory::install();
-    if !prng::install() {
-        let reason = "SQLite was used before the first database was opened".to_owned();
-        return Err(OpenError::Build(reason));
-    }
-    disk_full::install();
-    Ok(())
 }
 
 fn file_system(options: &Options, clock: Option<Arc<EntryContext>>) -> Result<Arc<Vfs>, OpenError> {

@@ -4,9 +4,9 @@
 //! Node and engine communicate in these types. They know nothing of Raft except term and index, nothing of the wire
 //! format, and nothing of this node: two engines that apply equal entries hold equal pages afterwards.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
-use rq_sql::{Outcome, Statement};
+use rq_sql::{Outcome, RowChange, Statement};
 
 /// The position of an entry in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -147,4 +147,17 @@ pub struct TimedOutcome {
     pub elapsed: Duration,
     /// If it failed: the byte offset in the string at which the failed statement begins.
     pub failed_at: usize,
+}
+
+/// Is told which rows entries change.
+pub trait ChangeListener: fmt::Debug + Send + Sync {
+    /// Whether the changes of this entry are wanted.
+    fn listens(&self, entry: EntryId) -> bool;
+
+    /// The entry is about to be committed. If that fails, it is told again. Instead of the changes there may be the reason
+    /// why they are not known.
+    fn changes(&self, entry: EntryId, clock_ms: i64, changes: Result<Vec<RowChange>, &str>);
+
+    /// The entry is committed.
+    fn committed(&self, entry: EntryId);
 }

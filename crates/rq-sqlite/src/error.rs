@@ -20,8 +20,6 @@ use rq_sql::{ErrorKind, Origin, SqlError};
 use rusqlite::ffi;
 use thiserror::Error;
 
-use crate::memory;
-
 /// Why a database could not be opened. Nothing was changed.
 #[derive(Debug, Error)]
 pub enum OpenError {
@@ -193,15 +191,6 @@ impl SqliteError {
             }
             _ => None,
         }
-    }
-
-    /// Corrects an out-of-memory error: if the allocator has not failed since [`memory::failed_allocations`] returned
-    /// `failed_before`, SQLite refused the size, which it does on all nodes alike.
-    pub(crate) fn with_refused_size(self, failed_before: u64) -> Self {
-        if self.primary() != ffi::SQLITE_NOMEM || memory::ran_out_since(failed_before) {
-            return self;
-        }
-        memory::refused()
     }
 
     /// The kind of failure that a client sees.

@@ -20,7 +20,7 @@ use std::{
 use rusqlite::{Connection, ffi};
 use twox_hash::XxHash3_128;
 
-use crate::{database::prepare_library, error::SqliteError};
+use crate::{error::SqliteError, library::prepare_library};
 
 static INSTALLED: OnceLock<Installed> = OnceLock::new();
 

@@ -62,20 +62,28 @@
 //!
 //! # Reading order
 //!
-//! `entry` (the vocabulary), `database`, `connection`; `apply`, starting with its `writer`, with `functions` and `vfs`;
-//! `read`; `file`: what the file holds besides the user's data, checkpoints, replacement; `copy`: files that nobody has
-//! open; `pages`: which pages change, and their checksums. `statement` holds what writer and readers share.
+//! Start with `entry` (the vocabulary), `database` and `apply::writer`. Modules import each other without a cycle
+//! (`tests/layers.rs` checks this). From the top down:
+//!
+//! - `copy` works on files that nobody has open; `pages` tracks changed pages and their checksums.
+//! - `database` opens the file and replaces it.
+//! - `apply` applies entries; `checkpoint` folds the WAL; `read` reads rows and pages.
+//! - `file` keeps what the file holds besides the user's data.
+//! - `connection`, `statement`, `functions`, `library` and `vfs` set SQLite up for the writer and the readers.
 
 mod apply;
+mod checkpoint;
 mod compile_options;
 mod connection;
 mod copy;
 mod database;
 mod entry;
+mod entry_context;
 mod error;
 mod extension;
 mod file;
 mod functions;
+mod library;
 mod limits;
 mod memory;
 mod options;
@@ -88,9 +96,9 @@ mod statement;
 mod testing;
 mod vfs;
 
-pub use apply::changes::ChangeListener;
 pub use apply::rows::ResultLimits;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
+pub use checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WAL_FILE_MOST, WalSize};
 pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted};
 pub use copy::dump::{DumpError, dump};
@@ -98,32 +106,31 @@ pub use copy::export::{ExportError, Journal};
 pub use copy::look::stored_state;
 pub use copy::script::{ScriptError, run_script};
 pub use copy::survey::{Definition, TableRows, check_file, count_rows, list_definitions};
+pub use database::replace::{Arrival, ReplaceError, Replaced, Replacer};
 pub use database::{Database, Opened};
 pub use entry::{
-    Applied, Budget, Entry, EntryId, Maintenance, Mode, Operation, Request, RequestOutcome,
-    Settings, TimedOutcome,
+    Applied, Budget, ChangeListener, Entry, EntryId, Maintenance, Mode, Operation, Request,
+    RequestOutcome, Settings, TimedOutcome,
 };
 pub use error::{LocalError, LocalKind, OpenError};
 pub use extension::{ExtensionError, extensions, use_extensions, versioned_extensions};
-pub use file::checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WAL_FILE_MOST, WalSize};
 pub use file::image::{Image, checksum_of_page};
 pub use file::notes::SmallFile;
-pub use file::page_reader::{PageReadError, PageReader, PageSnapshot};
-pub use file::replace::{Arrival, ReplaceError, Replaced, Replacer};
+pub use file::page_set::PageSet;
 pub use file::state::StoredState;
-pub use file::write_back::SteadyFile;
 pub use limits::LONGEST_TEXT;
 pub use memory::{DEFAULT_MEMORY, limit_reads};
 pub use options::{DEFAULT_READ_TEMPORARY_BYTES, DEFAULT_READERS_MAX, Options};
 pub use pages::mirror::{Label, PageWriter};
-pub use pages::set::PageSet;
 pub use pages::sums::{Sums, canonical, lock_page};
 pub use pages::tracker::{Moment, Tracker};
 pub use pages::watched::Watched;
+pub use read::page_reader::{PageReadError, PageReader, PageSnapshot};
 pub use read::query::{Query, QueryEnd, ReadOrWrite};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
 pub use rules::{EXTENSIONS, NEWEST_RULES, OLDEST_RULES};
 pub use statement::pragma::ends_with_request;
+pub use vfs::write_back::SteadyFile;
 pub use vfs::{
     faults::{FaultDisk, FaultHook, FileKind, FileOperation, OperationKind, Verdict},
     remote::PageSource,

@@ -173,6 +173,17 @@ pub(crate) fn refused() -> SqliteError {
     SqliteError { code: ffi::SQLITE_TOOBIG, message }
 }
 
+impl SqliteError {
+    /// Corrects an out-of-memory error: if the allocator has not failed since [`failed_allocations`] returned
+    /// `failed_before`, SQLite refused the size, which it does on all nodes alike.
+    pub(crate) fn with_refused_size(self, failed_before: u64) -> Self {
+        if self.primary() != ffi::SQLITE_NOMEM || ran_out_since(failed_before) {
+            return self;
+        }
+        refused()
+    }
+}
+
 /// Lowers the limit of this thread's account, until it is dropped.
 pub(crate) struct Narrowed {
     most: u64,

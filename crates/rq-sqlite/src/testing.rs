@@ -8,10 +8,11 @@ use tempfile::TempDir;
 
 use crate::{
     apply::writer::WriterParts,
-    database::{Parts, open_parts, prepare_library},
+    database::{Parts, open_parts},
     entry::EntryId,
     error::SqliteError,
     file::state::{self, Found},
+    library::prepare_library,
     options::Options,
     read::query::{Query, QueryEnd},
     read::readers::{QueryError, Readers},

@@ -13,7 +13,7 @@
 
 use std::{
     ffi::{CStr, CString, c_char, c_int, c_uint, c_void},
-    fmt, ptr, slice,
+    ptr, slice,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicPtr, Ordering},
@@ -23,7 +23,7 @@ use std::{
 use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, token};
 use rusqlite::{Connection, ffi};
 
-use crate::{entry::EntryId, error::SqliteError, memory, statement::prepared::Prepared};
+use crate::{error::SqliteError, memory, statement::prepared::Prepared};
 
 /// Bytes of changes recorded for one entry. Of an entry with more, none are.
 const BYTES_MAX: usize = 64 << 20;
@@ -32,19 +32,6 @@ const BYTES_MAX: usize = 64 << 20;
 const EMPTIED: &str = "a trigger deleted all rows of the table at once; they are not listed";
 /// What is said of a row whose last value is a `zeroblob()`. Its record is not expanded, because memory is charged.
 const ZEROS: &str = "the row ends in a zeroblob(); its values are not listed";
-
-/// Is told which rows entries change.
-pub trait ChangeListener: fmt::Debug + Send + Sync {
-    /// Whether the changes of this entry are wanted.
-    fn listens(&self, entry: EntryId) -> bool;
-
-    /// The entry is about to be committed. If that fails, it is told again. Instead of the changes there may be the reason
-    /// why they are not known.
-    fn changes(&self, entry: EntryId, clock_ms: i64, changes: Result<Vec<RowChange>, &str>);
-
-    /// The entry is committed.
-    fn committed(&self, entry: EntryId);
-}
 
 type BeforeChange = unsafe extern "C" fn(
     *mut c_void,

@@ -14,23 +14,22 @@ use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Statement, Valu
 use rusqlite::ffi;
 
 use crate::{
-    apply::budget,
-    apply::column_names,
-    apply::facts::{Facts, Pragma, Schema, Setting},
+    apply::facts::{Facts, Pragma, Schema},
     apply::plan::{Culprit, Plan, Stop},
     apply::rows::{Collected, Collector},
     apply::session::Session,
     apply::statements::{ClientStatement, Refused, is_blank},
     apply::transaction::{self, ClientTransaction},
+    apply::{budget, column_names},
     entry::{Mode, Request, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
-    file::disk_full::{self, Allowance},
     memory,
     rules::PLAIN_SQL,
     statement::bind::Arguments,
-    statement::pragma,
+    statement::pragma::{self, Setting},
     statement::prepared::Prepared,
     statement::text::SqlText,
+    vfs::disk_full::{self, Allowance},
 };
 
 /// The size of a page when temporary files are charged to the budget of pages.

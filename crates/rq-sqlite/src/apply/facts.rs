@@ -4,6 +4,8 @@
 //! not guesses about its text. Only what the client wrote itself counts here, not what triggers and
 //! foreign keys do on its behalf, unless a field says otherwise.
 
+use crate::statement::pragma::Setting;
+
 /// Facts about one compiled statement.
 #[expect(clippy::struct_excessive_bools, reason = "facts that do not depend on each other")]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,28 +93,6 @@ pub(crate) enum Pragma {
     Optimizes,
     /// Answers with the value it was given, in the column named; SQLite does nothing.
     Answers(&'static str, i64),
-}
-
-/// A PRAGMA that lasts until the end of the request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Setting {
-    /// `foreign_keys`.
-    ForeignKeys(bool),
-    /// `defer_foreign_keys`.
-    DeferForeignKeys(bool),
-    /// `writable_schema`.
-    WritableSchema(Writable),
-}
-
-/// What `PRAGMA writable_schema` is set to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Writable {
-    /// The schema may be written by hand.
-    On,
-    /// It may not.
-    Off,
-    /// The same, and the schema is read again.
-    Reset,
 }
 
 impl Facts {

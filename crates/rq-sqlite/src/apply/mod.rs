@@ -4,7 +4,6 @@ pub(crate) mod authorizer;
 pub(crate) mod budget;
 pub(crate) mod changes;
 pub(crate) mod column_names;
-pub(crate) mod entry_context;
 pub(crate) mod execute;
 pub(crate) mod facts;
 pub(crate) mod foreign_keys;

@@ -13,17 +13,17 @@ use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
-    apply::changes::ChangeListener,
-    apply::entry_context::EntryContext,
     apply::execute::Execution,
     apply::plan::{Plan, Stop},
     apply::rows::{Collector, ResultLimits},
     apply::session::Session,
+    checkpoint::{self, Finish, WalGauge},
     connection::Guarded,
-    entry::{Applied, Entry, EntryId, Operation, Request, RequestOutcome, Settings},
+    entry::{
+        Applied, ChangeListener, Entry, EntryId, Operation, Request, RequestOutcome, Settings,
+    },
+    entry_context::EntryContext,
     error::{LocalError, LocalKind, SqliteError, local_error},
-    file::checkpoint::{self, Finish, WalGauge},
-    file::disk_full,
     file::header::{Mark, change_counter},
     file::notes::{Closed, Notes},
     file::state::{State, StoredState},
@@ -31,6 +31,7 @@ use crate::{
     options::Options,
     read::readers::Readers,
     rules::{NEWEST_RULES, PLAIN_SQL},
+    vfs::disk_full,
 };
 
 /// How a writer is set up. Nothing here can change what entries do.

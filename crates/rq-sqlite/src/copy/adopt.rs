@@ -18,12 +18,12 @@ use crate::{
     copy::dump::{self, DumpError},
     copy::indexes,
     copy::script::{ScriptError, run_script},
-    database::prepare_library,
     entry::EntryId,
     error::{OpenError, SqliteError},
     file::header::{Mark, RESERVED},
     file::state::table,
-    file::write_back,
+    library::prepare_library,
+    vfs::write_back,
 };
 
 /// The offset of the header bytes that name the journal: 1 is a rollback journal, 2 a WAL.

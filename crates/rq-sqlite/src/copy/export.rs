@@ -12,8 +12,8 @@ use rusqlite::OpenFlags;
 use thiserror::Error;
 
 use crate::{
-    connection, error::LocalError, file::header, file::page_reader::PageReadError,
-    file::state::StoredState, file::write_back::steadily, read::readers::Readers,
+    connection, error::LocalError, file::header, file::state::StoredState,
+    read::page_reader::PageReadError, read::readers::Readers, vfs::write_back::steadily,
 };
 
 /// How many pages are read at once.

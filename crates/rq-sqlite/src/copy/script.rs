@@ -20,8 +20,8 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, Guarded, open_copy},
-    database::prepare_library,
     error::OpenError,
+    library::prepare_library,
     limits::{LONGEST_TEXT, LONGEST_VALUE},
 };
 

@@ -6,8 +6,8 @@ use rq_sql::tables::{LIST_DEFINITIONS, LIST_TABLES, count_of};
 
 use crate::{
     copy::adopt::{self, AdoptError},
-    database::prepare_library,
     error::SqliteError,
+    library::prepare_library,
 };
 
 /// A table and its number of rows; `None` if the module that stores them is missing here.

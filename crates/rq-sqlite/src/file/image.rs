@@ -13,13 +13,7 @@ use std::collections::HashSet;
 use rusqlite::Connection;
 use twox_hash::XxHash3_128;
 
-use crate::{
-    entry::EntryId,
-    error::{LocalError, SqliteError},
-    file::checkpoint::Checkpointer,
-    file::notes::Notes,
-    file::state,
-};
+use crate::{entry::EntryId, error::SqliteError, file::notes::Notes, file::state};
 
 /// Bytes of page 1 that do not count: the change counter; "version valid for" and SQLite's version.
 const MASKED: [std::ops::Range<usize>; 2] = [24..28, 92..100];
@@ -49,19 +43,7 @@ impl Image {
     }
 }
 
-impl Checkpointer {
-    /// Reads all pages in one read transaction, while the writer runs. Memory: 16 bytes for each page and one hash
-    /// entry for each free page.
-    ///
-    /// # Errors
-    /// A failure of this node.
-    pub fn image(&mut self) -> Result<Image, LocalError> {
-        let image = read_image(&self.connection, &self.notes);
-        image.map_err(|error| error.into_local("reading the pages of the database"))
-    }
-}
-
-fn read_image(connection: &Connection, notes: &Notes) -> Result<Image, SqliteError> {
+pub(crate) fn read_image(connection: &Connection, notes: &Notes) -> Result<Image, SqliteError> {
     let transaction = connection.unchecked_transaction()?;
     let applied = state::read(&transaction, notes)?.and_then(|state| state.applied);
     let free = free_pages(&transaction)?;

@@ -1,13 +1,18 @@
-//! The database file and its WAL: our data in them, checkpoints, replacing the file.
+//! The database file and its WAL: our data in and beside them, their checksums, and which pages were written.
 
-pub(crate) mod checkpoint;
-pub(crate) mod disk_full;
 pub(crate) mod header;
 pub(crate) mod image;
 pub(crate) mod notes;
-pub(crate) mod page_reader;
+pub(crate) mod page_set;
 pub(crate) mod pairing;
-pub(crate) mod replace;
 pub(crate) mod state;
-mod users;
-pub(crate) mod write_back;
+pub(crate) mod written;
+
+use std::path::{Path, PathBuf};
+
+/// The name of a file that SQLite keeps beside the database.
+pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}

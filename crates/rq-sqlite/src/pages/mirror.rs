@@ -5,9 +5,11 @@ use std::time::Duration;
 use rusqlite::{OpenFlags, config::DbConfig, ffi};
 
 use crate::{
+    checkpoint::checkpoint,
     connection::{self, Guarded},
     error::{LocalError, SqliteError},
-    file::{checkpoint::checkpoint, header::RESERVED, image::big_endian},
+    file::header::RESERVED,
+    file::image::big_endian,
     read::readers::Readers,
 };
 

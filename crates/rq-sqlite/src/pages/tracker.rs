@@ -17,15 +17,11 @@ use crate::{
     apply::writer::Writer,
     entry::EntryId,
     error::SqliteError,
-    file::{
-        image::big_endian,
-        page_reader::{PageReadError, PageReader, PageSnapshot},
-    },
-    pages::{
-        set::PageSet,
-        sums::Sums,
-        written::{Written, lock},
-    },
+    file::image::big_endian,
+    file::page_set::PageSet,
+    file::written::{Written, lock},
+    pages::sums::Sums,
+    read::page_reader::{PageReadError, PageReader, PageSnapshot},
     read::readers::Readers,
 };
 

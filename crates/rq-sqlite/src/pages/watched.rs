@@ -14,13 +14,11 @@ use std::{
 use rusqlite::{OpenFlags, ffi};
 
 use crate::{
+    checkpoint::checkpoint,
     connection::{self, Guarded},
     error::{LocalError, LocalKind, SqliteError, local_error},
-    file::{
-        checkpoint::checkpoint,
-        page_reader::{PageReadError, PageReader},
-    },
     pages::tracker::{Moment, Tracker},
+    read::page_reader::{PageReadError, PageReader},
     read::readers::Readers,
 };
 

@@ -1,4 +1,6 @@
 //! Runs reads on a pool of read-only connections.
 
+pub(crate) mod page_reader;
 pub(crate) mod query;
 pub(crate) mod readers;
+mod users;

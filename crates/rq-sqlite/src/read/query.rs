@@ -23,14 +23,14 @@ use rq_sql::{
 use rusqlite::ffi;
 
 use crate::{
-    apply::statements::{most_compiling_bytes, too_complex},
     error::SqliteError,
-    file::disk_full::{self, Allowance},
     memory::{self, Account, Charge, Narrowed},
     read::readers::{CancelFlag, Patience, QueryError, Reader, Readers},
     statement::bind::Arguments,
+    statement::complexity::{most_compiling_bytes, too_complex},
     statement::prepared::{Compiled, Prepared},
     statement::text::SqlText,
+    vfs::disk_full::{self, Allowance},
 };
 
 /// The least number of VM steps charged for each statement against the allowance: compiling and encoding cost time as

@@ -8,10 +8,7 @@
 
 mod rules_1;
 
-use crate::{
-    apply::facts::{Setting, Writable},
-    rules::PLAIN_SQL,
-};
+use crate::rules::PLAIN_SQL;
 
 /// What to do with a PRAGMA.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -282,6 +279,28 @@ fn is_true(value: &str) -> bool {
         return value[..digits].parse::<i32>().is_ok_and(|number| number != 0);
     }
     ["on", "yes", "true"].iter().any(|word| word.eq_ignore_ascii_case(value))
+}
+
+/// A PRAGMA that lasts until the end of the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Setting {
+    /// `foreign_keys`.
+    ForeignKeys(bool),
+    /// `defer_foreign_keys`.
+    DeferForeignKeys(bool),
+    /// `writable_schema`.
+    WritableSchema(Writable),
+}
+
+/// What `PRAGMA writable_schema` is set to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Writable {
+    /// The schema may be written by hand.
+    On,
+    /// It may not.
+    Off,
+    /// The same, and the schema is read again.
+    Reset,
 }
 
 #[cfg(test)]

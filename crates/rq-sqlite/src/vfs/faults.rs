@@ -23,7 +23,7 @@ use std::{
 use rusqlite::ffi;
 
 use super::unsynced::{Unsynced, UnsyncedEffect};
-use crate::file::disk_full;
+use crate::vfs::disk_full;
 
 /// Decides what happens to each operation on a [`FaultDisk`].
 pub trait FaultHook: Send + Sync {

@@ -15,10 +15,12 @@
 
 #![expect(unsafe_code, reason = "implements sqlite3_vfs, which rusqlite does not wrap")]
 
+pub(crate) mod disk_full;
 pub(crate) mod faults;
 pub(crate) mod outside;
 pub(crate) mod remote;
 pub(crate) mod unsynced;
+pub(crate) mod write_back;
 
 use std::{
     ffi::{CStr, CString, c_char, c_int},
@@ -34,7 +36,7 @@ use std::{
 
 use rusqlite::ffi;
 
-use crate::{apply::entry_context::EntryContext, file::disk_full::TEMPORARY_PREFIX};
+use crate::{entry_context::EntryContext, vfs::disk_full::TEMPORARY_PREFIX};
 use faults::FaultDisk;
 use remote::PageSource;
 

@@ -153,7 +153,7 @@ fn run_until_crash(options: &Options, random: &mut SplitMix) -> u64 {
                 let folded = parts.checkpointer.fold();
                 let writer = &parts.writer;
                 folded
-                    .and(crate::file::checkpoint::finish(
+                    .and(crate::checkpoint::finish(
                         &writer.connection,
                         &writer.readers,
                         &writer.gauge,

@@ -47,8 +47,8 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, Guarded, open_copy},
-    database::prepare_library,
     error::{LocalError, OpenError, SqliteError},
+    library::prepare_library,
     statement::prepared::Prepared,
 };
 

@@ -2,7 +2,7 @@
 //! member any more.
 
 use super::Verdict;
-use crate::apply::facts::Setting;
+use crate::statement::pragma::Setting;
 
 /// With and without argument.
 const RUN: &[&str] = &[

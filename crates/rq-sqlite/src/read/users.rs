@@ -2,8 +2,7 @@
 
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process};
 
-use super::replace::beside;
-use crate::read::readers::Readers;
+use crate::{file::beside, read::readers::Readers};
 
 impl Readers {
     /// Another process that has the database open, as far as the system tells. While there is one, the file can't be

@@ -29,7 +29,7 @@ use std::{
 
 use rusqlite::ffi;
 
-use crate::file::write_back;
+use crate::vfs::write_back;
 
 thread_local! {
     static REFUSED_WRITES: Cell<u64> = const { Cell::new(0) };

@@ -12,7 +12,7 @@ use std::{
 
 use rusqlite::{Connection, ffi};
 
-use crate::pages::set::PageSet;
+use crate::file::page_set::PageSet;
 
 unsafe extern "C" {
     fn rq_wal_end(database: *mut ffi::sqlite3, end: *mut WalEnd) -> c_int;
@@ -123,6 +123,6 @@ impl Listeners {
 }
 
 /// Locks a mutex. What it guards is valid even after a panic.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -25,7 +25,7 @@ use crate::{
     file::image::checksum_of_page,
     file::notes::Notes,
     file::state::{self, StoredState},
-    pages::written::Listeners,
+    file::written::Listeners,
     read::readers::Readers,
     statement::prepared::Prepared,
 };

@@ -34,12 +34,12 @@ use crate::{
     connection::{self, Guarded},
     entry::EntryId,
     error::{LocalError, SqliteError},
+    file::image::{Image, read_image},
     file::notes::Notes,
     file::state,
-    file::write_back,
-    pages::written::Listeners,
+    file::written::Listeners,
     read::readers::Readers,
-    vfs::Vfs,
+    vfs::{Vfs, write_back},
 };
 
 /// When fewer frames than this are left, the writer copies the rest.
@@ -74,8 +74,8 @@ const SYNC: i32 =
 /// Folds the WAL into the database file. Owns a connection; use it on its own thread.
 #[derive(Debug)]
 pub struct Checkpointer {
-    pub(crate) connection: Guarded,
-    pub(crate) notes: Notes,
+    connection: Guarded,
+    notes: Notes,
     gauge: WalGauge,
 }
 
@@ -297,6 +297,16 @@ impl Checkpointer {
     /// Calls `xSync` of the database file or of the WAL.
     fn sync(&self, which: c_int, doing: &str) -> Result<(), LocalError> {
         sync_file(&self.connection, which).map_err(|error| error.into_local(doing))
+    }
+
+    /// Reads all pages in one read transaction, while the writer runs. Memory: 16 bytes for each page and one hash
+    /// entry for each free page.
+    ///
+    /// # Errors
+    /// A failure of this node.
+    pub fn image(&mut self) -> Result<Image, LocalError> {
+        let image = read_image(&self.connection, &self.notes);
+        image.map_err(|error| error.into_local("reading the pages of the database"))
     }
 }
 

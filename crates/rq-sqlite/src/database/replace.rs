@@ -25,14 +25,16 @@ use thiserror::Error;
 
 use crate::{
     apply::writer::{Writer, WriterOptions, WriterParts},
+    checkpoint::{Checkpointer, WalGauge},
     connection::{self, Guarded},
     database::open_connections,
     error::{LocalError, LocalKind, OpenError, SqliteError, local_error},
-    file::checkpoint::{Checkpointer, WalGauge},
+    file::beside,
     file::state::{self, Found, StoredState},
     options::Options,
     read::readers::Readers,
-    vfs::{faults::FileKind, outside},
+    vfs::faults::FileKind,
+    vfs::outside,
 };
 
 /// How long running reads may go on before they are cancelled.
@@ -280,13 +282,6 @@ fn busy(doing: &str, message: &str) -> ReplaceError {
 
 fn failed(doing: &str, error: &io::Error) -> ReplaceError {
     ReplaceError::NotDone(local_error(doing, error))
-}
-
-/// The name of a file that SQLite keeps beside the database.
-pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
 }
 
 #[cfg(test)]
