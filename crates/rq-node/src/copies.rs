@@ -23,10 +23,7 @@ use rq_sqlite::{
 use thiserror::Error;
 
 use crate::{
-    Error, Limits,
-    cluster::identity::Paths,
-    environment::Environment,
-    progress::{Progress, lock},
+    Error, Limits, environment::Environment, identity::Paths, progress::Progress, threads::lock,
 };
 
 /// A copy may stay in the system's cache up to the memory for reads divided by this. Linux starts to write when a tenth

@@ -15,15 +15,13 @@ use rq_sqlite::{
 
 use crate::{
     OpenError,
-    apply::{Applier, Core},
+    apply::{Applier, Core, arrivals::Arrivals, durability::Durability},
     changes::Changes,
+    command::Room,
     environment::Environment,
     metrics::{Metrics, milliseconds},
     progress::Progress,
-    read::{running::RunningReads, worker_permits::WorkerPermits},
-    replacement::arrivals::Arrivals,
-    upkeep::durability::Durability,
-    write::command::Room,
+    worker_permits::WorkerPermits,
 };
 
 /// A read younger than this is never cancelled to let the WAL shrink.
@@ -37,11 +35,9 @@ pub(crate) struct Engine {
     /// Of the reads as well.
     pub(crate) permits: Arc<WorkerPermits>,
     pub(crate) durability: Arc<Durability>,
-    /// The reads that take long.
-    pub(crate) running: Arc<RunningReads>,
     /// Databases on their way through the log.
     pub(crate) arrivals: Arc<Arrivals>,
-    readers: Readers,
+    pub(crate) readers: Readers,
     pub(crate) wal: WalSize,
     /// How often the WAL's file was found too large.
     looks: AtomicU64,
@@ -85,7 +81,6 @@ impl Engine {
         Ok(Arc::new(Self {
             wal,
             arrivals,
-            running: Arc::default(),
             looks: AtomicU64::new(0),
             is_pinned: AtomicBool::new(false),
             applier: Arc::new(applier),

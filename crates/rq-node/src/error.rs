@@ -184,6 +184,11 @@ impl Error {
             _ => None,
         }
     }
+
+    /// Whether the node asked does not lead (any more). The request was not done then, and another node may do it.
+    pub(crate) fn leader_is_elsewhere(&self) -> bool {
+        matches!(self, Self::NotLeader { .. } | Self::LeaderNotFound)
+    }
 }
 
 /// Why a node could not be opened. Each says what to do; nothing was changed.

@@ -1,35 +1,51 @@
 //! One member of the cluster: Raft, state machine, snapshots, read levels.
 //!
 //! # The walk of a write
-//! 1. [`Node::execute`] (`forward`) finds the leader. There, `write` checks the request and hands it to
-//!    `write::batcher`, which packs all waiting requests into one `write::command`, stamped with clock, seed and
-//!    settings.
-//! 2. `raft::consensus` proposes the command; openraft calls `raft::log` to append it. `rq-storage` makes it durable,
-//!    with one fsync for everything that waits.
-//! 3. Once committed, openraft calls `raft::state_machine`, which hands it to `apply`: one
-//!    entry, one SQLite transaction ([`rq_sqlite::Writer`]).
-//! 4. After COMMIT each request of the entry gets its own answer.
+//! Read these ten files. The crate documentation of `rq-http` describes the way to the first one, and back.
+//! 1. `node/requests.rs`: [`Node::execute`] runs the write here, or forwards it to the leader.
+//! 2. `write/mod.rs` checks the request.
+//! 3. `write/batcher.rs` packs all waiting requests into one command, stamped with clock, seed and settings.
+//! 4. `write/in_flight.rs` proposes the command. After step 10, its `deliver` gives each request its result.
+//! 5. `raft/consensus.rs` hands the command to openraft, which sends it to the followers (`raft::network`).
+//! 6. `raft/log.rs` appends it. `rq-storage` makes it durable, with one fsync for everything that waits.
+//! 7. `raft/state_machine.rs` receives the committed entry from openraft.
+//! 8. `apply/mod.rs` chooses the thread: a small entry runs on the async worker.
+//! 9. `apply/worker.rs` applies the entry.
+//! 10. `rq-sqlite/src/apply/writer.rs` runs it as one SQLite transaction ([`rq_sqlite::Writer`]).
 //!
 //! # The walk of a read
-//! 1. [`Node::query`] (`forward`) decides whether this node can serve the read, or passes it on to the leader.
-//! 2. `read` establishes the consistency level. A linearizable read waits for a round that many reads share
-//!    (`read::rounds`). The round gets the index the read must see from the leader (`Inner::read_index` in `forward`),
-//!    which confirms its leadership first. The read then waits until that index is applied here.
-//! 3. The statements run on a pooled reader connection.
+//! 1. `node/requests.rs`: [`Node::start_query`] serves the read here, or forwards it to the leader.
+//! 2. `read/mod.rs` establishes the consistency level. A weak read needs this node to lead and to have applied an entry
+//!    of its term. A linearizable read waits for a round that many reads share (`read::rounds`). The round gets an index
+//!    from the leader ([`forward::Router::read_index`]), which confirms its leadership first. The read then waits until
+//!    that index is applied here. A sole voter needs no round.
+//! 3. `rq-sqlite/src/read/query.rs` runs the statements on the async worker, with a pooled connection. A long read
+//!    starts over on a thread (`read::long`).
 //!
-//! # The other folders
-//! - `cluster`: founding and joining a cluster, its members and their addresses, recovery from a lost quorum.
-//! - `changes`: records which rows entries changed, and lets others follow.
-//! - `checks`: compares the database with those of the voters, and repairs it; `archiving`: what the archive needs.
-//! - `upkeep`: checkpoints the WAL, makes the database durable, purges the log, watches the disk.
-//! - `internode`: the network between nodes; `service`: requests between nodes other than Raft's.
-//! - `transfer`: sends a database from one node to another.
-//! - `replacement`: replaces the database on all nodes with one that a client sends; `copies`: makes copies for
-//!   backups.
+//! # The floor plan
+//! Modules import each other without a cycle (`tests/layers.rs` checks this). `node` is the top: it holds the public
+//! methods, opens and closes, reports, and answers other nodes. `node::wiring` hands each part what it needs:
+//!
+//! | part | what it does | parts that it calls |
+//! |---|---|---|
+//! | [`cluster::Membership`] | founds and joins a cluster, keeps its members and their addresses | loads |
+//! | [`upkeep::Upkeep`] | checkpoints the WAL, purges the log, watches the disk | loads, writes |
+//! | [`checks::Checks`] | compares the database with those of the voters, and repairs it | |
+//! | [`replacement::Loads`] | replaces the database on all nodes with one that a client sends | reads, writes |
+//! | [`read::Reads`] | establishes levels and runs reads | writes, router |
+//! | [`write::Writes`] | checks, batches and proposes writes | |
+//! | [`forward::Router`] | finds the leader and asks it | |
+//!
+//! The parts build on these modules:
+//! - `raft` replicates the log; `command` defines what an entry holds.
+//! - `engine` and `apply` apply entries and make the database durable; `progress` tells how far they are.
+//! - `internode` connects nodes; `service` carries requests other than Raft's; `transfer` sends a database.
+//! - `changes` records which rows entries changed; `copies` makes copies for backups; `archiving` tells what is archived.
+//! - `stores` opens the data directory; `identity` says whose it is.
 //!
 //! # Invariants
 //! - Only `raft/` names openraft.
-//! - `write::command::Stamper` is the only place where clock and randomness enter the log.
+//! - `command::Stamper` is the only place where clock and randomness enter the log.
 //! - An entry is purged from the log only after the database file holds it durably.
 //! - A request is proposed at most once.
 //! - Clock, randomness, files and threads come through [`Environment`], so that a node can run in a simulation.
@@ -39,37 +55,35 @@ mod archiving;
 mod changes;
 mod checks;
 mod cluster;
-mod engine;
-mod node;
-mod opening;
-mod read;
-mod upkeep;
-mod write;
-
-pub mod internode;
-
+mod command;
 mod copies;
-mod forward;
-mod service;
-
-mod progress;
-mod raft;
-mod transfer;
-
+mod disk_state;
+mod engine;
 mod environment;
 mod error;
+mod forward;
 mod histogram;
+mod identity;
+pub mod internode;
 mod log_limit;
 mod metrics;
+mod node;
 mod options;
+mod progress;
 mod protobuf;
+mod raft;
+mod read;
 mod replacement;
-mod report;
 mod request;
+mod service;
 mod shapes;
 mod status;
 mod stores;
 mod threads;
+mod transfer;
+mod upkeep;
+mod worker_permits;
+mod write;
 
 #[doc(hidden)]
 pub mod fuzzing;
@@ -80,13 +94,14 @@ mod testing;
 pub use changes::{Follower, Recorded, Start};
 pub use cluster::formation::{Directory, Formation, Lookup};
 pub use cluster::holding::{Holding, NextEntry};
-pub use cluster::peers::{Contact, Reached};
+pub use command::{CommandError, decode_command};
 pub use copies::{Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256};
 pub use environment::{Clock, Entropy, Environment, Seeded, SystemClock, SystemEntropy};
 pub use error::{EffectKnown, Error, OpenError};
 pub use forward::Route;
 pub use histogram::{Histogram, Times};
 pub use node::Node;
+pub use node::peers::{Contact, Reached};
 pub use options::{Limits, Options, Reap, Recording, Sending, Snapshots, Timing};
 pub use read::long::{CancelOnDrop, LongRead, Progress};
 pub use read::running::RunningRead;
@@ -102,4 +117,3 @@ pub use status::{
     CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, Role, SettingsStatus, Status,
     TransferStatus,
 };
-pub use write::command::{CommandError, decode_command};

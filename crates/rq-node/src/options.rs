@@ -3,7 +3,9 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use rq_security::Users;
-use rq_sqlite::Budget;
+use rq_sqlite::{Budget, Settings};
+
+use crate::Error;
 
 /// How a node is to be run.
 #[derive(Clone)]
@@ -148,4 +150,21 @@ pub struct Timing {
     pub lease_timeout: Duration,
     /// `-raft-commit-timeout`.
     pub commit_timeout: Duration,
+}
+
+impl Options {
+    /// The settings this node stamps its entries with while it leads.
+    pub(crate) fn settings(&self) -> Settings {
+        Settings { foreign_keys: self.foreign_keys, budget: self.budget }
+    }
+
+    /// How long one request for a read index may take. A leader that needs longer may no longer lead.
+    pub(crate) fn one_attempt(&self) -> Duration {
+        self.timing.election_timeout.max(Duration::from_millis(500))
+    }
+
+    /// Refuses what needs a database of the node's own, if the node serves an archive.
+    pub(crate) fn check_own_database(&self) -> Result<(), Error> {
+        if self.serves_archive { Err(Error::ReadOnly) } else { Ok(()) }
+    }
 }

@@ -6,7 +6,7 @@
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 #[cfg(test)]
 use crate::testing::watch;
-use crate::{Error, Impairment, upkeep::disk_state::DiskState, write::command::Command};
+use crate::{Error, Impairment, command::Command, disk_state::DiskState, threads::lock};
 
 /// Entries heard of within this time count as heard of at once.
 const MISSING_STEP: Duration = Duration::from_millis(10);
@@ -419,6 +419,11 @@ impl Progress {
         self.stopping.store(true, Ordering::Release);
     }
 
+    /// Refuses new work once the node is stopping.
+    pub(crate) fn check_open(&self) -> Result<(), Error> {
+        if self.is_stopping() { Err(Error::ShuttingDown) } else { Ok(()) }
+    }
+
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }
@@ -517,11 +522,6 @@ impl Progress {
         }
         found
     }
-}
-
-/// Locks a mutex, even if a thread has panicked while holding it: the data it guards is still valid then.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use rq_sql::Statement;
+use rq_sql::{Statement, classify};
 use rq_sqlite::TimedOutcome;
+
+use crate::Error;
 
 /// A write: `/db/execute`.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,4 +88,10 @@ impl Level {
             Self::Auto => "auto",
         }
     }
+}
+
+/// Refuses statements that no client may run.
+pub(crate) fn refuse_disallowed(statements: &[Statement]) -> Result<(), Error> {
+    let refusal = statements.iter().find_map(|statement| classify::refusal(&statement.sql));
+    refusal.map_or(Ok(()), |reason| Err(Error::Refused(reason.to_owned())))
 }

@@ -14,7 +14,7 @@ use rq_sql::{
     token::{TokenKind, tokens},
 };
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// Shapes that are told apart; all further ones are counted together.
 const SHAPES_MAX: usize = 1000;

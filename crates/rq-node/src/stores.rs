@@ -1,4 +1,4 @@
-//! Opens a node's data directory, log and database, in this order, before Raft starts (`opening`).
+//! Opens a node's data directory, log and database, in this order, before Raft starts (`node::opening`).
 //!
 //! If opening fails, nothing was changed, except that an unfinished, never acknowledged write may be cut off the log.
 
@@ -15,8 +15,8 @@ use rq_storage::{Execution, Files, Log, LogOptions, LogState, Salts, read_small,
 use crate::{
     OpenError,
     changes::Changes,
-    cluster::identity::{Cluster, Paths},
     environment::Environment,
+    identity::{Cluster, Paths},
     metrics::Metrics,
     options::Options,
 };
@@ -42,8 +42,8 @@ impl Stores {
     /// # Errors
     /// Each says what is wrong and what to do; nothing was changed.
     pub(crate) fn open(options: &Options, environment: &Environment) -> Result<Self, OpenError> {
-        let (paths, cluster) = crate::cluster::identity::open(options, environment)?;
-        crate::cluster::identity::tell(options, &cluster);
+        let (paths, cluster) = crate::identity::open(options, environment)?;
+        crate::identity::tell(options, &cluster);
         let metrics = Arc::new(Metrics::default());
         let execution = environment.execution;
         let (log, recovery) = Log::open(

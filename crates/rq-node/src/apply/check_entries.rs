@@ -5,7 +5,7 @@ use std::{sync::Mutex, time::Duration};
 use rq_sqlite::{Tracker, Writer};
 use tokio::sync::Notify;
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// Where a tracker waits for the next check entry.
 #[derive(Default)]

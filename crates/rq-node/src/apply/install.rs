@@ -9,12 +9,11 @@ use super::{
     worker::{Faults, Worker},
 };
 use crate::{
-    replacement::{
-        arrivals::Taken,
+    apply::{arrivals::Taken, durability::Durability},
+    command::{
+        Command,
         step::{NO_SUCH_LOAD, Step},
     },
-    upkeep::durability::Durability,
-    write::command::Command,
 };
 
 impl Worker {

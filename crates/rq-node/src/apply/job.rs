@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rq_sqlite::{Applied, Budget, Entry, EntryId, OLDEST_RULES, Operation, Settings};
 
-use crate::write::command::{Command, estimate};
+use crate::command::{Command, estimate};
 
 /// A small entry has at most this many requests.
 const FEW_REQUESTS: usize = 16;

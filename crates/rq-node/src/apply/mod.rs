@@ -27,7 +27,9 @@
 //!   [`Applier::with_writer`]. It waits for the run in progress, which is bounded, but not for entries of
 //!   `apply_later`: the WAL would grow meanwhile.
 
+pub(crate) mod arrivals;
 mod check_entries;
+pub(crate) mod durability;
 mod install;
 mod job;
 mod pause;
@@ -55,14 +57,13 @@ use self::{
     worker::{Faults, Worker},
 };
 use crate::{
+    apply::{arrivals::Arrivals, durability::Durability},
     changes::Changes,
     environment::Clock,
     metrics::Metrics,
-    progress::{Progress, lock},
-    read::worker_permits::WorkerPermits,
-    replacement::arrivals::Arrivals,
-    threads::{join_within, lock_until},
-    upkeep::durability::Durability,
+    progress::Progress,
+    threads::{join_within, lock, lock_until},
+    worker_permits::WorkerPermits,
 };
 
 /// Stack of the applier's thread: SQLite's recursion (expression depth 1,000, triggers) needs far less.

@@ -5,8 +5,8 @@ use std::{sync::Arc, thread, time::Duration};
 use rq_sqlite::{LocalError, LocalKind};
 
 use crate::{
+    apply::durability,
     progress::{Progress, Stall},
-    upkeep::durability,
 };
 
 /// The pause before an operation that failed with a local fault is retried.

@@ -11,9 +11,12 @@ use super::{
     stall::Stalling,
 };
 use crate::{
-    changes::Changes, environment::Clock, metrics::Metrics, progress::Progress,
-    read::worker_permits::PERMIT_STEPS, replacement::arrivals::Arrivals,
-    upkeep::durability::Durability,
+    apply::{arrivals::Arrivals, durability::Durability},
+    changes::Changes,
+    environment::Clock,
+    metrics::Metrics,
+    progress::Progress,
+    worker_permits::PERMIT_STEPS,
 };
 
 /// Holds the writer connection and applies entries on it.

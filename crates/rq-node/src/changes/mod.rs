@@ -25,7 +25,7 @@ use rq_sqlite::{ChangeListener, EntryId};
 use rq_storage::{File, Files, read_small, replace_small};
 
 use self::store::{Found, Place, Store, View};
-use crate::{options::Recording, progress::lock};
+use crate::{options::Recording, threads::lock};
 
 /// How long changes are recorded after the last follower has gone, so that it can come back and miss nothing.
 const LINGERING: Duration = Duration::from_secs(600);

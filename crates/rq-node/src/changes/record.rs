@@ -6,7 +6,7 @@ use prost::Message as _;
 use rq_sql::{ChangeKind, ChangedTable, RowChange, Value};
 
 use super::Recorded;
-use crate::write::command::ValueMessage;
+use crate::command::ValueMessage;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RecordMessage {

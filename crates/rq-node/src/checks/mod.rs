@@ -9,7 +9,8 @@ pub(crate) mod repair;
 mod verdict;
 
 use std::{
-    sync::{Arc, Weak},
+    collections::BTreeMap,
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -21,7 +22,21 @@ use tokio::{
 };
 
 use self::verdict::{Verdict, verdict};
-use crate::{cluster::membership::GREETING_TIMEOUT, engine::Engine, node::Inner, progress::lock};
+use crate::{
+    archiving::Archived,
+    checks::repair::Awaited,
+    engine::Engine,
+    identity::Cluster,
+    internode::Network,
+    log_limit::LogLimit,
+    metrics::Metrics,
+    options::Options,
+    progress::Progress,
+    raft::consensus::Consensus,
+    service::client::{Client, GREETING_TIMEOUT},
+    threads::lock,
+    transfer::Transfers,
+};
 
 /// Checksums that are kept for members that lag.
 const CHECKS_KEPT: usize = 16;
@@ -29,30 +44,50 @@ const CHECKS_KEPT: usize = 16;
 /// serves most of the time.
 const REST_FACTOR: u32 = 10;
 
+/// Compares the database with those of the voters, and repairs it.
+pub(crate) struct Checks {
+    /// The checksums of the database after the last check entries.
+    pub(crate) checksums: Mutex<BTreeMap<u64, u64>>,
+    pub(crate) repair: Awaited,
+
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) archived: Arc<Archived>,
+    pub(crate) network: Arc<dyn Network>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) log_limit: Arc<LogLimit>,
+    pub(crate) options: Arc<Options>,
+}
+
 /// Checks until the node ends.
-pub(crate) async fn watch(node: Weak<Inner>, interval: Duration) {
+pub(crate) async fn watch(node: Weak<Checks>) {
     let running = || node.upgrade().filter(|node| !node.progress.is_stopping());
+    let Some(interval) = running().map(|node| node.options.check_interval) else { return };
     let mut tracker = None;
     loop {
         if tracker.is_none() {
             sleep(interval).await;
         }
-        let Some(inner) = running() else { return };
-        if inner.consensus.is_alone() || inner.progress.given_up().is_some() {
-            inner.progress.set_divergence(None);
+        let Some(checks) = running() else { return };
+        if checks.consensus.is_alone() || checks.progress.given_up().is_some() {
+            checks.progress.set_divergence(None);
             tracker = None;
             continue;
         }
-        let known = tracker.take().unwrap_or_else(|| Tracker::new(&inner.readers));
-        let engine = Arc::clone(&inner.engine);
-        drop(inner);
+        let known = tracker.take().unwrap_or_else(|| Tracker::new(&checks.engine.readers));
+        let engine = Arc::clone(&checks.engine);
+        drop(checks);
         let Some((known, check)) = next_check(known, engine, interval).await else { continue };
         tracker = Some(known);
-        let Some(inner) = running() else { return };
-        inner.note_check(check);
+        let Some(checks) = running() else { return };
+        checks.note_check(check);
         // The others need a moment for theirs.
         sleep(interval / 5).await;
-        inner.compare().await;
+        checks.compare().await;
     }
 }
 
@@ -80,9 +115,9 @@ async fn next_check(
     spawn_blocking(finish).await.ok()?
 }
 
-impl Inner {
+impl Checks {
     fn note_check(&self, (index, checksum): (u64, u64)) {
-        let mut checks = lock(&self.checks);
+        let mut checks = lock(&self.checksums);
         checks.insert(index, checksum);
         if checks.len() > CHECKS_KEPT {
             checks.pop_first();
@@ -90,7 +125,7 @@ impl Inner {
     }
 
     async fn compare(&self) {
-        let own = lock(&self.checks).clone();
+        let own = lock(&self.checksums).clone();
         let mut voters = self.consensus.members();
         voters.retain(|member| member.voter);
         let asked = voters.iter().map(async |voter| {

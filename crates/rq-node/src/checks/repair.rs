@@ -19,10 +19,10 @@ use tokio::{
 
 use crate::{
     Error,
-    node::Inner,
-    progress::lock,
+    checks::Checks,
     raft::{change::RaftMember, installer::SnapshotInstaller, wire::Header},
     service::message::Ask,
+    threads::lock,
     transfer::{Cargo, Installer},
 };
 
@@ -66,7 +66,7 @@ impl Installer for Installers {
     }
 }
 
-impl Inner {
+impl Checks {
     /// Fetches the database of a voter, and puts it in the place of this node's.
     pub(super) async fn repair(&self, from: &RaftMember) -> Result<(), String> {
         // `disk_watch` hands the leadership over.
@@ -87,7 +87,7 @@ impl Inner {
         until(|| self.consensus.view().commit_index >= index, "the log here lags").await?;
         pause.replace(arrival).await?;
         let _sender_may_be_gone = done.send(());
-        lock(&self.checks).clear();
+        lock(&self.checksums).clear();
         self.progress
             .wait_applied(index, TRANSFER_TIMEOUT)
             .await
@@ -122,7 +122,7 @@ impl Inner {
             acknowledged: None,
         };
         let cargo = Cargo {
-            readers: self.readers.clone(),
+            readers: self.engine.readers.clone(),
             wal: self.engine.wal.clone(),
             arrivals: Arc::clone(&self.engine.arrivals),
             header: header.encode(),

@@ -25,23 +25,23 @@ use rq_sqlite::OLDEST_RULES;
 
 use crate::{
     Error,
-    node::Inner,
-    progress::lock,
+    cluster::Membership,
     raft::{Peer, change::RaftMember},
     status::Member,
+    threads::lock,
 };
 
 /// Time between two checks of this node's address in the membership; a random time of up to half as much is added.
 const LOOK_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Runs the checks until the node ends.
-pub(crate) async fn watch(inner: Weak<Inner>) {
+pub(crate) async fn watch(membership: Weak<Membership>) {
     loop {
-        let Some(node) = inner.upgrade() else { return };
+        let Some(node) = membership.upgrade() else { return };
         let random = node.random_below(LOOK_INTERVAL / 2);
         drop(node);
         tokio::time::sleep(LOOK_INTERVAL + random).await;
-        let Some(node) = inner.upgrade() else { return };
+        let Some(node) = membership.upgrade() else { return };
         if node.progress.is_stopping() || node.progress.given_up().is_some() {
             return;
         }
@@ -49,10 +49,10 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
     }
 }
 
-impl Inner {
+impl Membership {
     /// Keeps the credentials this node joined with, to announce a new address with them later.
     pub(crate) fn remember_credentials(&self, credentials: Option<&Credentials>) {
-        *lock(&self.membership.join_credentials) = credentials.cloned();
+        *lock(&self.join_credentials) = credentials.cloned();
     }
 
     /// This node's entry in the membership, if it is out of date.
@@ -81,7 +81,7 @@ impl Inner {
             if self.own_entry().is_none() && !self.consensus.members().is_empty() {
                 self.note_removed();
             } else if !self.consensus.is_alone() {
-                let credentials = lock(&self.membership.join_credentials).clone();
+                let credentials = lock(&self.join_credentials).clone();
                 self.announce(&[], credentials.as_ref()).await;
             }
             return;
@@ -125,7 +125,7 @@ impl Inner {
             || leader.raft_addr.clone(),
             |known| self.cluster.address(known.raft_id, &known.peer.raft_addr),
         );
-        let credentials = lock(&self.membership.join_credentials).clone();
+        let credentials = lock(&self.join_credentials).clone();
         self.join_at(&at, credentials.as_ref(), &mut BTreeSet::new()).await.map(drop)
     }
 }

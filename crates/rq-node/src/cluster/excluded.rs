@@ -16,8 +16,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures_util::future::join_all;
 
 use crate::{
-    Node,
-    node::Inner,
+    cluster::Membership,
     raft::{Peer, acknowledged},
     service::message::Newcomer,
 };
@@ -27,14 +26,7 @@ const FORMER_ADDRESS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a rejoining member may take to say what its log holds.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Node {
-    /// Why this node no longer takes part in its cluster, if so: it has stopped after a failure, or was excluded.
-    pub fn given_up(&self) -> Option<String> {
-        self.inner().progress.given_up()
-    }
-}
-
-impl Inner {
+impl Membership {
     /// Checks whether a member that reports a new address still runs at the old one, as another process; if so, returns
     /// why it must not take part. The member counts as moved if the old address does not answer, or answers as another
     /// member. It also does if the answer names no process, as from an older program or an excluded node.

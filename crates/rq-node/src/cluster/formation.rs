@@ -33,12 +33,11 @@ use futures_util::{
 use rq_security::Credentials;
 
 use crate::{
-    Error, Node,
-    cluster::membership::{GREETING_TIMEOUT, check_words},
-    node::Inner,
+    Error,
+    cluster::{Membership, membership::check_words},
     raft::{Peer, answer::former_self},
     service::{
-        client::unexpected,
+        client::{GREETING_TIMEOUT, unexpected},
         message::{Answer, Ask, Newcomer},
     },
 };
@@ -125,45 +124,40 @@ impl Formation {
     }
 }
 
-impl Node {
-    /// Founds or joins a cluster as `formation` says. Returns once this node belongs to one, or if it only has to wait
-    /// for its peers.
-    ///
-    /// # Errors
-    /// A sentence for the operator; the process should exit with it.
-    pub async fn form(&self, formation: &Formation) -> Result<(), String> {
-        let inner = self.inner();
+impl Membership {
+    /// See [`crate::Node::form`].
+    pub(crate) async fn form(&self, formation: &Formation) -> Result<(), String> {
         // Raft reports its members only once it runs; until then every node looks pristine.
-        inner.consensus.is_initialized().await.map_err(|error| error.to_string())?;
-        inner.remember_credentials(formation.credentials());
-        if let Some(at_ms) = inner.cluster.removed_ms() {
+        self.consensus.is_initialized().await.map_err(|error| error.to_string())?;
+        self.remember_credentials(formation.credentials());
+        if let Some(at_ms) = self.cluster.removed_ms() {
             // The join flags are the same at every start, so they do not mean that a removed node should join again.
-            inner.progress.note_removed(at_ms);
+            self.progress.note_removed(at_ms);
             return Ok(());
         }
         match formation {
             Formation::Alone => {
-                if !inner.consensus.is_alone() {
-                    inner.announce(&[], None).await;
+                if !self.consensus.is_alone() {
+                    self.announce(&[], None).await;
                 }
-                inner.stand_alone().await.map_err(|error| error.to_string())
+                self.stand_alone().await.map_err(|error| error.to_string())
             }
             Formation::Join { addresses, attempts, interval, credentials } => {
-                inner.refuse_join_of_single_node()?;
+                self.refuse_join_of_single_node()?;
                 let mut is_refused = false;
                 for attempt in 1..=*attempts {
-                    match inner.join_loudly(addresses, credentials.as_ref()).await {
+                    match self.join_loudly(addresses, credentials.as_ref()).await {
                         Ok(()) => return Ok(()),
                         Err(NotJoined { refused }) => is_refused = refused,
                     }
-                    if inner.progress.is_stopping() {
+                    if self.progress.is_stopping() {
                         return Err("stopped while joining".to_owned());
                     }
-                    if let Some(reason) = inner.progress.given_up() {
+                    if let Some(reason) = self.progress.given_up() {
                         return Err(reason);
                     }
                     // A member need not be taken in; it has only announced its address again.
-                    if inner.is_member() && inner.consensus.leader().is_some() {
+                    if self.is_member() && self.consensus.leader().is_some() {
                         return Ok(());
                     }
                     if attempt < *attempts {
@@ -175,7 +169,7 @@ impl Node {
                     }
                 }
                 // A member that is refused and hears no leader may belong to a cluster that was given up.
-                if inner.is_member() && !is_refused {
+                if self.is_member() && !is_refused {
                     tracing::warn!(
                         component = "cluster-join",
                         "none of {addresses:?} has taken this node in, but it is a member already and goes on as such"
@@ -189,13 +183,13 @@ impl Node {
                 Err("failed to join cluster: failed to join cluster".to_owned())
             }
             Formation::Together { addresses, expect, timeout, credentials } => {
-                let expect = inner.at_least_a_majority(addresses, *expect);
-                let founding = inner.found_together(addresses, expect, credentials.as_ref());
-                inner.within(*timeout, founding).await
+                let expect = self.at_least_a_majority(addresses, *expect);
+                let founding = self.found_together(addresses, expect, credentials.as_ref());
+                self.within(*timeout, founding).await
             }
             Formation::Discovered { directory, expect, timeout, credentials } => {
-                let founding = inner.found_together(&**directory, *expect, credentials.as_ref());
-                inner.within(*timeout, founding).await
+                let founding = self.found_together(&**directory, *expect, credentials.as_ref());
+                self.within(*timeout, founding).await
             }
         }
     }
@@ -207,7 +201,7 @@ struct NotJoined {
     refused: bool,
 }
 
-impl Inner {
+impl Membership {
     async fn stand_alone(&self) -> Result<(), Error> {
         if self.consensus.is_initialized().await? {
             if self.consensus.members().is_empty() {
@@ -447,7 +441,7 @@ impl Inner {
         expect: usize,
         credentials: Option<&Credentials>,
     ) -> Result<(), String> {
-        self.membership.candidates.expect(expect);
+        self.candidates.expect(expect);
         loop {
             if self.progress.is_stopping() {
                 return Err("stopped while forming a cluster".to_owned());
@@ -474,7 +468,7 @@ impl Inner {
             if self.join_quietly(&addresses, credentials).await {
                 return Ok(());
             }
-            self.membership.candidates.expect(self.founders_needed(&addresses, expect).await);
+            self.candidates.expect(self.founders_needed(&addresses, expect).await);
             if !self.options.replica
                 && let Err(error) = self.found_if_all_are_here(credentials).await
             {

@@ -26,11 +26,16 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
-    cluster::membership::{GREETING_TIMEOUT, check_rules, check_words},
-    node::Inner,
-    progress::lock,
+    cluster::{
+        Membership,
+        membership::{check_rules, check_words},
+    },
     raft::Peer,
-    service::message::{Ask, Newcomer},
+    service::{
+        client::GREETING_TIMEOUT,
+        message::{Ask, Newcomer},
+    },
+    threads::lock,
 };
 
 /// How long an agreement with one founder excludes others if the cluster is not founded. The founder gives up its round
@@ -39,13 +44,13 @@ const AGREEMENT: Duration = Duration::from_secs(15);
 /// The longest cluster id accepted, in bytes.
 const CLUSTER_BYTES_MAX: usize = 64;
 
-impl Inner {
+impl Membership {
     /// Handles the announcement of a node that wants to found a cluster.
     ///
     /// # Errors
     /// No cluster can be founded with it.
     pub(crate) fn hear(&self, newcomer: Newcomer) -> Result<(), Error> {
-        let mut founding = lock(&self.membership.candidates.state);
+        let mut founding = lock(&self.candidates.state);
         if founding.expect == 0 || newcomer.replica || newcomer.cluster.is_some() {
             return Ok(());
         }
@@ -68,7 +73,7 @@ impl Inner {
 
     /// Adds this pristine node to the founding candidates if it takes part in founding; returns whether it does.
     pub(crate) fn hear_of_itself(&self, own: Newcomer) -> bool {
-        let mut founding = lock(&self.membership.candidates.state);
+        let mut founding = lock(&self.candidates.state);
         let founds = founding.expect > 0 && !own.replica;
         if founds {
             founding.heard.insert(own.name.clone(), (own, Instant::now()));
@@ -101,8 +106,7 @@ impl Inner {
         &self,
         credentials: Option<&Credentials>,
     ) -> Result<(), Error> {
-        let Some(founders) = lock(&self.membership.candidates.state).founders(Instant::now())
-        else {
+        let Some(founders) = lock(&self.candidates.state).founders(Instant::now()) else {
             return Ok(());
         };
         if founders.first().is_none_or(|first| first.raft_id != self.cluster.raft_id)
@@ -112,14 +116,14 @@ impl Inner {
         }
         let began = Instant::now();
         let cluster = {
-            let mut founding = lock(&self.membership.candidates.state);
+            let mut founding = lock(&self.candidates.state);
             founding.cluster.get_or_insert_with(|| self.new_cluster_id()).clone()
         };
         for other in &founders {
             if let Err(error) = self.ask_to_found(other, &cluster, credentials).await {
                 // It will announce itself again if it is still there.
                 if other.raft_id != self.cluster.raft_id {
-                    lock(&self.membership.candidates.state).heard.remove(&other.name);
+                    lock(&self.candidates.state).heard.remove(&other.name);
                 }
                 return Err(error);
             }
@@ -204,7 +208,7 @@ impl Inner {
         if self.consensus.is_initialized().await? {
             return refuse(format!("node {} is a member of a cluster already", self.cluster.name));
         }
-        let mut founding = lock(&self.membership.candidates.state);
+        let mut founding = lock(&self.candidates.state);
         if founding.expect == 0 {
             return refuse(format!("node {} does not found a cluster", self.cluster.name));
         }

@@ -10,23 +10,26 @@ use std::{
 };
 
 use crate::{
-    node::Inner,
-    progress::lock,
+    cluster::Membership,
     raft::{Peer, consensus::Glance},
     status::Member,
+    threads::lock,
 };
 
 /// How long storing this node's new address may take.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Watches until the node or its Raft has ended.
-pub(crate) async fn observe(inner: Weak<Inner>) {
-    let Some(mut changes) = inner.upgrade().map(|inner| inner.consensus.changes()) else { return };
+pub(crate) async fn observe(membership: Weak<Membership>) {
+    let Some(mut changes) = membership.upgrade().map(|membership| membership.consensus.changes())
+    else {
+        return;
+    };
     let mut seen = Seen::default();
     loop {
-        match inner.upgrade() {
-            Some(inner) if !inner.consensus.has_ended() => seen.look(&inner),
-            Some(inner) => return tell_end(&inner),
+        match membership.upgrade() {
+            Some(membership) if !membership.consensus.has_ended() => seen.look(&membership),
+            Some(membership) => return tell_end(&membership),
             None => return,
         }
         if !changes.next_at_leisure().await {
@@ -45,43 +48,43 @@ struct Seen {
 }
 
 impl Seen {
-    fn look(&mut self, inner: &Arc<Inner>) {
-        let glance = inner.consensus.glance();
+    fn look(&mut self, membership: &Arc<Membership>) {
+        let glance = membership.consensus.glance();
         if self.glance == Some(glance) {
             return;
         }
         self.glance = Some(glance);
-        inner.note_leadership(&glance);
-        self.follow_moves(inner);
-        let leader = inner.consensus.leader();
+        membership.note_leadership(&glance);
+        self.follow_moves(membership);
+        let leader = membership.consensus.leader();
         if leader != self.leader {
-            inner.metrics.leader_changes.add(1);
-            tell_leader(inner, leader.as_ref());
+            membership.metrics.leader_changes.add(1);
+            tell_leader(membership, leader.as_ref());
             self.leader = leader;
             if glance.leads {
-                let inner = Arc::clone(inner);
-                tokio::spawn(async move { inner.refresh_addresses().await });
+                let membership = Arc::clone(membership);
+                tokio::spawn(async move { membership.refresh_addresses().await });
             }
         }
     }
 
     /// Stores the new addresses of members that have moved. Without this, existing connections would keep dialling the
     /// old ones.
-    fn follow_moves(&mut self, inner: &Inner) {
-        let members = inner.consensus.members().into_iter();
+    fn follow_moves(&mut self, membership: &Membership) {
+        let members = membership.consensus.members().into_iter();
         let addresses = members.map(|member| (member.raft_id, member.peer.raft_addr)).collect();
         let before = std::mem::replace(&mut self.addresses, addresses);
         for (id, address) in &self.addresses {
             if before.get(id).is_some_and(|before| before != address) {
-                inner.cluster.note_address(*id, address);
+                membership.cluster.note_address(*id, address);
             }
         }
     }
 }
 
-impl Inner {
+impl Membership {
     fn note_leadership(&self, glance: &Glance) {
-        let mut leadership = lock(&self.membership.leadership);
+        let mut leadership = lock(&self.leadership);
         match *leadership {
             // This node led until now, so that is when a leader was last heard.
             Some(_) if !glance.leads => {
@@ -111,18 +114,18 @@ impl Inner {
     }
 }
 
-fn tell_end(inner: &Inner) {
-    let Some(reason) = inner.consensus.view().ended else { return };
+fn tell_end(membership: &Membership) {
+    let Some(reason) = membership.consensus.view().ended else { return };
     let is_on_purpose =
-        inner.membership.retired.load(Ordering::Acquire) || inner.progress.given_up().is_some();
-    if !inner.progress.is_stopping() && !is_on_purpose {
-        inner.progress.set_stopped(reason);
+        membership.retired.load(Ordering::Acquire) || membership.progress.given_up().is_some();
+    if !membership.progress.is_stopping() && !is_on_purpose {
+        membership.progress.set_stopped(reason);
     }
 }
 
-fn tell_leader(inner: &Inner, leader: Option<&Member>) {
+fn tell_leader(membership: &Membership, leader: Option<&Member>) {
     match leader {
-        Some(member) if member.id == inner.cluster.name => tracing::info!(
+        Some(member) if member.id == membership.cluster.name => tracing::info!(
             component = "store",
             "this node (ID={}, addr={}) is now Leader",
             member.id,

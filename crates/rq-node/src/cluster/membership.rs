@@ -20,15 +20,12 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
-    node::Inner,
+    cluster::Membership,
+    disk_state::DiskState,
     raft::{Peer, change::RaftMember},
     service::message::{Answer, Newcomer},
-    upkeep::disk_state::DiskState,
 };
 
-/// How long a node may take to answer whether it is there, to accept an announcement, or to agree to found a cluster.
-/// One that takes longer counts as absent until the next pass.
-pub(crate) const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a change of the membership may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a sign of life from the old member of a name, or from the member that is to lead next.
@@ -46,14 +43,14 @@ const URL_BYTES_MAX: usize = 4096;
 /// A member this many entries behind counts as caught up: the rest arrives while it is being promoted.
 const CAUGHT_UP_ENTRIES: u64 = 64;
 
-impl Inner {
+impl Membership {
     /// Adds a newcomer to the cluster. `may` says which nodes the caller's permissions allow to join.
     ///
     /// # Errors
     /// This node does not lead, or the newcomer cannot belong to this cluster.
     pub(crate) async fn join(&self, newcomer: Newcomer, may: MayJoin) -> Result<Answer, Error> {
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
         let cluster = self.cluster.id().ok_or(Error::LeaderNotFound)?;
         check_newcomer(&newcomer, &cluster, self.consensus.rules())?;
@@ -63,7 +60,7 @@ impl Inner {
         if !self.consensus.members().iter().any(is_there) {
             self.client.resolve(&newcomer.raft_addr).await?;
         }
-        let _one_at_a_time = self.membership.joins.lock().await;
+        let _one_at_a_time = self.joins.lock().await;
         let deadline = Instant::now() + CHANGE_TIMEOUT;
         let members = self.consensus.members();
         let peer = newcomer.peer();
@@ -99,7 +96,7 @@ impl Inner {
                 if let Some(known) = known {
                     self.replace(known, &members, deadline).await?;
                 }
-                self.purge_unlogged().await?;
+                self.loads.purge_unlogged().await?;
                 self.consensus.add(newcomer.raft_id, peer.clone(), deadline).await?;
                 self.metrics.joins.add(1);
                 tracing::info!(
@@ -210,9 +207,9 @@ impl Inner {
     /// This node does not lead, or it is the last voter.
     pub(crate) async fn remove_here(&self, name: &str) -> Result<(), Error> {
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
-        let _one_at_a_time = self.membership.joins.lock().await;
+        let _one_at_a_time = self.joins.lock().await;
         let members = self.consensus.members();
         match members.iter().find(|member| member.peer.name == name) {
             Some(member) => self.remove_member(member, &members).await,
@@ -244,9 +241,9 @@ impl Inner {
     /// This node does not lead, nobody has the name, or it is the last voter or leads.
     pub(crate) async fn set_vote_here(&self, name: &str, votes: bool) -> Result<(), Error> {
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
-        let _one_at_a_time = self.membership.joins.lock().await;
+        let _one_at_a_time = self.joins.lock().await;
         let refuse = |reason: &str| Err(Error::Membership(format!("node {name} {reason}")));
         let members = self.consensus.members();
         let Some(member) = members.iter().find(|member| member.peer.name == name) else {
@@ -285,7 +282,7 @@ impl Inner {
     /// in time, or another node than the target did: this node has given up its leadership by then.
     pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
         let to = self.successor(target).await?;
         let term = self.consensus.view().term;
@@ -454,12 +451,15 @@ fn is_quorum_there(
 
 /// The keeper, a task that maintains the membership while this node leads. It completes changes that an earlier leader
 /// left unfinished, promotes members that have caught up, removes those silent for too long, and logs who fell silent.
-pub(crate) async fn keep(inner: Weak<Inner>) {
-    let Some(mut changes) = inner.upgrade().map(|inner| inner.consensus.changes()) else { return };
+pub(crate) async fn keep(membership: Weak<Membership>) {
+    let Some(mut changes) = membership.upgrade().map(|membership| membership.consensus.changes())
+    else {
+        return;
+    };
     let mut roll = Roll::default();
     let mut next_look = Instant::now();
     loop {
-        let Some(node) = inner.upgrade() else { return };
+        let Some(node) = membership.upgrade() else { return };
         if node.progress.is_stopping() {
             return;
         }
@@ -522,7 +522,7 @@ impl Roll {
     }
 }
 
-impl Inner {
+impl Membership {
     /// The time without an answer after which a member counts as silent.
     fn silence_max(&self) -> Duration {
         self.options.timing.election_timeout.max(KEEPER_INTERVAL) * 2
@@ -549,7 +549,7 @@ impl Inner {
     }
 }
 
-impl Inner {
+impl Membership {
     async fn promote_caught_up(&self) {
         if let Err(error) = self.consensus.finish_change(Instant::now() + CHANGE_TIMEOUT).await {
             tracing::warn!(
@@ -617,9 +617,9 @@ impl Inner {
     /// because earlier membership changes may have taken a while: the member may have answered or joined again since.
     /// It is found by its Raft id, as its name may belong to another member by now.
     async fn remove_if_silent(&self, seen: &RaftMember, limit: Duration) -> Result<bool, Error> {
-        let _one_at_a_time = self.membership.joins.lock().await;
+        let _one_at_a_time = self.joins.lock().await;
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
         let members = self.consensus.members();
         let Some(member) = members.iter().find(|member| member.raft_id == seen.raft_id) else {

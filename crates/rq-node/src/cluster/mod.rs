@@ -6,30 +6,95 @@ pub(crate) mod excluded;
 pub(crate) mod formation;
 pub(crate) mod founding;
 pub(crate) mod holding;
-pub(crate) mod identity;
 pub(crate) mod leader_watch;
 pub(crate) mod membership;
-pub(crate) mod peers;
 pub(crate) mod recovery;
 pub(crate) mod removed_leader;
 pub(crate) mod settings;
 pub(crate) mod silence;
 
-use std::sync::{Mutex, atomic::AtomicBool};
+use std::{
+    sync::{Arc, Mutex, atomic::AtomicBool},
+    time::Duration,
+};
 
 use rq_security::Credentials;
+use rq_storage::Log;
 
-/// In-memory state about this node's own membership.
-#[derive(Debug, Default)]
-pub(crate) struct OwnMembership {
+use crate::{
+    environment::Environment,
+    identity::Cluster,
+    log_limit::LogLimit,
+    metrics::Metrics,
+    options::Options,
+    progress::Progress,
+    raft::{Peer, consensus::Consensus},
+    replacement::Loads,
+    service::client::Client,
+    threads::lock,
+};
+
+/// Makes this node a member of a cluster, and changes the members while it leads.
+pub(crate) struct Membership {
+    /// A random number per process. It distinguishes this node from one that runs on a copy of its data directory.
+    pub(crate) process: u64,
     /// The nodes that want to found a cluster with it.
     pub(crate) candidates: candidates::Candidates,
     /// The credentials it joined with.
     pub(crate) join_credentials: Mutex<Option<Credentials>>,
-    /// Locked on the leader while a node joins or is removed.
-    pub(crate) joins: tokio::sync::Mutex<()>,
+    /// Locked on the leader while a node joins or is removed. [`Loads`] shares the lock.
+    pub(crate) joins: Arc<tokio::sync::Mutex<()>>,
     /// The term and start time of its leadership, while it leads.
     pub(crate) leadership: Mutex<Option<(u64, tokio::time::Instant)>>,
     /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
     pub(crate) retired: AtomicBool,
+
+    pub(crate) loads: Arc<Loads>,
+    pub(crate) log: Log,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) log_limit: Arc<LogLimit>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) environment: Environment,
+}
+
+impl Membership {
+    /// How long this node has led; zero if it does not.
+    fn leading_since(&self) -> Duration {
+        lock(&self.leadership).map_or(Duration::ZERO, |(_, begin)| begin.elapsed())
+    }
+
+    pub(crate) fn own_peer(&self) -> Peer {
+        Peer {
+            name: self.cluster.name.clone(),
+            raft_addr: self.options.raft_addr.clone(),
+            api_url: self.options.api_url.clone(),
+            replica: self.options.replica,
+            rules: self.rules(),
+        }
+    }
+
+    fn new_cluster_id(&self) -> String {
+        crate::identity::new_cluster_id(&self.environment)
+    }
+
+    /// The time, in milliseconds since 1970.
+    fn now_ms(&self) -> i64 {
+        self.environment.clock.now_ms()
+    }
+
+    /// The newest rules by which entries are applied here.
+    fn rules(&self) -> u32 {
+        self.environment.rules
+    }
+
+    /// A random time below `limit`.
+    fn random_below(&self, limit: Duration) -> Duration {
+        let mut bytes = [0; 4];
+        self.environment.entropy.fill(&mut bytes);
+        limit.mul_f64(f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX))
+    }
 }

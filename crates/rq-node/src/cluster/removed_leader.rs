@@ -5,27 +5,25 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::Node;
+use crate::cluster::Membership;
 
-impl Node {
-    /// Waits until this node is removed from its cluster while it leads, then stops Raft. Its data can still be read at
-    /// level none.
-    pub async fn retire_when_removed(&self) {
-        let inner = self.inner();
-        let mut changes = inner.consensus.changes();
+impl Membership {
+    /// See [`crate::Node::retire_when_removed`].
+    pub(crate) async fn retire_when_removed(&self) {
+        let mut changes = self.consensus.changes();
         let mut led = false;
         loop {
-            let view = inner.consensus.view();
-            let is_member = view.members.iter().any(|member| member.id == inner.cluster.name);
+            let view = self.consensus.view();
+            let is_member = view.members.iter().any(|member| member.id == self.cluster.name);
             if led && !view.leads && !is_member {
                 // Wait for the removal to finish: its caller still waits for Raft's answer.
-                let _done = inner.membership.joins.lock().await;
+                let _done = self.joins.lock().await;
                 tracing::info!(
                     component = "store",
                     "this node was removed from its cluster while it led, shutting Raft down"
                 );
-                inner.membership.retired.store(true, Ordering::Release);
-                inner.consensus.shutdown().await;
+                self.retired.store(true, Ordering::Release);
+                self.consensus.shutdown().await;
                 return;
             }
             // Remember that it led: once removed, the node steps down, and `leads` may already be false.

@@ -5,7 +5,7 @@
 
 use rq_sqlite::Settings;
 
-use crate::{node::Inner, status::Member};
+use crate::{cluster::Membership, status::Member};
 
 /// Describes how a node's settings differ from the leader's; `None` if they do not.
 pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
@@ -31,26 +31,19 @@ pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
         .then(|| format!("{}; the leader's counts, so give all nodes the same", differ.join(", ")))
 }
 
-impl Inner {
-    /// The settings this node stamps its entries with while it leads.
-    pub(crate) fn settings(&self) -> Settings {
-        let options = &self.options;
-        Settings { foreign_keys: options.foreign_keys, budget: options.budget }
-    }
-
+impl Membership {
     /// Compares this node's settings with the leader's, and logs once if they differ.
     pub(crate) async fn compare_settings(&self, leader: &Member) {
         let differing = if leader.id == self.cluster.name {
             None
         } else {
-            let answer = self
-                .client
-                .metadata(&leader.raft_addr, crate::cluster::membership::GREETING_TIMEOUT);
+            let answer =
+                self.client.metadata(&leader.raft_addr, crate::service::client::GREETING_TIMEOUT);
             // An older program does not report its settings.
             let Some(theirs) = answer.await.ok().and_then(|metadata| metadata.settings) else {
                 return;
             };
-            difference(&self.settings(), &theirs)
+            difference(&self.options.settings(), &theirs)
         };
         if let Some(sentence) = self.progress.note_differing(differing) {
             tracing::warn!(component = "store", "{sentence}");

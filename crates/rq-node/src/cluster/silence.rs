@@ -9,7 +9,7 @@ use std::{
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use crate::{node::Inner, raft::change::RaftMember};
+use crate::{cluster::Membership, raft::change::RaftMember};
 
 /// How often to check whether there is a leader.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -19,11 +19,11 @@ const PATIENCE: Duration = Duration::from_secs(4);
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Watches until the node ends.
-pub(crate) async fn watch(inner: Weak<Inner>) {
+pub(crate) async fn watch(membership: Weak<Membership>) {
     let (mut leaderless_since, mut told) = (None, None);
     loop {
         tokio::time::sleep(LOOK_INTERVAL).await;
-        let Some(node) = inner.upgrade() else { return };
+        let Some(node) = membership.upgrade() else { return };
         if node.progress.is_stopping() || node.progress.given_up().is_some() {
             return;
         }
@@ -46,7 +46,7 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
     }
 }
 
-impl Inner {
+impl Membership {
     /// Logs which voters are silent if the others are no majority; returns whether it did.
     async fn tell_lost_majority(self: Arc<Self>, since: Instant) -> bool {
         let members = self.consensus.members();

@@ -29,9 +29,7 @@ use super::{
     divergence,
     wire::{Answer, Header, Request, Sealed},
 };
-use crate::{
-    cluster::identity::Cluster, log_limit::LogLimit, progress::Progress, write::log_room::has_room,
-};
+use crate::{identity::Cluster, log_limit::LogLimit, progress::Progress, raft::log_room::has_room};
 
 /// Answers Raft requests of the other members.
 pub(crate) struct RaftAnswers {

@@ -37,11 +37,11 @@ use super::{installer::SnapshotInstaller, log::LogStore, state_machine::StateMac
 use crate::testing::watch;
 use crate::{
     Error, OpenError,
-    cluster::identity::Cluster,
+    command::Payload,
+    identity::Cluster,
     options::Timing,
     progress::Progress,
     status::{Member, Role},
-    write::command::Payload,
 };
 
 /// How long a round that confirms leadership may take before its reads fail.
@@ -282,6 +282,16 @@ impl Consensus {
     pub(crate) async fn purge(&self, upto: u64) -> Result<(), Error> {
         let purged = self.raft.trigger().purge_log(upto).await;
         purged.map_err(|fatal| Error::Stopped(fatal.to_string()))
+    }
+
+    /// The error for a request that needs this node to lead.
+    pub(crate) fn not_leader(&self, own: &Cluster) -> Error {
+        match self.leader() {
+            // Raft names this node, but it cannot confirm its lease, or has just lost leadership.
+            Some(leader) if leader.id == own.name => Error::LeaderNotFound,
+            leader @ Some(_) => Error::NotLeader { leader },
+            None => Error::LeaderNotFound,
+        }
     }
 
     /// Whether this node leads, and a quorum has answered it within the lease.

@@ -18,7 +18,7 @@ use super::{
     LogId, Peer, TypeConfig, log_id,
     wire::{Answer, Header, Request, Sealed, decode_vote, encode_vote},
 };
-use crate::{fuzzing::Decoder, write::command::Payload};
+use crate::{command::Payload, internode::fuzzing::Decoder};
 
 pub(crate) const DECODERS: [Decoder; 5] = [
     Decoder {

@@ -30,10 +30,11 @@ use tokio::sync::oneshot;
 
 use super::{LogId, TypeConfig, divergence, entry_id, log_id, membership};
 use crate::{
+    apply::durability::Durability,
+    command::{Command, Payload},
     metrics::Metrics,
-    progress::{Progress, lock},
-    upkeep::durability::Durability,
-    write::command::{Command, Payload},
+    progress::Progress,
+    threads::lock,
 };
 
 /// The most bytes read at once, for another node or to be applied. A larger entry is read alone.

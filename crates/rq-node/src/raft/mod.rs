@@ -28,7 +28,7 @@ use openraft::{
 };
 use rq_sqlite::{Applied, EntryId};
 
-use crate::{options::Timing, write::command::Payload};
+use crate::{command::Payload, options::Timing};
 
 pub(crate) mod acknowledged;
 pub(crate) mod answer;
@@ -38,6 +38,7 @@ mod divergence;
 pub(crate) mod fuzzing;
 pub(crate) mod installer;
 pub(crate) mod log;
+pub(crate) mod log_room;
 pub(crate) mod membership;
 pub(crate) mod network;
 pub(crate) mod runtime;

@@ -41,10 +41,10 @@ use super::{
     wire::{Answer, Header, Request, decode_vote, encode_vote},
 };
 use crate::{
-    cluster::identity::Cluster,
+    apply::arrivals::Arrivals,
+    identity::Cluster,
     internode::{Call, CallError, Lane, Network},
     log_limit::LogLimit,
-    replacement::arrivals::Arrivals,
     transfer::{Cargo, Refusal, TransferError, Transfers},
 };
 

@@ -24,9 +24,9 @@ use super::{
     membership::{self, Stored},
 };
 use crate::{
-    apply::{Applier, Content, Job, Later},
-    progress::{Progress, lock},
-    upkeep::durability::Durability,
+    apply::{Applier, Content, Job, Later, durability::Durability},
+    progress::Progress,
+    threads::lock,
 };
 
 /// The most bytes of commands, and the most entries, handed to the applier at once; a larger entry goes alone. Bounded

@@ -8,7 +8,7 @@
 //! | strong | an entry written for this purpose has gone through the log; all waiting reads share it |
 //! | auto | as weak on a voter |
 //!
-//! The read index comes from the leader, which first confirms by a quorum that it still leads (`Inner::read_index`).
+//! The read index comes from the leader, which first confirms by a quorum that it still leads (`Router::read_index`).
 //! Other nodes ask the leader for it. All reads waiting on a node share one such round (`rounds`).
 //!
 //! # Where a query runs
@@ -21,7 +21,6 @@ pub(crate) mod long;
 pub(crate) mod rounds;
 pub(crate) mod running;
 pub(crate) mod stand_in;
-pub(crate) mod worker_permits;
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -36,14 +35,22 @@ use rq_storage::Execution;
 
 use crate::{
     Error, Level, Read, Served,
-    forward::RequestKind,
-    node::{Inner, Node},
-    read::long::{LongRead, Progress},
-    read::running::RunningRead,
-    read::worker_permits::PERMIT_STEPS,
-    shapes::Counting,
-    write::batcher::Proposed,
-    write::refuse_disallowed,
+    copies::{Copies, CopyError, CopyForm, DatabaseCopy},
+    identity::Cluster,
+    metrics::Metrics,
+    options::Options,
+    progress,
+    raft::consensus::Consensus,
+    read::{
+        long::{LongRead, Progress},
+        rounds::Rounds,
+        running::RunningReads,
+        stand_in::StandIn,
+    },
+    request::refuse_disallowed,
+    shapes::{Counting, Shapes},
+    worker_permits::{PERMIT_STEPS, WorkerPermits},
+    write::{Writes, in_flight::Proposed},
 };
 
 /// How long a read without a timeout of its own waits for a round. Upstream waits as long for other nodes.
@@ -53,62 +60,34 @@ const NEW_LEADER_PATIENCE: Duration = Duration::from_secs(5);
 /// How often a read that waits for this node to catch up checks whether it still can.
 const LEFT_OUT_GLANCE: Duration = Duration::from_millis(250);
 
-impl Node {
-    /// The reads that take long on this node.
-    pub fn running_reads(&self) -> Vec<RunningRead> {
-        self.inner().engine.running.list()
-    }
+/// Serves reads on this node. It hands mixed statements that write to [`Writes`].
+pub(crate) struct Reads {
+    /// Rounds that confirm leadership and return the index a linearizable read must see; see `Router::read_index`.
+    pub(crate) confirmations: Rounds<u64>,
+    /// Rounds that write an empty entry to the log and return its index, for strong reads.
+    pub(crate) barriers: Rounds<u64>,
+    pub(crate) stand_in: Option<StandIn>,
+    /// The reads that take long.
+    pub(crate) running: Arc<RunningReads>,
 
-    /// Cancels a read that takes long; `false` if it does not run any more.
-    pub fn cancel_read(&self, id: u64) -> bool {
-        self.inner().engine.running.cancel(id)
-    }
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) readers: Readers,
+    pub(crate) permits: Arc<WorkerPermits>,
+    pub(crate) copies: Copies,
+    pub(crate) shapes: Arc<Shapes>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<progress::Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) execution: Execution,
+}
 
-    /// Runs reads on this node, if their level allows it.
-    pub(crate) async fn query_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        refuse_disallowed(&read.statements)?;
-        let inner = self.open_inner()?;
-        inner.metrics.queries.add(1);
-        if read.transaction {
-            inner.metrics.query_transactions.add(1);
-        }
-        let served = inner.establish(&read, read.linearizable_timeout).await?;
-        let sink = inner.run(read, sink).await?;
-        Ok((sink, served))
-    }
-
-    /// Runs mixed statements (`/db/request`) on this node, without forwarding them.
-    pub(crate) async fn request_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        let inner = self.open_inner()?;
-        let begun = inner.begin_request(read, ROUND_PATIENCE).await?;
-        let (progress, served) = inner.finish_request(begun, sink).await?;
-        Ok((progress.finish().await?, served))
-    }
-
-    /// Checks the syntax of SQL without running it; returns SQLite's message if it is wrong.
-    ///
-    /// # Errors
-    /// There is no connection to ask.
-    pub async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
-        let explained = match kind(sql) {
-            Kind::Explain => sql.to_owned(),
-            _ => format!("EXPLAIN {sql}"),
-        };
-        let explained = Statement::new(explained);
-        let read = Read { statements: vec![explained], level: Level::None, ..Read::default() };
-        let sink = self.open_inner()?.run(read, Collected::default()).await?;
-        Ok(sink.error.filter(|message| {
-            ["syntax error", "incomplete input", "unrecognized token"]
-                .iter()
-                .any(|reason| message.contains(reason))
-        }))
-    }
+/// The kind of a forwarded request.
+#[derive(Clone, Copy)]
+pub(crate) enum RequestKind {
+    Query,
+    Unified,
 }
 
 /// A request past the point where leadership matters: only its own statements can still fail.
@@ -119,7 +98,50 @@ pub(crate) enum Begun {
     Written(Proposed, Level),
 }
 
-impl Inner {
+impl Reads {
+    /// Runs reads on this node, if their level allows it.
+    pub(crate) async fn query_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    where
+        S: ResultSink + Send + 'static,
+    {
+        refuse_disallowed(&read.statements)?;
+        self.progress.check_open()?;
+        self.metrics.queries.add(1);
+        if read.transaction {
+            self.metrics.query_transactions.add(1);
+        }
+        let served = self.establish(&read, read.linearizable_timeout).await?;
+        let sink = self.run(read, sink).await?;
+        Ok((sink, served))
+    }
+
+    /// Runs mixed statements (`/db/request`) on this node, without forwarding them.
+    pub(crate) async fn request_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    where
+        S: ResultSink + Send + 'static,
+    {
+        self.progress.check_open()?;
+        let begun = self.begin_request(read, ROUND_PATIENCE).await?;
+        let (progress, served) = self.finish_request(begun, sink).await?;
+        Ok((progress.finish().await?, served))
+    }
+
+    /// See [`crate::Node::check`].
+    pub(crate) async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
+        let explained = match kind(sql) {
+            Kind::Explain => sql.to_owned(),
+            _ => format!("EXPLAIN {sql}"),
+        };
+        let explained = Statement::new(explained);
+        let read = Read { statements: vec![explained], level: Level::None, ..Read::default() };
+        let sink = self.run(read, Collected::default()).await?;
+        Ok(sink.error.filter(|message| {
+            ["syntax error", "incomplete input", "unrecognized token"]
+                .iter()
+                .any(|reason| message.contains(reason))
+        }))
+    }
+
     /// Does the part of a request that needs this node to lead. If it fails because this node does not lead, nothing
     /// was done. For mixed statements a round may take `patience`; their `linearizable_timeout` only limits the wait
     /// for the state machine.
@@ -149,7 +171,6 @@ impl Inner {
         self.count_request(&read);
         let (read_only, mut read) = self.all_read(read).await?;
         if read_only {
-            // The level of an all-read request is honoured here on every node, also `auto`.
             let served = self.establish(&read, patience).await?;
             return Ok(Begun::Reading(read, served));
         }
@@ -158,7 +179,7 @@ impl Inner {
             self.progress.wait_applied(index, read.linearizable_timeout).await?;
         }
         let level = std::mem::take(&mut read.level);
-        Ok(Begun::Written(self.write_unified(read).await?, level))
+        Ok(Begun::Written(self.writes.write_unified(read).await?, level))
     }
 
     /// Runs the query if it has not run yet, and passes the results to `sink`.
@@ -198,7 +219,7 @@ impl Inner {
             answer => return Ok((answer.map_err(read_error)?, read)),
         }
         let deadline = self.deadline(&read);
-        if self.environment.execution == Execution::Inline {
+        if self.execution == Execution::Inline {
             return Ok((classify(&self.readers, &read, deadline).map_err(read_error)?, read));
         }
         let readers = self.readers.clone();
@@ -225,7 +246,7 @@ impl Inner {
             return Box::pin(stand_in.establish(read)).await;
         }
         if read.level != Level::None && self.progress.is_outvoted() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
         let mut served = Served { level: read.level, index: None, served_by: None };
         match read.level {
@@ -235,18 +256,18 @@ impl Inner {
             Level::Weak | Level::Auto => {
                 served.level = Level::Weak;
                 if !self.consensus.leads() {
-                    return Err(self.not_leader());
+                    return Err(self.consensus.not_leader(&self.cluster));
                 }
-                self.take_over().await?;
+                self.wait_for_own_term().await?;
             }
             // A node that takes no part any more never catches up, or has diverged.
             Level::Linearizable if self.progress.given_up().is_some() => {
-                return Err(self.not_leader());
+                return Err(self.consensus.not_leader(&self.cluster));
             }
             Level::Linearizable => match self.consensus.committed_by_only_voter() {
                 // The only voter knows what is committed without asking anybody.
                 Some(committed) => {
-                    self.take_over().await?;
+                    self.wait_for_own_term().await?;
                     if self.progress.applied().index < committed {
                         self.progress.wait_applied(committed, read.linearizable_timeout).await?;
                     }
@@ -255,7 +276,7 @@ impl Inner {
             },
             Level::Strong => {
                 if !self.consensus.leads() {
-                    return Err(self.not_leader());
+                    return Err(self.consensus.not_leader(&self.cluster));
                 }
                 let wait = read.timeout.unwrap_or(ROUND_PATIENCE);
                 served.index = Some(in_time(read, wait, self.barriers.join()).await?);
@@ -268,10 +289,12 @@ impl Inner {
     }
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
-    async fn take_over(&self) -> Result<(), Error> {
+    async fn wait_for_own_term(&self) -> Result<(), Error> {
         let applied = self.progress.wait_term(self.consensus.term(), NEW_LEADER_PATIENCE);
         match applied.await {
-            Err(Error::NotReady) if !self.consensus.leads() => Err(self.not_leader()),
+            Err(Error::NotReady) if !self.consensus.leads() => {
+                Err(self.consensus.not_leader(&self.cluster))
+            }
             applied => applied,
         }
     }
@@ -280,9 +303,11 @@ impl Inner {
     async fn catch_up(&self, read: &Read, patience: Duration) -> Result<(), Error> {
         // On the leader the client's timeout is meant for the state machine, so the round gets a minimum time of its
         // own: it takes about a heartbeat if there is a quorum.
-        let least = if self.consensus.leads() { self.one_attempt() } else { Duration::ZERO };
+        let least =
+            if self.consensus.leads() { self.options.one_attempt() } else { Duration::ZERO };
         let limit = patience.max(least);
         let began = tokio::time::Instant::now();
+        // The round runs `Router::read_index`.
         let index = in_time(read, limit, self.confirmations.join()).await;
         let index = match index {
             Err(Error::DeadlineExceeded) if self.consensus.leader().is_none() => {
@@ -303,7 +328,7 @@ impl Inner {
                 end => return end,
             }
             if self.is_left_out() {
-                return Err(self.not_leader());
+                return Err(self.consensus.not_leader(&self.cluster));
             }
         }
     }
@@ -311,7 +336,7 @@ impl Inner {
     /// Whether this node no longer hears what is committed: it was removed, or the leader does not reach it.
     fn is_left_out(&self) -> bool {
         let silent = self.progress.leader_silent_for();
-        !self.consensus.leads() && silent.is_none_or(|silent| silent > self.one_attempt())
+        !self.consensus.leads() && silent.is_none_or(|silent| silent > self.options.one_attempt())
     }
 
     /// Refuses the read if this node does not lead and its last contact with the leader is too old.
@@ -346,12 +371,11 @@ impl Inner {
     ) -> Result<Progress<S>, Error> {
         let deadline = self.deadline(&read);
         let cancel = CancelFlag::new();
-        let inline = self.environment.execution == Execution::Inline;
+        let inline = self.execution == Execution::Inline;
         let allowance = (!inline).then_some(PERMIT_STEPS);
         // The pages of a stand-in may come over the network, for which no worker must wait.
         let stand_in = self.stand_in.as_ref().map(|it| it.readers()).transpose()?;
-        let permit =
-            if inline || stand_in.is_some() { None } else { self.engine.permits.take().await };
+        let permit = if inline || stand_in.is_some() { None } else { self.permits.take().await };
         if inline || permit.is_some() {
             let mut counting = Counting::new(&self.shapes, &read.statements, &mut sink);
             match self.readers.query(&query(&read, deadline, &cancel, allowance), &mut counting) {
@@ -365,8 +389,56 @@ impl Inner {
         }
         let (readers, shapes) =
             (stand_in.unwrap_or(&self.readers).clone(), Arc::clone(&self.shapes));
-        let _listing = self.engine.running.add(&read, &cancel);
+        let _listing = self.running.add(&read, &cancel);
         Ok(Progress::Long(LongRead { readers, read, deadline, cancel, shapes, _listing }, sink))
+    }
+
+    /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
+    /// already waited for one as long as allowed.
+    pub(crate) fn is_to_be_passed_on(&self, read: &Read, error: &Error) -> bool {
+        let has_looked = read.level == Level::Linearizable && self.consensus.leader().is_none();
+        error.leader_is_elsewhere() && !has_looked
+    }
+
+    /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is no member.
+    pub(crate) fn resolve(&self, level: Level) -> Level {
+        match level {
+            Level::Auto if self.consensus.view().voter => Level::Weak,
+            Level::Auto => Level::None,
+            other => other,
+        }
+    }
+
+    /// See [`crate::Node::sync`].
+    pub(crate) async fn sync(&self, timeout: Duration) -> Result<(), Error> {
+        self.progress.check_open()?;
+        let began = Instant::now();
+        let index = tokio::time::timeout(timeout, self.confirmations.join())
+            .await
+            .map_err(|_| Error::DeadlineExceeded)??;
+        self.progress.wait_applied(index, timeout.saturating_sub(began.elapsed())).await
+    }
+
+    /// See [`crate::Node::copy_database`].
+    pub(crate) async fn copy_database(
+        &self,
+        form: CopyForm,
+        own: bool,
+        patience: Duration,
+    ) -> Result<DatabaseCopy, CopyError> {
+        self.progress.check_open()?;
+        self.options.check_own_database()?;
+        if !own && self.progress.is_outvoted() {
+            return Err(Error::NotReady.into());
+        }
+        if !own {
+            self.sync(patience).await?;
+        }
+        let copies = self.copies.clone();
+        if self.execution == Execution::Inline {
+            return copies.make(form);
+        }
+        copies.make_in_background(form, &self.progress).await
     }
 }
 

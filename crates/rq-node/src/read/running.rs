@@ -11,7 +11,7 @@ use std::{
 
 use rq_sqlite::CancelFlag;
 
-use crate::{Level, Read, progress::lock};
+use crate::{Level, Read, threads::lock};
 
 /// How much of each read's text is kept, in characters.
 const SQL_CHARACTERS: usize = 2000;

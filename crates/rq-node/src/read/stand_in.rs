@@ -7,7 +7,7 @@ use std::{sync::OnceLock, time::Instant};
 use rq_sqlite::Readers;
 use tokio::sync::watch;
 
-use crate::{Error, Level, Node, Read, Served, node::Inner};
+use crate::{Error, Level, Read, Served};
 
 /// The database that stands in.
 #[derive(Default)]
@@ -18,6 +18,12 @@ pub(crate) struct StandIn {
 }
 
 impl StandIn {
+    /// Takes the connections at the first call, and notes how far their database is.
+    pub(crate) fn advance(&self, readers: &Readers, index: u64, seen: Option<Instant>) {
+        self.readers.get_or_init(|| readers.clone());
+        self.reached.send_replace((index, seen));
+    }
+
     /// Its connections, once it is there.
     pub(crate) fn readers(&self) -> Result<&Readers, Error> {
         self.readers.get().ok_or(Error::NotReady)
@@ -40,30 +46,5 @@ impl StandIn {
             }
         }
         Ok(Served { level: Level::None, index: None, served_by: None })
-    }
-}
-
-impl Node {
-    /// Serves reads from these connections, if [`Options::serves_archive`](crate::Options::serves_archive). Later calls only
-    /// say which entry their database has reached, and when that was the newest in the archive.
-    pub fn serve_from(&self, readers: &Readers, index: u64, seen: Option<Instant>) {
-        if let Some(stand_in) = &self.inner().stand_in {
-            stand_in.readers.get_or_init(|| readers.clone());
-            stand_in.reached.send_replace((index, seen));
-        }
-    }
-
-    /// Refuses what needs a database of the node's own.
-    ///
-    /// # Errors
-    /// It serves an archive.
-    pub fn check_own_database(&self) -> Result<(), Error> {
-        self.inner().check_own_database()
-    }
-}
-
-impl Inner {
-    pub(crate) fn check_own_database(&self) -> Result<(), Error> {
-        if self.stand_in.is_some() { Err(Error::ReadOnly) } else { Ok(()) }
     }
 }

@@ -6,17 +6,18 @@
 
 use std::{io, time::Duration};
 
-use super::{
-    ReplacementError,
-    step::{Part, Step},
+use super::ReplacementError;
+use crate::{
+    Error, Route,
+    command::step::{Part, Step},
+    replacement::Loads,
 };
-use crate::{Error, Route, node::Inner};
 
 /// How long a purge may take, and how often it is looked after.
 const PURGE_PATIENCE: Duration = Duration::from_secs(10);
 const GLANCE: Duration = Duration::from_millis(2);
 
-impl Inner {
+impl Loads {
     /// Takes the last step of a load whose pieces were not sent. `None` if somebody has joined, who needs them.
     pub(super) async fn commit_alone(
         &self,
@@ -24,11 +25,11 @@ impl Inner {
         unless_changed: Option<u64>,
         route: &Route,
     ) -> Result<Option<u64>, ReplacementError> {
-        let _nobody_joins = self.membership.joins.lock().await;
+        let _nobody_joins = self.joins.lock().await;
         if !self.consensus.is_alone() {
             return Ok(None);
         }
-        self.engine.arrivals.note_unlogged()?;
+        self.arrivals.note_unlogged()?;
         let index = self.step(commit, unless_changed, route).await?;
         // The load is done. If this fails, the next join tries again.
         drop(self.purge_unlogged().await);
@@ -40,13 +41,13 @@ impl Inner {
     /// # Errors
     /// It cannot be purged for now.
     pub(crate) async fn purge_unlogged(&self) -> Result<(), Error> {
-        let arrivals = &self.engine.arrivals;
+        let arrivals = &self.arrivals;
         let failed = |error: io::Error| Error::Request(format!("looking after a load: {error}"));
         if !arrivals.has_unlogged().map_err(failed)? {
             return Ok(());
         }
         // Once this entry is applied, whatever was asked of the log before is done and durable.
-        let barrier = || self.batcher.step(Step::new(0, Part::Abort), None);
+        let barrier = || self.writes.batcher.step(Step::new(0, Part::Abort), None);
         let upto = barrier().await?.index;
         if arrivals.needed_from().is_some() {
             return Err(Error::NotReady);

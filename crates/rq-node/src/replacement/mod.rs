@@ -4,7 +4,7 @@
 //! 1. The node that receives the file converts it to this program's settings (`rq_sqlite::adopt`). An SQL script is run on a
 //!    copy of the database, and the copy is then treated like a received file.
 //! 2. The file goes through the log in [`Step`]s: a beginning, pieces, the end. Each other node writes the pieces to a file
-//!    beside its database (`arrivals`). A piece is durable before its entry counts as applied. Meanwhile the node that
+//!    beside its database (`apply::arrivals`). A piece is durable before its entry counts as applied. Meanwhile the node that
 //!    received the file checks all of it.
 //! 3. If it is sound, the last step makes each node replace its database with that file, in the same way as with a snapshot
 //!    from another member (`apply`). Until then reads and writes go on as usual.
@@ -19,15 +19,11 @@
 //! - During a load, no member is sent the whole database, not even by a transfer that was under way, and the load's
 //!   entries are not purged from the log. A member that got the database in the middle would lack the beginning of the
 //!   file.
-//! - An SQL script runs on a copy, and writes wait meanwhile (`holds`). If one is done all the same, as by a new leader,
+//! - An SQL script runs on a copy, and writes wait meanwhile (`write::holds`). If one is done all the same, as by a new leader,
 //!   the script is run again, up to [`SCRIPT_ATTEMPTS`] times.
 
 mod alone;
-pub(crate) mod arrivals;
 mod first;
-pub(crate) mod holds;
-pub(crate) mod step;
-mod sum;
 
 use std::{
     fs::File,
@@ -43,19 +39,30 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
-use rq_sqlite::{AdoptError, OLDEST_RULES, ScriptError};
+use rq_sqlite::{AdoptError, OLDEST_RULES, Readers, ScriptError};
+use rq_storage::Log;
 use thiserror::Error;
 
-use self::step::{CHANGED, NO_SUCH_LOAD, Part, Step};
 use crate::{
-    CopyError, CopyForm, Error, Node, Route,
-    cluster::membership::GREETING_TIMEOUT,
-    copies::ScratchFile,
-    node::Inner,
+    CopyError, CopyForm, Error, Route,
+    apply::arrivals::Arrivals,
+    command::{
+        step::{CHANGED, NO_SUCH_LOAD, Part, Step},
+        sum,
+    },
+    copies::{Copies, ScratchFile},
+    environment::Environment,
+    identity::Cluster,
+    metrics::Metrics,
+    options::Options,
+    progress::Progress,
+    raft::consensus::Consensus,
+    read::Reads,
     service::{
-        client::unexpected,
+        client::{Client, GREETING_TIMEOUT, unexpected},
         message::{Answer, Ask},
     },
+    write::{Writes, holds},
 };
 
 /// Bytes of a piece: large enough for the disk, small enough for others to write in between.
@@ -140,90 +147,10 @@ pub enum ReplacementError {
     },
 }
 
-impl Node {
-    /// A new file in the data directory for what is to be loaded; removed when dropped.
-    pub fn scratch_file(&self) -> ScratchFile {
-        self.inner().copies.new_file()
-    }
-
-    /// Whether the disk has room for so many more bytes, and for what is written besides.
-    pub fn has_room_for(&self, bytes: u64) -> bool {
-        let inner = self.inner();
-        let free = inner.engine.free_bytes().unwrap_or(u64::MAX);
-        free >= bytes.saturating_add(inner.options.limits.free_bytes_min)
-    }
-
-    /// Replaces the database on all nodes, or nothing. Returns the index of the entry that did it.
-    ///
-    /// # Errors
-    /// See [`ReplacementError`].
-    pub async fn replace_database(
-        &self,
-        replacement: Replacement,
-        route: &Route,
-        progress: &LoadProgress,
-    ) -> Result<u64, ReplacementError> {
-        let inner = self.open_inner()?;
-        if inner.consensus.rules() == OLDEST_RULES {
-            return Err(Error::Request(
-                "this cluster still works as an older version does: start the newer program on all nodes first".to_owned(),
-            )
-            .into());
-        }
-        let script = match replacement {
-            Replacement::Database(file) => {
-                let adopted = inner.adopt(file).await?;
-                return inner.send(&adopted, None, route, progress).await;
-            }
-            Replacement::Script(script) => script,
-        };
-        let load = crate::cluster::identity::random(&inner.environment);
-        let _release = Unfinished { inner: Arc::clone(inner), load, route: Some(route.clone()) };
-        let hold = Step::new(load, Part::Look);
-        inner.step(hold.clone(), None, route).await?;
-        let mut run = pin!(self.run_on_copy(&script, route, progress));
-        tokio::select! {
-            done = &mut run => done,
-            // Its last step may be under way: only the run knows the outcome.
-            _ = inner.repeat(hold, holds::RENEWAL, route) => run.await,
-        }
-    }
-
-    async fn run_on_copy(
-        &self,
-        script: &ScratchFile,
-        route: &Route,
-        progress: &LoadProgress,
-    ) -> Result<u64, ReplacementError> {
-        let inner = self.inner();
-        let mut attempt = 1;
-        loop {
-            let unless_changed = Some(inner.step(Step::new(0, Part::Look), None, route).await?);
-            let copy = self.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
-            let (path, text) = (copy.path().to_owned(), script.path().to_owned());
-            let foreign_keys = inner.options.foreign_keys;
-            let run = move || {
-                rq_sqlite::run_script(&path, foreign_keys, &mut File::open(text)?)
-                    .map_err(Into::into)
-            };
-            blocking::<(), ReplacementError>(run).await?;
-            let adopted = inner.adopt(copy.into_file()).await?;
-            match inner.send(&adopted, unless_changed, route, progress).await {
-                Err(ReplacementError::Node(Error::Request(reason)))
-                    if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
-                {
-                    attempt += 1;
-                }
-                sent => return sent,
-            }
-        }
-    }
-}
-
 /// Aborts a load that has failed or whose client has gone, or ends a hold. If the abort does not reach the leader, the
 /// leader gives either up by itself after a while.
 struct Unfinished {
-    inner: Arc<Inner>,
+    loads: Arc<Loads>,
     load: u64,
     /// `None` once it is done.
     route: Option<Route>,
@@ -232,8 +159,8 @@ struct Unfinished {
 impl Drop for Unfinished {
     fn drop(&mut self) {
         let Some(route) = self.route.take() else { return };
-        let (inner, step) = (Arc::clone(&self.inner), Step::new(self.load, Part::Abort));
-        tokio::spawn(async move { inner.step(step, None, &route).await });
+        let (loads, step) = (Arc::clone(&self.loads), Step::new(self.load, Part::Abort));
+        tokio::spawn(async move { loads.step(step, None, &route).await });
     }
 }
 
@@ -257,7 +184,89 @@ impl Adopted {
     }
 }
 
-impl Inner {
+/// Sends databases through the log.
+pub(crate) struct Loads {
+    /// While a load holds this lock, no node joins.
+    pub(crate) joins: Arc<tokio::sync::Mutex<()>>,
+
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) arrivals: Arc<Arrivals>,
+    pub(crate) readers: Readers,
+    pub(crate) copies: Copies,
+    pub(crate) log: Log,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) environment: Environment,
+}
+
+impl Loads {
+    /// See [`crate::Node::replace_database`].
+    pub(crate) async fn replace_database(
+        self: &Arc<Self>,
+        replacement: Replacement,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        self.progress.check_open()?;
+        if self.consensus.rules() == OLDEST_RULES {
+            return Err(Error::Request(
+                "this cluster still works as an older version does: start the newer program on all nodes first".to_owned(),
+            )
+            .into());
+        }
+        let script = match replacement {
+            Replacement::Database(file) => {
+                let adopted = self.adopt(file).await?;
+                return self.send(&adopted, None, route, progress).await;
+            }
+            Replacement::Script(script) => script,
+        };
+        let load = crate::identity::random(&self.environment);
+        let _release = Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
+        let hold = Step::new(load, Part::Look);
+        self.step(hold.clone(), None, route).await?;
+        let mut run = pin!(self.run_on_copy(&script, route, progress));
+        tokio::select! {
+            done = &mut run => done,
+            // Its last step may be under way: only the run knows the outcome.
+            _ = self.repeat(hold, holds::RENEWAL, route) => run.await,
+        }
+    }
+
+    async fn run_on_copy(
+        self: &Arc<Self>,
+        script: &ScratchFile,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        let mut attempt = 1;
+        loop {
+            let unless_changed = Some(self.step(Step::new(0, Part::Look), None, route).await?);
+            let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
+            let (path, text) = (copy.path().to_owned(), script.path().to_owned());
+            let foreign_keys = self.options.foreign_keys;
+            let run = move || {
+                rq_sqlite::run_script(&path, foreign_keys, &mut File::open(text)?)
+                    .map_err(Into::into)
+            };
+            blocking::<(), ReplacementError>(run).await?;
+            let adopted = self.adopt(copy.into_file()).await?;
+            match self.send(&adopted, unless_changed, route, progress).await {
+                Err(ReplacementError::Node(Error::Request(reason)))
+                    if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
+                {
+                    attempt += 1;
+                }
+                sent => return sent,
+            }
+        }
+    }
+
     async fn adopt(&self, file: ScratchFile) -> Result<Adopted, ReplacementError> {
         let copies = self.copies.clone();
         blocking(move || {
@@ -281,15 +290,15 @@ impl Inner {
         // A single piece is not worth the purge of the log.
         let is_alone = adopted.is_kept && length > PIECE_BYTES as u64 && self.consensus.is_alone();
         self.examine_members(if is_alone { 0 } else { length }).await?;
-        let load = crate::cluster::identity::random(&self.environment);
+        let load = crate::identity::random(&self.environment);
         let mut unfinished =
-            Unfinished { inner: Arc::clone(self), load, route: Some(route.clone()) };
+            Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
         if adopted.is_kept {
-            self.engine.arrivals.expect(load, path);
+            self.arrivals.expect(load, path);
         }
         self.step(Step::new(load, Part::Begin), None, route).await?;
         let commit = |sum| Step::new(load, Part::Commit { length, sum: Some(sum) });
-        if is_alone && self.engine.arrivals.is_whole(load) {
+        if is_alone && self.arrivals.is_whole(load) {
             let file = self.environment.files.open(path)?;
             let summing = blocking(move || Ok(sum::of_file(&*file)?));
             let sum = self.check_during(summing, adopted, load, route).await?;
@@ -428,23 +437,23 @@ impl Inner {
     ) -> Result<u64, Error> {
         // Giving up a load makes room.
         if step.part == Part::Abort {
-            self.batcher.holds.release(step.load);
+            self.writes.batcher.holds.release(step.load);
         } else {
             self.progress.admit_write()?;
         }
         if step.part == Part::Look {
             if !self.consensus.leads() {
-                return Err(self.not_leader());
+                return Err(self.consensus.not_leader(&self.cluster));
             }
             if step.load != 0 {
-                self.batcher.holds.renew(step.load);
+                self.writes.batcher.holds.renew(step.load);
             }
-            let mark = self.batcher.change_mark();
+            let mark = self.writes.batcher.change_mark();
             // The mark counts writes that are still under way. Once an entry behind them is applied, a copy has them.
-            self.batcher.step(Step::new(step.load, Part::Abort), None).await?;
+            self.writes.batcher.step(Step::new(step.load, Part::Abort), None).await?;
             return Ok(mark);
         }
-        let proposed = self.batcher.step(step, unless_changed).await?;
+        let proposed = self.writes.batcher.step(step, unless_changed).await?;
         match proposed.outcome.error {
             None => Ok(proposed.index),
             Some(reason) => Err(Error::Request(reason)),
@@ -472,12 +481,12 @@ impl Inner {
         if !self.consensus.leads() {
             return;
         }
-        for load in self.engine.arrivals.abandoned() {
+        for load in self.arrivals.abandoned() {
             tracing::warn!(
                 component = "store",
                 "a database that was being loaded is given up: nothing more of it came"
             );
-            drop(self.batcher.step(Step::new(load, Part::Abort), None).await);
+            drop(self.writes.batcher.step(Step::new(load, Part::Abort), None).await);
         }
     }
 }

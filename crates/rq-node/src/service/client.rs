@@ -7,12 +7,16 @@ use rq_security::Credentials;
 use super::message::{Answer, Ask, Metadata, Request};
 use crate::{
     Error,
-    cluster::identity::Cluster,
+    identity::Cluster,
     internode::{Call, CallError, Lane, Network},
 };
 
 /// How long resolving the name of another node may take: who asks for it waits a little longer for the answer.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a node may take to answer whether it is there, to accept an announcement, or to agree to found a cluster.
+/// One that takes longer counts as absent until the next pass.
+pub(crate) const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Asks other nodes, on behalf of this one or of a client.
 #[derive(Clone, Debug)]
@@ -127,7 +131,7 @@ impl Ask {
 
     /// Whether it reads or writes data. Nobody works on that for longer than somebody waits for it; what changes the
     /// cluster has time limits of its own.
-    pub(super) fn is_about_data(&self) -> bool {
+    pub(crate) fn is_about_data(&self) -> bool {
         matches!(self, Self::Execute(_) | Self::Query(_) | Self::Unified(_) | Self::ReadIndex)
     }
 

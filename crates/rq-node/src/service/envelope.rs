@@ -19,7 +19,7 @@ use super::{
         VoteMessage, WriteMessage,
     },
 };
-use crate::{Read, Write, protobuf::Fields, write::command::StatementMessage};
+use crate::{Read, Write, command::StatementMessage, protobuf::Fields};
 
 /// A request whose statements have not been looked at.
 #[derive(Debug)]

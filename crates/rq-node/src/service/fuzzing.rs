@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{
     Error, Level, Member, Read, TimedOutcome, Write,
-    fuzzing::Decoder,
-    replacement::step::{Part, Step},
+    command::step::{Part, Step},
+    internode::fuzzing::Decoder,
 };
 
 pub(crate) const DECODERS: [Decoder; 3] = [
@@ -166,7 +166,7 @@ fn answers() -> Vec<Bytes> {
         commit_index: 5,
         leads: true,
         last_log: (3, 8),
-        disk: crate::upkeep::disk_state::DiskState::Short,
+        disk: crate::disk_state::DiskState::Short,
         settings: Some(Settings {
             foreign_keys: true,
             budget: Budget { steps: 7, pages: 0, memory: 0 },

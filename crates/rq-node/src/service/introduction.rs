@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use rq_sqlite::{Budget, Settings};
 
-use crate::{raft::Peer, upkeep::disk_state::DiskState};
+use crate::{disk_state::DiskState, raft::Peer};
 
 /// A node that wants to belong to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

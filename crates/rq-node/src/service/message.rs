@@ -18,8 +18,10 @@ pub(crate) use super::introduction::{Metadata, Newcomer};
 use super::introduction::{MetadataMessage, NewcomerMessage};
 use crate::{
     Error, Level, Read, TimedOutcome, Write,
-    replacement::step::{Step, StepMessage},
-    write::command::{StatementMessage, ValueMessage},
+    command::{
+        StatementMessage, ValueMessage,
+        step::{Step, StepMessage},
+    },
 };
 
 /// A request, and on whose behalf. How it is read again is `envelope`'s business.

@@ -151,9 +151,9 @@ async fn a_read_whose_client_has_gone_ends() {
         let node = node.clone();
         tokio::spawn(async move { values(&node, ENDLESS, Level::None).await })
     };
-    until("it runs", || node.inner().readers.status().busy > 0).await;
+    until("it runs", || node.inner().engine.readers.status().busy > 0).await;
     reader.abort();
-    until("it ends", || node.inner().readers.status().busy == 0).await;
+    until("it ends", || node.inner().engine.readers.status().busy == 0).await;
     node.shutdown().await;
 }
 
@@ -171,7 +171,7 @@ async fn a_read_ends_when_its_time_is_up_and_the_node_closes_over_running_ones()
             node.query_here(reading(ENDLESS, Level::None), Collected::default()).await
         })
     };
-    until("it runs", || node.inner().readers.status().busy > 0).await;
+    until("it runs", || node.inner().engine.readers.status().busy > 0).await;
     tokio::time::timeout(PATIENCE, node.shutdown()).await.expect("closing does not hang");
     let end = tokio::time::timeout(PATIENCE, endless).await.expect("it is cancelled").unwrap();
     assert!(end.is_err() || end.is_ok_and(|(found, _)| found.error.is_some()));

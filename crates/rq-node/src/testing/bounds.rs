@@ -93,7 +93,7 @@ fn the_log_is_purged_under_small_writes_while_a_reader_is_open() {
         let node = Node::open_alone(small, simulated(3)).await.unwrap();
         wait_ready(&node).await;
         done(&node, &["CREATE TABLE t (x)", "INSERT INTO t VALUES (1), (2)"]).await;
-        let held = hold(&node.inner().readers, "SELECT x FROM t");
+        let held = hold(&node.inner().engine.readers, "SELECT x FROM t");
         let mut written = 0;
         for _ in 0..60 {
             for _ in 0..10 {
@@ -150,7 +150,7 @@ async fn a_reader_that_pins_the_wal_beyond_its_cap_is_cancelled() {
     // Long enough to notice after its first row that it was cancelled.
     let sql = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 100000)
          SELECT i FROM t, c";
-    let held = hold(&node.inner().readers, sql);
+    let held = hold(&node.inner().engine.readers, sql);
     let engine = &node.inner().engine;
     while engine.wal_bytes() < 20 << 20 {
         done(&node, &["INSERT INTO t VALUES (zeroblob(1000000))"]).await;

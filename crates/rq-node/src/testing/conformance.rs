@@ -27,7 +27,7 @@ use tokio::sync::Mutex;
 
 use super::{PATIENCE, no_arrivals, no_changes, options, simulated};
 use crate::{
-    apply::{Applier, Core},
+    apply::{Applier, Core, durability::Durability},
     metrics::Metrics,
     progress::Progress,
     raft::{
@@ -36,8 +36,7 @@ use crate::{
         log_id, membership,
         state_machine::{DurableFile, StateMachine},
     },
-    read::worker_permits::WorkerPermits,
-    upkeep::durability::Durability,
+    worker_permits::WorkerPermits,
 };
 
 /// Log or state machine, with the promises of openraft's core kept.

@@ -15,7 +15,7 @@ use rq_sqlite::{
 };
 use tempfile::TempDir;
 
-use crate::{apply::Content, progress::lock, write::command::Command};
+use crate::{apply::Content, command::Command, threads::lock};
 
 thread_local! {
     static LISTENING: RefCell<Option<History>> = const { RefCell::new(None) };

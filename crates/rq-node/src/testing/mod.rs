@@ -40,13 +40,13 @@ mod world;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use rq_sql::{Outcome, Parameter, Statement, Value};
+use rq_sql::{Outcome, Parameter, ResultSink, Statement, Value};
 use rq_sqlite::Budget;
 use rq_storage::{LogOptions, Salts};
 
 use crate::{
-    Environment, Error, Level, Limits, Node, Options, Read, Snapshots, Timing, Write, Written,
-    environment::Seeded, read::Collected,
+    Environment, Error, Level, Limits, Node, Options, Read, Served, Snapshots, Timing, Write,
+    Written, environment::Seeded, read::Collected,
 };
 
 /// When the simulated clock begins.
@@ -225,8 +225,29 @@ fn no_changes() -> Arc<crate::changes::Changes> {
 }
 
 /// A place for databases from the log that none comes to.
-fn no_arrivals() -> Arc<crate::replacement::arrivals::Arrivals> {
+fn no_arrivals() -> Arc<crate::apply::arrivals::Arrivals> {
     let files = Arc::new(rq_storage::RealFiles);
     let nowhere = Path::new("/nonexistent");
-    Arc::new(crate::replacement::arrivals::Arrivals::open(files, nowhere).unwrap())
+    Arc::new(crate::apply::arrivals::Arrivals::open(files, nowhere).unwrap())
+}
+
+/// Requests that are never forwarded.
+impl Node {
+    async fn execute_here(&self, write: Write) -> Result<Written, Error> {
+        self.inner().writes.execute_here(write).await
+    }
+
+    async fn query_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    where
+        S: ResultSink + Send + 'static,
+    {
+        self.inner().reads.query_here(read, sink).await
+    }
+
+    async fn request_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    where
+        S: ResultSink + Send + 'static,
+    {
+        self.inner().reads.request_here(read, sink).await
+    }
 }

@@ -10,7 +10,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 thread_local! {
     /// Whose task is being polled.

@@ -23,13 +23,13 @@ use rq_storage::Execution;
 use super::conformance::{Builder, Guard, Orderly};
 use crate::{
     apply::{Content, Job, Later},
+    command::Payload,
     raft::{
         LogId, TypeConfig,
         log::{LogStore, UNAPPLIED_BYTES_MAX},
         log_id,
         state_machine::RUN_ENTRIES_MAX,
     },
-    write::command::Payload,
 };
 
 const MEBIBYTE: usize = 1 << 20;

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 
 use crate::{
     internode::{Answerer, Call, CallError, Lane, Network},
-    progress::lock,
+    threads::lock,
 };
 
 /// Connects nodes by their addresses.

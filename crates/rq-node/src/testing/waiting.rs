@@ -14,8 +14,8 @@ use super::{
 use crate::{
     CopyForm, EffectKnown, Error, Level, LoadProgress, Node, Read, Replacement, Route, Write,
     Written,
+    command::step::{Part, Step},
     read::Collected,
-    replacement::step::{Part, Step},
 };
 
 /// Keeps the applier busy until it is dropped, as a statement that takes long would.
@@ -102,20 +102,22 @@ async fn whoever_looks_for_changes_waits_for_the_writes_under_way() {
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
     let busy = Busy::keep(&node);
-    let mark = node.inner().batcher.change_mark();
+    let mark = node.inner().writes.batcher.change_mark();
     let written = {
         let node = node.clone();
         tokio::spawn(async move { node.execute_here(plain(1)).await })
     };
-    until("it is proposed", || node.inner().batcher.change_mark() != mark).await;
+    until("it is proposed", || node.inner().writes.batcher.change_mark() != mark).await;
     let looked = {
         let node = node.clone();
-        tokio::spawn(async move { node.inner().step_here(Step::new(0, Part::Look), None).await })
+        tokio::spawn(
+            async move { node.inner().loads.step_here(Step::new(0, Part::Look), None).await },
+        )
     };
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert!(!looked.is_finished());
     drop(busy);
-    assert_eq!(looked.await.unwrap(), Ok(node.inner().batcher.change_mark()));
+    assert_eq!(looked.await.unwrap(), Ok(node.inner().writes.batcher.change_mark()));
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 1);
     written.await.unwrap().unwrap();
     node.shutdown().await;

@@ -14,7 +14,7 @@ use openraft::{
     rt::watch::{self, RecvError, SendError},
 };
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// The sending half.
 #[derive(Debug)]

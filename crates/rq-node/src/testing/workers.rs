@@ -14,7 +14,7 @@ use tempfile::{TempDir, tempdir};
 use tokio::{runtime::Runtime, task::JoinHandle};
 
 use super::{PATIENCE, done, open, options, reading};
-use crate::{Error, Level, Node, Options, Read, Served, progress::lock, read::Collected};
+use crate::{Error, Level, Node, Options, Read, Served, read::Collected, threads::lock};
 
 /// Where reads stand still until the gate is dropped.
 struct Gate {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rq_sqlite::{EntryId, StoredState};
 
 use super::message::{Announcement, Answer, Body, Finish, Offer, Pages, Refusal, Request};
-use crate::fuzzing::Decoder;
+use crate::internode::fuzzing::Decoder;
 
 pub(crate) const DECODERS: [Decoder; 2] = [
     Decoder {

@@ -51,7 +51,7 @@ pub(crate) use send::Cargo;
 #[cfg(test)]
 pub(crate) use send::Sent;
 
-use crate::{environment::Entropy, progress::lock};
+use crate::{environment::Entropy, threads::lock};
 use throttle::Throttle;
 
 /// How transfers are sent.

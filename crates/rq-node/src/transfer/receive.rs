@@ -36,7 +36,7 @@ use super::{
     message::{Announcement, Answer, Body, Finish, Offer, Pages, Request, TransferId},
     staging::{self, Staging},
 };
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// What becomes of what was received; the node's business.
 pub(crate) trait Installer: Send + Sync + 'static {

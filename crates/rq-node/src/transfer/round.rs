@@ -14,7 +14,7 @@ use super::{
     message::{Answer, Body, PagesDraft},
     send::{Sending, index, nonsense},
 };
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// Calls in flight at once.
 const CALLS_MAX: usize = 4;

@@ -15,9 +15,9 @@ use super::{
     round::Round,
 };
 use crate::{
+    apply::arrivals::Arrivals,
     internode::{Call, Lane, Network},
-    progress::lock,
-    replacement::arrivals::Arrivals,
+    threads::lock,
 };
 
 /// How long one message may take to arrive and be answered.

@@ -4,7 +4,7 @@ use std::{sync::Mutex, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// What was not used for so long is lost.
 const BURST: Duration = Duration::from_millis(100);

@@ -18,7 +18,7 @@ use futures_util::future::join_all;
 use rq_storage::LogState;
 use tokio::time::Instant;
 
-use crate::{node::Inner, raft::change::RaftMember, upkeep::disk_state::DiskState};
+use crate::{disk_state::DiskState, raft::change::RaftMember, upkeep::Upkeep};
 
 /// How often it is looked. What that and the election timeout add up to leaves time for the election of another leader.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -42,11 +42,11 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 const LEADERLESS_ELECTIONS: u32 = 4;
 
 /// Watches until the node ends.
-pub(crate) async fn watch(inner: Weak<Inner>) {
+pub(crate) async fn watch(upkeep: Weak<Upkeep>) {
     let mut watch = DiskWatch::default();
     loop {
         tokio::time::sleep(LOOK_INTERVAL).await;
-        let Some(node) = inner.upgrade() else { return };
+        let Some(node) = upkeep.upgrade() else { return };
         if node.progress.is_stopping() {
             return;
         }
@@ -135,7 +135,7 @@ impl DiskWatch {
     }
 }
 
-impl Inner {
+impl Upkeep {
     async fn look_at_disk(&self, watch: &mut DiskWatch) {
         let election = self.options.timing.election_timeout;
         let stuck = watch.is_stuck(&self.log.state(), election);

@@ -11,7 +11,7 @@
 //!
 //! # Invariants
 //! - Nothing here delays a write by more than the last step of a checkpoint does.
-//! - Nothing is purged that the database does not hold durably (`durability`).
+//! - Nothing is purged that the database does not hold durably (`apply::durability`).
 
 use std::{
     sync::Arc,
@@ -25,10 +25,10 @@ use crate::{
     Error,
     engine::Engine,
     metrics::milliseconds,
-    node::Inner,
     options::{Limits, Snapshots},
     progress::{Applying, Progress},
     threads::Repeating,
+    upkeep::Upkeep,
 };
 
 /// A checkpoint runs when the WAL is larger than this.
@@ -46,18 +46,18 @@ const TASK_INTERVAL: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// A thread could not be started.
-pub(crate) fn start(inner: &Arc<Inner>) -> std::io::Result<Vec<Repeating>> {
+pub(crate) fn start(upkeep: &Arc<Upkeep>) -> std::io::Result<Vec<Repeating>> {
     let mut threads = Vec::new();
-    if inner.environment.execution == Execution::Threads {
+    if upkeep.execution == Execution::Threads {
         // Two threads, because the last step of a checkpoint waits for the statement being applied, and the disk must
         // still be watched meanwhile.
-        let checkpoints = Checkpoints::new(inner);
+        let checkpoints = Checkpoints::new(upkeep);
         let fold = move || checkpoints.look_after();
         threads.push(Repeating::start("rq-checkpoint", CHECKPOINT_INTERVAL, fold)?);
-        let disk = Disk::new(inner);
+        let disk = Disk::new(upkeep);
         threads.push(Repeating::start("rq-disk", LOOK_INTERVAL, move || disk.look())?);
     }
-    tokio::spawn(Task::new(inner).run(Arc::downgrade(inner)));
+    tokio::spawn(Task::new(upkeep).run(Arc::downgrade(upkeep)));
     Ok(threads)
 }
 
@@ -68,8 +68,8 @@ struct Checkpoints {
 }
 
 impl Checkpoints {
-    fn new(inner: &Arc<Inner>) -> Self {
-        Self { parts: Arc::clone(&inner.engine), limits: inner.options.limits }
+    fn new(upkeep: &Arc<Upkeep>) -> Self {
+        Self { parts: Arc::clone(&upkeep.engine), limits: upkeep.options.limits }
     }
 
     fn look_after(&self) {
@@ -85,9 +85,9 @@ struct Disk {
 }
 
 impl Disk {
-    fn new(inner: &Arc<Inner>) -> Self {
-        let (parts, progress) = (Arc::clone(&inner.engine), Arc::clone(&inner.progress));
-        Self { parts, log: inner.log.clone(), progress }
+    fn new(upkeep: &Arc<Upkeep>) -> Self {
+        let (parts, progress) = (Arc::clone(&upkeep.engine), Arc::clone(&upkeep.progress));
+        Self { parts, log: upkeep.log.clone(), progress }
     }
 
     fn look(&self) {
@@ -114,40 +114,40 @@ struct Task {
 }
 
 impl Task {
-    fn new(inner: &Arc<Inner>) -> Self {
+    fn new(upkeep: &Arc<Upkeep>) -> Self {
         let now = tokio::time::Instant::now();
         Self {
-            snapshots: inner.options.snapshots,
-            next_snapshot_look: now + inner.options.snapshots.interval,
-            vacuum: Interval::new(inner.options.auto_vacuum_interval, now),
-            optimize: Interval::new(inner.options.auto_optimize_interval, now),
+            snapshots: upkeep.options.snapshots,
+            next_snapshot_look: now + upkeep.options.snapshots.interval,
+            vacuum: Interval::new(upkeep.options.auto_vacuum_interval, now),
+            optimize: Interval::new(upkeep.options.auto_optimize_interval, now),
             next_warning_bytes: 0,
             slow_entry: 0,
-            inline: (inner.environment.execution == Execution::Inline)
-                .then(|| (Checkpoints::new(inner), Disk::new(inner))),
+            inline: (upkeep.execution == Execution::Inline)
+                .then(|| (Checkpoints::new(upkeep), Disk::new(upkeep))),
         }
     }
 
-    async fn run(mut self, inner: std::sync::Weak<Inner>) {
+    async fn run(mut self, upkeep: std::sync::Weak<Upkeep>) {
         loop {
             tokio::time::sleep(TASK_INTERVAL).await;
-            let Some(inner) = inner.upgrade() else { return };
-            if inner.progress.is_stopping() {
+            let Some(upkeep) = upkeep.upgrade() else { return };
+            if upkeep.progress.is_stopping() {
                 return;
             }
             if let Some((checkpoints, disk)) = &self.inline {
                 disk.look();
                 checkpoints.look_after();
             }
-            inner.receiver.discard(ABANDONED_AFTER).await;
-            inner.abort_abandoned().await;
-            self.warn_of_endless_log(&inner);
-            self.warn_of_slow_entry(&inner.progress);
-            if let Some(sentence) = inner.wal_holder() {
-                inner.log_limit.warn("db-checkpoint", &sentence);
+            upkeep.receiver.discard(ABANDONED_AFTER).await;
+            upkeep.loads.abort_abandoned().await;
+            self.warn_of_endless_log(&upkeep);
+            self.warn_of_slow_entry(&upkeep.progress);
+            if let Some(sentence) = upkeep.wal_holder() {
+                upkeep.log_limit.warn("db-checkpoint", &sentence);
             }
-            self.snapshot_if_due(&inner).await;
-            self.maintain_if_due(&inner).await;
+            self.snapshot_if_due(&upkeep).await;
+            self.maintain_if_due(&upkeep).await;
         }
     }
 
@@ -166,8 +166,8 @@ impl Task {
     }
 
     /// Warns when the log exceeds its limit and cannot be purged, and again each time it has doubled since.
-    fn warn_of_endless_log(&mut self, inner: &Inner) {
-        let Some(bytes) = inner.endless_log_bytes() else {
+    fn warn_of_endless_log(&mut self, upkeep: &Upkeep) {
+        let Some(bytes) = upkeep.endless_log_bytes() else {
             self.next_warning_bytes = 0;
             return;
         };
@@ -183,40 +183,40 @@ impl Task {
         );
     }
 
-    async fn snapshot_if_due(&mut self, inner: &Inner) {
-        let log_bytes = inner.log.state().bytes_on_disk;
+    async fn snapshot_if_due(&mut self, upkeep: &Upkeep) {
+        let log_bytes = upkeep.log.state().bytes_on_disk;
         let forced = log_bytes > self.snapshots.log_bytes_max;
         let now = tokio::time::Instant::now();
         if now < self.next_snapshot_look && !forced {
             return;
         }
         self.next_snapshot_look = now + self.snapshots.interval;
-        let durable = inner.progress.durable().map_or(0, |id| id.index);
-        let entries = inner.progress.applied().index.saturating_sub(durable);
+        let durable = upkeep.progress.durable().map_or(0, |id| id.index);
+        let entries = upkeep.progress.applied().index.saturating_sub(durable);
         let by_entries = self.snapshots.entries > 0 && entries >= self.snapshots.entries;
         let by_wal = self.snapshots.wal_bytes > 0
             && entries > 0
-            && inner.engine.wal_bytes() >= self.snapshots.wal_bytes;
+            && upkeep.engine.wal_bytes() >= self.snapshots.wal_bytes;
         if !(by_entries || by_wal || forced) {
             return;
         }
         if by_wal && !by_entries {
-            inner.metrics.wal_snapshots.add(1);
+            upkeep.metrics.wal_snapshots.add(1);
         }
-        if let Err(error) = inner.snapshot(None).await {
-            inner.metrics.snapshots_failed.add(1);
+        if let Err(error) = upkeep.snapshot(None).await {
+            upkeep.metrics.snapshots_failed.add(1);
             tracing::warn!(component = "snapshot", "failed to make a snapshot: {error}");
         }
     }
 
-    async fn maintain_if_due(&mut self, inner: &Inner) {
-        if !inner.consensus.leads() {
+    async fn maintain_if_due(&mut self, upkeep: &Upkeep) {
+        if !upkeep.consensus.leads() {
             return;
         }
-        let metrics = &inner.metrics;
+        let metrics = &upkeep.metrics;
         if self.vacuum.is_due() {
             let vacuum = Maintenance::Vacuum { page_size: None, auto_vacuum: None };
-            match timed(inner, vacuum).await {
+            match timed(upkeep, vacuum).await {
                 Ok(took) => {
                     metrics.auto_vacuums.add(1);
                     metrics.auto_vacuum_duration.set(milliseconds(took));
@@ -229,7 +229,7 @@ impl Task {
             }
         }
         if self.optimize.is_due() {
-            match timed(inner, Maintenance::Optimize).await {
+            match timed(upkeep, Maintenance::Optimize).await {
                 Ok(took) => {
                     metrics.auto_optimizes.add(1);
                     metrics.auto_optimize_duration.set(milliseconds(took));
@@ -244,10 +244,10 @@ impl Task {
     }
 }
 
-async fn timed(inner: &Inner, maintenance: Maintenance) -> Result<Duration, Error> {
-    inner.progress.admit_write()?;
+async fn timed(upkeep: &Upkeep, maintenance: Maintenance) -> Result<Duration, Error> {
+    upkeep.progress.admit_write()?;
     let began = Instant::now();
-    let proposed = inner.batcher.maintain(maintenance).await?;
+    let proposed = upkeep.writes.batcher.maintain(maintenance).await?;
     let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
         rq_sql::Outcome::Error(error) => Some(error.message.clone()),
         _ => None,
@@ -258,7 +258,7 @@ async fn timed(inner: &Inner, maintenance: Maintenance) -> Result<Duration, Erro
     }
 }
 
-impl Inner {
+impl Upkeep {
     /// Makes the state machine durable and purges the log; false if nothing was applied since the last time.
     ///
     /// # Errors

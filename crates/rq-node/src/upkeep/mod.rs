@@ -1,6 +1,40 @@
 //! Background work: checkpoints, snapshots, free space.
 
-pub(crate) mod disk_state;
 pub(crate) mod disk_watch;
-pub(crate) mod durability;
 pub(crate) mod housekeeping;
+
+use std::sync::Arc;
+
+use rq_storage::{Execution, Log};
+
+use crate::{
+    engine::Engine,
+    identity::Cluster,
+    log_limit::LogLimit,
+    metrics::Metrics,
+    options::Options,
+    progress::Progress,
+    raft::consensus::Consensus,
+    replacement::Loads,
+    service::client::Client,
+    transfer::{Receiver, Transfers},
+    write::Writes,
+};
+
+/// Keeps the log, the WAL and the disk within their limits.
+pub(crate) struct Upkeep {
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) loads: Arc<Loads>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) receiver: Receiver,
+    pub(crate) log: Log,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) log_limit: Arc<LogLimit>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) execution: Execution,
+}

@@ -3,8 +3,8 @@
 //! While one batch is appended and replicated, the next one collects. Batch size therefore adapts to
 //! the load: a single client never waits for others; with 64 clients one fsync serves dozens.
 //! Applying and answering a committed batch overlaps with the fsync of the next one.
-//! A large batch ([`EARLY_REQUESTS`]) is proposed without waiting for the one before it: up to
-//! [`PIPELINE_DEPTH`] entries are in flight at once, and they commit in the order they were proposed.
+//! A large batch is proposed without waiting for the one before it: a few
+//! entries are in flight at once (`pipeline`), and they commit in the order they were proposed.
 //! Smaller batches wait, because two small entries cost two fsyncs where one would do (measured at 64
 //! connections: twice the throughput of a pipeline that is always full).
 //!
@@ -13,11 +13,11 @@
 //! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline, then takes
 //!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
 //!    whose deadline has passed, stamps the rest and proposes the entry.
-//! 3. The applier answers: each request gets its own outcome.
+//! 3. The applier answers: each request gets its own outcome (`in_flight`).
 //!
 //! Some requests get an entry of their own: maintenance, requests that contain the word ROLLBACK, and those
 //! known to end the transaction of their whole entry. If a request ends it unexpectedly, the whole entry has to
-//! run again; entries then stay small for a while.
+//! run again; entries then stay small for a while (`disruptive`).
 //!
 //! # Timeouts and lost leadership
 //! A request can be cancelled until it is put into an entry: by its deadline, or because its client has gone
@@ -30,59 +30,48 @@
 //!   *outcome unknown*.
 
 use std::{
-    collections::HashSet,
-    hash::{BuildHasher as _, Hasher as _, RandomState},
+    hash::{BuildHasher as _, RandomState},
     sync::{
-        Arc, Mutex, OnceLock, Weak,
-        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
-use futures_util::future::BoxFuture;
-use rq_sqlite::{Applied, Maintenance, Request, RequestOutcome};
+use rq_sqlite::{Maintenance, Request};
 use rq_storage::Log;
 use tokio::{
-    runtime::Handle,
-    sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
+    sync::{Notify, Semaphore, mpsc, oneshot},
     time::Instant,
 };
 
 use crate::{
     Error,
-    metrics::Metrics,
-    options::Limits,
-    progress::{Progress, lock},
-    raft::consensus::{Consensus, LEADERSHIP_INTERVAL},
-    replacement::{
-        holds::Holds,
+    command::{
+        Stamper, Work, estimate,
         step::{CHANGED, Part, Step},
     },
-    write::command::{Payload, Stamper, Work, estimate},
-    write::log_room::has_room,
+    metrics::Metrics,
+    options::Limits,
+    progress::Progress,
+    raft::{consensus::Consensus, log_room::has_room},
+    threads::lock,
+    write::{
+        disruptive::{DisruptionRecorder, Disruptive, says_rollback},
+        holds::Holds,
+        in_flight::{
+            EntryToPropose, LEASE_PATIENCE, Proposed, UnderWay, Waiter, Watch, WriteCount,
+        },
+        pipeline::{Pipeline, Slot},
+    },
 };
 
-/// Entries in flight (proposed, not yet committed) at most.
-const PIPELINE_DEPTH: usize = 4;
-/// A batch of this many requests is proposed even while other entries are in flight.
-const EARLY_REQUESTS: usize = 256;
 /// Requests in one entry at most; the rest go into the next.
 const BATCH_REQUESTS_MAX: usize = 1024;
 /// Estimated bytes of one entry at most, unless a single request is larger.
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
-/// After a request unexpectedly ended its entry's transaction, this many entries are kept small.
-const CAUTIOUS_ENTRIES: usize = 64;
-/// Requests in one of these small entries at most.
-const CAUTIOUS_REQUESTS: usize = 8;
-/// How long, and how often, an entry is proposed again while the leader's lease is briefly unconfirmed.
-const LEASE_PATIENCE: Duration = Duration::from_secs(2);
-const LEASE_RETRY: Duration = Duration::from_millis(10);
-/// Entries tracked as in flight before the completed ones are removed from the list.
-const UNDER_WAY_SWEEP: usize = 64;
 /// The backlog is counted in units of this many bytes.
 const BACKLOG_UNIT_BYTES: usize = 256;
-/// Statement texts remembered as disruptive at most; beyond this, all are forgotten.
-const DISRUPTIVE_MAX: usize = 4096;
 
 /// Queues writes and proposes them in batches; see the module documentation.
 pub(crate) struct Batcher {
@@ -92,23 +81,8 @@ pub(crate) struct Batcher {
     backlog_units: u32,
     enqueue_timeout: Duration,
     request_bytes_max: usize,
-    changes: Changes,
+    changes: WriteCount,
     pub(crate) holds: Holds,
-}
-
-/// Detects whether anything was written in the meantime: counts the writes this node has proposed.
-#[derive(Clone)]
-struct Changes {
-    count: Arc<AtomicU64>,
-    consensus: Consensus,
-}
-
-impl Changes {
-    fn mark(&self) -> u64 {
-        // Multiplying by a large odd number keeps the marks of different terms apart.
-        let term = self.consensus.term().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.count.load(Ordering::Relaxed).wrapping_add(term)
-    }
 }
 
 /// A queued write, not yet part of an entry.
@@ -118,7 +92,7 @@ struct Proposal {
     since: Instant,
     /// After this it must not be proposed any more.
     deadline: Option<Instant>,
-    /// Whether it may share its entry with others.
+    /// Whether it needs an entry of its own.
     alone: bool,
     claim: Claim,
     waiter: Waiter,
@@ -143,26 +117,11 @@ impl Drop for ClaimOnDrop {
     }
 }
 
-/// Where to send the answer, and the request's share of the backlog, which is held until then.
-struct Waiter {
-    answer: oneshot::Sender<Result<Proposed, Error>>,
-    _room: OwnedSemaphorePermit,
-}
-
 enum Item {
     Request(Request),
     Maintenance(Maintenance),
     /// Refused if it carries a change mark that is no longer current; see [`Batcher::change_mark`].
     Step(Step, Option<u64>),
-}
-
-/// The outcome of a proposal.
-#[derive(Debug)]
-pub(crate) struct Proposed {
-    /// The results of the request.
-    pub(crate) outcome: RequestOutcome,
-    /// The index of its entry.
-    pub(crate) index: u64,
 }
 
 impl Batcher {
@@ -181,7 +140,7 @@ impl Batcher {
         let backlog = Arc::new(Semaphore::new(backlog_units as usize));
         let pipeline = Arc::new(Pipeline::default());
         let count = Arc::new(AtomicU64::new(RandomState::new().hash_one(0_u8)));
-        let changes = Changes { count, consensus: consensus.clone() };
+        let changes = WriteCount { count, consensus: consensus.clone() };
         let task = Task {
             changes: changes.clone(),
             waiting,
@@ -314,55 +273,8 @@ impl Batcher {
     }
 }
 
-/// Counts queued requests and entries in flight, to decide when to propose the next entry.
-#[derive(Debug, Default)]
-struct Pipeline {
-    waiting: AtomicUsize,
-    under_way: AtomicUsize,
-    changed: Notify,
-}
-
-/// A slot in the pipeline; released when dropped.
-struct Slot(Arc<Pipeline>);
-
-impl Pipeline {
-    fn came(&self) {
-        if self.waiting.fetch_add(1, Ordering::Relaxed) + 1 == EARLY_REQUESTS {
-            self.changed.notify_one();
-        }
-    }
-
-    fn went(&self, requests: usize) {
-        self.waiting.fetch_sub(requests, Ordering::Relaxed);
-    }
-
-    fn is_waited_for(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > 0
-    }
-
-    /// Waits until nothing is in flight, or until enough requests are queued for a concurrent entry.
-    async fn slot(self: &Arc<Self>) -> Slot {
-        loop {
-            let under_way = self.under_way.load(Ordering::Acquire);
-            let early = self.waiting.load(Ordering::Relaxed) >= EARLY_REQUESTS;
-            if under_way == 0 || (early && under_way < PIPELINE_DEPTH) {
-                self.under_way.fetch_add(1, Ordering::AcqRel);
-                return Slot(Arc::clone(self));
-            }
-            self.changed.notified().await;
-        }
-    }
-}
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        self.0.under_way.fetch_sub(1, Ordering::AcqRel);
-        self.0.changed.notify_one();
-    }
-}
-
 struct Task {
-    changes: Changes,
+    changes: WriteCount,
     waiting: mpsc::UnboundedReceiver<Proposal>,
     consensus: Consensus,
     stamper: Stamper,
@@ -429,7 +341,7 @@ impl Task {
         let mut bytes = first.bytes;
         let alone = self.goes_alone(&first);
         let mut batch = vec![first];
-        let most = lock(&self.disruptive).most_requests();
+        let most = lock(&self.disruptive).most_requests(BATCH_REQUESTS_MAX);
         while !alone && batch.len() < most && bytes < BATCH_BYTES_MAX {
             let Ok(proposal) = self.waiting.try_recv() else { break };
             if bytes + proposal.bytes > BATCH_BYTES_MAX || self.goes_alone(&proposal) {
@@ -505,214 +417,5 @@ impl Task {
         let metrics = Arc::clone(&self.metrics);
         let entry = EntryToPropose { payload, answers, recorder, changes, metrics, give_up };
         entry.propose(self.consensus.clone(), Some(slot)).await;
-    }
-}
-
-/// An entry to propose, and the clients waiting for it.
-struct EntryToPropose {
-    payload: Payload,
-    answers: Arc<Waiters>,
-    recorder: DisruptionRecorder,
-    /// Counts it each time it is proposed, if it writes to the database.
-    changes: Option<Changes>,
-    metrics: Arc<Metrics>,
-    /// Until when it is proposed again if Raft refuses it because the lease is unconfirmed.
-    give_up: Instant,
-}
-
-impl EntryToPropose {
-    /// Proposes the entry. If Raft refuses it, it was not appended. If this node still leads then, its lease is only
-    /// briefly unconfirmed, and the entry is proposed again.
-    fn propose(self, consensus: Consensus, slot: Option<Slot>) -> BoxFuture<'static, ()> {
-        let Self { payload, answers, recorder, changes, metrics, give_up } = self;
-        if let Some(changes) = &changes {
-            changes.count.fetch_add(1, Ordering::Relaxed);
-        }
-        let again = (consensus.clone(), payload.clone(), Handle::current());
-        let (began, committed) = (Instant::now(), Arc::new(OnceLock::new()));
-        let (times, committed_at) = (Arc::clone(&metrics), Arc::clone(&committed));
-        let commit = move || {
-            times.write_times.replicate.observe(began.elapsed());
-            committed_at.get_or_init(Instant::now);
-            drop(slot);
-        };
-        let end = move |end: Result<(Applied, u64), Error>| {
-            let (consensus, payload, runtime) = again;
-            let refused = matches!(end, Err(Error::LeaderNotFound));
-            if refused && consensus.leads() && Instant::now() < give_up {
-                let entry = Self { payload, answers, recorder, changes, metrics, give_up };
-                runtime.spawn(async move {
-                    tokio::time::sleep(LEASE_RETRY).await;
-                    entry.propose(consensus, None).await;
-                });
-                return;
-            }
-            if let Some(committed) = committed.get() {
-                metrics.write_times.apply.observe(committed.elapsed());
-            }
-            deliver(end, &answers, &recorder);
-        };
-        Box::pin(async move { consensus.propose(payload, commit, end).await })
-    }
-}
-
-/// The clients waiting for an entry; empty once they are answered.
-#[derive(Default)]
-struct Waiters(Mutex<Vec<Waiter>>);
-
-/// The entries in flight: proposed and not yet completed.
-#[derive(Clone, Default)]
-struct UnderWay(Arc<Mutex<Vec<Weak<Waiters>>>>);
-
-impl UnderWay {
-    fn enter(&self, waiters: Vec<Waiter>) -> Arc<Waiters> {
-        let waiters = Arc::new(Waiters(Mutex::new(waiters)));
-        let mut entries = lock(&self.0);
-        if entries.len() >= UNDER_WAY_SWEEP {
-            entries.retain(|entry| entry.strong_count() > 0);
-        }
-        entries.push(Arc::downgrade(&waiters));
-        waiters
-    }
-
-    /// Answers all waiting clients with *outcome unknown*: their entries may still be committed, or discarded.
-    fn give_up(&self) {
-        for waiters in lock(&self.0).drain(..).filter_map(|entry| entry.upgrade()) {
-            for waiter in lock(&waiters.0).drain(..) {
-                let lost = "leadership was lost while the write was under way".to_owned();
-                drop(waiter.answer.send(Err(Error::OutcomeUnknown(lost))));
-            }
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        let mut entries = lock(&self.0);
-        entries.retain(|entry| entry.strong_count() > 0);
-        entries.is_empty()
-    }
-}
-
-/// Releases waiting clients when leadership is lost. Without it they would wait for as long as this node is cut off:
-/// only when it is reconnected does it learn what became of its entries.
-struct Watch {
-    consensus: Consensus,
-    pipeline: Arc<Pipeline>,
-    under_way: UnderWay,
-    lost: Arc<Notify>,
-}
-
-impl Watch {
-    /// Watches until the batcher ends.
-    async fn run(self, end: mpsc::WeakUnboundedSender<Proposal>) {
-        loop {
-            tokio::time::sleep(LEADERSHIP_INTERVAL).await;
-            if end.upgrade().is_none() {
-                return;
-            }
-            let anybody = self.pipeline.is_waited_for() || !self.under_way.is_empty();
-            if anybody && self.consensus.has_lost_leadership().await {
-                self.under_way.give_up();
-                self.lost.notify_one();
-            }
-        }
-    }
-}
-
-/// Gives each request of an entry its own answer.
-fn deliver(end: Result<(Applied, u64), Error>, waiters: &Waiters, recorder: &DisruptionRecorder) {
-    let answers = std::mem::take(&mut *lock(&waiters.0));
-    match end {
-        Ok((Applied { requests }, index)) => {
-            recorder.record(&requests);
-            // If leadership was lost in the meantime, `give_up` has answered these clients and `answers` is empty.
-            for (waiter, outcome) in answers.into_iter().zip(requests) {
-                // A client that has gone does not need its answer.
-                drop(waiter.answer.send(Ok(Proposed { outcome, index })));
-            }
-        }
-        Err(error) => {
-            for waiter in answers {
-                drop(waiter.answer.send(Err(error.clone())));
-            }
-        }
-    }
-}
-
-/// Remembers the statement texts of requests that ended their entry's transaction; the next time they get an entry of
-/// their own.
-struct DisruptionRecorder {
-    command: Option<Arc<crate::write::command::Command>>,
-    memory: Arc<Mutex<Disruptive>>,
-}
-
-impl DisruptionRecorder {
-    fn record(&self, outcomes: &[RequestOutcome]) {
-        if outcomes.iter().all(|outcome| !outcome.disruptive) {
-            return;
-        }
-        let Some(requests) = self.command.as_ref().and_then(|command| command.requests()) else {
-            return;
-        };
-        let mut memory = lock(&self.memory);
-        if requests.len() > 1 {
-            memory.cautious = CAUTIOUS_ENTRIES;
-        }
-        for (request, _) in requests.iter().zip(outcomes).filter(|(_, outcome)| outcome.disruptive)
-        {
-            memory.insert(request);
-        }
-    }
-}
-
-/// Hashes of disruptive statement texts. A false match is harmless: that request just gets an entry of its own.
-#[derive(Default)]
-struct Disruptive {
-    hashes: HashSet<u64>,
-    hasher: RandomState,
-    /// How many further entries are to be kept small.
-    cautious: usize,
-}
-
-/// Whether a request contains the word ROLLBACK, so that it may end the transaction of its whole entry.
-fn says_rollback(request: &Request) -> bool {
-    const WORD: &[u8] = b"rollback";
-    request.statements.iter().any(|statement| {
-        let bytes = statement.sql.as_bytes();
-        bytes.windows(WORD.len()).any(|window| window.eq_ignore_ascii_case(WORD))
-    })
-}
-
-impl Disruptive {
-    /// How many requests the next entry may hold.
-    fn most_requests(&mut self) -> usize {
-        if self.cautious == 0 {
-            return BATCH_REQUESTS_MAX;
-        }
-        self.cautious -= 1;
-        CAUTIOUS_REQUESTS
-    }
-
-    fn contains(&self, request: &Request) -> bool {
-        !self.hashes.is_empty()
-            && request
-                .statements
-                .iter()
-                .any(|statement| self.hashes.contains(&self.hash(&statement.sql)))
-    }
-
-    fn insert(&mut self, request: &Request) {
-        if self.hashes.len() >= DISRUPTIVE_MAX {
-            self.hashes.clear();
-        }
-        for statement in &request.statements {
-            let hash = self.hash(&statement.sql);
-            self.hashes.insert(hash);
-        }
-    }
-
-    fn hash(&self, sql: &str) -> u64 {
-        let mut hasher = self.hasher.build_hasher();
-        hasher.write(sql.as_bytes());
-        hasher.finish()
     }
 }

@@ -6,41 +6,67 @@
 //! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
 
 pub(crate) mod batcher;
-pub(crate) mod command;
-pub(crate) mod log_room;
+mod disruptive;
+pub(crate) mod holds;
+pub(crate) mod in_flight;
 mod parts;
+mod pipeline;
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use rq_sql::{
     Outcome, Statement,
-    classify::{self, Kind, Target, kind},
+    classify::{Kind, Target, kind},
 };
 use rq_sqlite::{Maintenance, Mode, Request, TimedOutcome};
 
 use self::parts::Part;
 use crate::{
     Error, Read, Write, Written,
-    node::{Inner, Node},
-    write::batcher::Proposed,
+    identity::Cluster,
+    metrics::Metrics,
+    options::Options,
+    progress::Progress,
+    raft::consensus::Consensus,
+    request::refuse_disallowed,
+    shapes::Shapes,
+    write::{batcher::Batcher, in_flight::Proposed},
 };
 
-impl Node {
-    /// Runs a write on this node, if it leads.
-    pub(crate) async fn execute_here(&self, write: Write) -> Result<Written, Error> {
-        let inner = self.open_inner()?;
-        let Write { statements, transaction, timeout } = write;
-        inner.metrics.executions.add(1);
-        if transaction {
-            inner.metrics.execute_transactions.add(1);
-        }
-        let request = Request { mode: Mode::Execute, transaction, statements };
-        let proposed = inner.propose(request, timeout).await?;
-        Ok(Written { results: proposed.outcome.results, index: proposed.index, served_by: None })
-    }
+/// Takes writes on this node while it leads.
+pub(crate) struct Writes {
+    pub(crate) batcher: Batcher,
+    /// Whether the cluster still waits for its initial database to be put in place.
+    pub(crate) awaits_beginning: AtomicBool,
+
+    pub(crate) shapes: Arc<Shapes>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
 }
 
-impl Inner {
+impl Writes {
+    /// Runs a write on this node, if it leads.
+    pub(crate) async fn execute_here(&self, write: Write) -> Result<Written, Error> {
+        self.progress.check_open()?;
+        let Write { statements, transaction, timeout } = write;
+        self.metrics.executions.add(1);
+        if transaction {
+            self.metrics.execute_transactions.add(1);
+        }
+        let request = Request { mode: Mode::Execute, transaction, statements };
+        let proposed = self.propose(request, timeout).await?;
+        Ok(Written { results: proposed.outcome.results, index: proposed.index, served_by: None })
+    }
+
     /// Proposes a `/db/request` that writes.
     pub(crate) async fn write_unified(&self, read: Read) -> Result<Proposed, Error> {
         let Read { statements, transaction, timeout, .. } = read;
@@ -55,10 +81,10 @@ impl Inner {
         timeout: Option<Duration>,
     ) -> Result<Proposed, Error> {
         refuse_disallowed(&request.statements)?;
-        self.check_own_database()?;
+        self.options.check_own_database()?;
         self.progress.admit_write()?;
         if !self.consensus.leads() {
-            return Err(self.not_leader());
+            return Err(self.consensus.not_leader(&self.cluster));
         }
         if self.awaits_beginning.load(Ordering::Relaxed) {
             return Err(Error::NotReady);
@@ -137,12 +163,6 @@ impl Inner {
         proposed.outcome.results = results.into_iter().flatten().collect();
         Ok(proposed)
     }
-}
-
-/// Refuses statements that no client may run.
-pub(crate) fn refuse_disallowed(statements: &[Statement]) -> Result<(), Error> {
-    let refusal = statements.iter().find_map(|statement| classify::refusal(&statement.sql));
-    refusal.map_or(Ok(()), |reason| Err(Error::Refused(reason.to_owned())))
 }
 
 /// The maintenance command a request consists of; `None` if it holds anything else.

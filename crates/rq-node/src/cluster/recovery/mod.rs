@@ -46,8 +46,10 @@ use self::{
 };
 use crate::{
     OpenError,
-    cluster::identity::{Cluster, Paths},
+    apply::durability::Durability,
+    disk_state::DiskState,
     environment::Environment,
+    identity::{Cluster, Paths},
     options::Options,
     raft::{
         self, Peer,
@@ -55,8 +57,6 @@ use crate::{
         membership::{Listed, encode_list, list},
     },
     service::{client::Client, message::Metadata},
-    upkeep::disk_state::DiskState,
-    upkeep::durability::Durability,
 };
 
 /// The operator's file.

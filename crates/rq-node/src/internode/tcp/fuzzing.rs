@@ -8,7 +8,22 @@ use super::{
     frame::{Accepted, Frame, FrameReader, Kind, Outgoing, Refusal, Side},
     meter::Meter,
 };
-use crate::{fuzzing::Decoder, internode::Lane};
+use crate::internode::Lane;
+
+/// One decoder, and its encoder behind it.
+#[derive(Clone, Copy, Debug)]
+pub struct Decoder {
+    /// What it decodes.
+    pub name: &'static str,
+    /// How many times its bytes a message may take in memory. Little is allowed before a stranger is known for one.
+    /// Where much is, an empty element of two bytes becomes some structure, which is copied when its list grows and
+    /// once more when it is encoded again.
+    pub memory_factor: u64,
+    /// Decodes bytes and gives what was understood as its own encoding, or why nothing was.
+    pub again: fn(&Bytes) -> Result<Bytes, String>,
+    /// Good messages, each its own encoding.
+    pub samples: fn() -> Vec<Bytes>,
+}
 
 pub(crate) const DECODERS: [Decoder; 2] = [
     Decoder { name: "frames of calls", memory_factor: 8, again: calls, samples: call_samples },

@@ -175,7 +175,7 @@ async fn who_takes_no_part_any_more_keeps_nobody_else_out() {
     let reason = wait_given_up(&copy).await;
     assert!(reason.starts_with("it has lost entries that it had acknowledged"), "{reason}");
     let to = copy.inner().metadata();
-    assert!(to.disk == crate::upkeep::disk_state::DiskState::Stuck, "and cannot lead: {to:?}");
+    assert!(to.disk == crate::disk_state::DiskState::Stuck, "and cannot lead: {to:?}");
 
     cluster.board.isolate(&address("c"), &others, false);
     wait_ready(&original).await;
@@ -192,7 +192,7 @@ async fn a_member_that_says_where_it_is_now_is_not_its_own_copy() {
     let cluster = Cluster::filled(&["a", "b", "c"]).await;
     for said in ["b", "c", "a"] {
         let node = &cluster.member(said).node;
-        let newcomer = node.inner().newcomer().await.unwrap();
+        let newcomer = node.inner().membership.newcomer().await.unwrap();
         let newcomer =
             crate::service::message::Newcomer { raft_addr: ELSEWHERE.to_owned(), ..newcomer };
         let dialled = |member: &str| {
@@ -202,10 +202,10 @@ async fn a_member_that_says_where_it_is_now_is_not_its_own_copy() {
         for member in ["a", "b", "c"] {
             let inner = cluster.member(member).node.inner();
             let unknown = crate::service::message::Newcomer { process: None, ..newcomer.clone() };
-            inner.notified(unknown).await.unwrap();
+            inner.membership.notified(unknown).await.unwrap();
             assert_eq!(dialled(member), ELSEWHERE, "an older program does not say who it is");
             inner.cluster.note_address(newcomer.raft_id, &address(said));
-            inner.notified(newcomer.clone()).await.unwrap();
+            inner.membership.notified(newcomer.clone()).await.unwrap();
             assert_eq!(dialled(member), ELSEWHERE);
             inner.cluster.note_address(newcomer.raft_id, &address(said));
         }
@@ -227,10 +227,11 @@ async fn a_member_keeps_its_name_where_it_said_to_be() {
         raft_addr: "third:4002".to_owned(),
         cluster: None,
         process: None,
-        ..moved.inner().newcomer().await.unwrap()
+        ..moved.inner().membership.newcomer().await.unwrap()
     };
     let may = crate::cluster::membership::MayJoin::Everybody;
-    let refused = leader.inner().join(namesake, may).await.map(drop).unwrap_err().to_string();
+    let refused =
+        leader.inner().membership.join(namesake, may).await.map(drop).unwrap_err().to_string();
     assert!(refused.contains("is a live member at elsewhere:4002"), "{refused}");
     wait_ready(&moved).await;
     moved.shutdown().await;

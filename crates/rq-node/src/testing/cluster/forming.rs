@@ -50,7 +50,7 @@ async fn a_node_that_starts_alone_does_not_take_the_id_of_a_cluster_it_was_to_fo
     let mut cluster = Cluster::new();
     let node = founder(&mut cluster).await;
     let meant = ("b", node.inner().cluster.raft_id);
-    node.inner().agree_to_found(newcomer("a", 77), THEIRS, meant).await.unwrap();
+    node.inner().membership.agree_to_found(newcomer("a", 77), THEIRS, meant).await.unwrap();
     assert!(node.inner().cluster.is(THEIRS));
     node.form(&Formation::Alone).await.unwrap();
     wait_ready(&node).await;
@@ -64,7 +64,8 @@ async fn a_node_whose_raft_was_asked_for_one_cluster_is_not_taken_into_another()
     let mut cluster = Cluster::new();
     let node = founder(&mut cluster).await;
     let (inner, raft_id) = (node.inner(), node.inner().cluster.raft_id);
-    let agree = |id: &'static str| inner.agree_to_found(newcomer("a", 77), id, ("b", raft_id));
+    let agree =
+        |id: &'static str| inner.membership.agree_to_found(newcomer("a", 77), id, ("b", raft_id));
     agree("another").await.unwrap();
     agree(THEIRS).await.unwrap();
     // A vote comes in, and is not stored yet: Raft still says that it has no past.
@@ -95,14 +96,14 @@ async fn founding_is_agreed_to_by_whom_it_was_meant_for() {
     let node = founder(&mut cluster).await;
     let (inner, raft_id) = (node.inner(), node.inner().cluster.raft_id);
     for (name, id) in [("b", 4711), ("c", raft_id), ("", raft_id), ("b", 0)] {
-        let refused = inner.agree_to_found(newcomer("a", 77), THEIRS, (name, id)).await;
+        let refused = inner.membership.agree_to_found(newcomer("a", 77), THEIRS, (name, id)).await;
         assert!(refusal(refused).contains("it is meant for node"), "{name} {id}");
     }
     for (name, at) in [("b", "elsewhere"), ("a", "b")] {
         let other = || Newcomer { raft_addr: address(at), ..newcomer(name, 77) };
-        let refused = inner.agree_to_found(other(), THEIRS, ("b", raft_id)).await;
+        let refused = inner.membership.agree_to_found(other(), THEIRS, ("b", raft_id)).await;
         assert!(refusal(refused).contains("node b is at b:4002 already"), "{name}");
-        let refused = inner.notified(other()).await;
+        let refused = inner.membership.notified(other()).await;
         assert!(refusal(refused).contains("node b is at b:4002 already"), "{name}");
     }
     assert_eq!(inner.cluster.id(), None);
@@ -133,11 +134,12 @@ async fn nodes_that_are_too_old_or_do_not_say_who_they_are_are_refused_everywher
         for refused in [
             leader
                 .inner()
+                .membership
                 .join(wrong.clone(), crate::cluster::membership::MayJoin::Everybody)
                 .await
                 .map(drop),
-            founding.inner().notified(wrong.clone()).await.map(drop),
-            founding.inner().agree_to_found(wrong.clone(), THEIRS, meant).await,
+            founding.inner().membership.notified(wrong.clone()).await.map(drop),
+            founding.inner().membership.agree_to_found(wrong.clone(), THEIRS, meant).await,
         ] {
             let reason = refusal(refused);
             assert!(reason.contains(sentence), "{sentence}: {reason}");
@@ -145,7 +147,7 @@ async fn nodes_that_are_too_old_or_do_not_say_who_they_are_are_refused_everywher
     }
     assert_eq!(founding.inner().cluster.id(), None);
     assert_eq!(leader.status().members.len(), 1);
-    founding.inner().notified(right).await.unwrap();
+    founding.inner().membership.notified(right).await.unwrap();
     drop((founding, leader));
     cluster.close().await;
 }
@@ -158,7 +160,7 @@ async fn an_address_that_cannot_be_resolved_here_is_refused() {
     wait_ready(&leader).await;
     let lost = Newcomer { raft_addr: "nosuch.invalid:4002".to_owned(), ..newcomer("x", 77) };
     let may = crate::cluster::membership::MayJoin::Everybody;
-    let refused = refusal(leader.inner().join(lost, may).await);
+    let refused = refusal(leader.inner().membership.join(lost, may).await);
     assert_eq!(refused, "failed to resolve nosuch.invalid: nobody has this name");
     assert_eq!(leader.status().members.len(), 1);
     drop(leader);
@@ -275,11 +277,11 @@ fn a_question_of_an_earlier_round_takes_nobody_out_of_the_cluster_that_was_found
         for node in [&x, &y] {
             node.inner().membership.candidates.expect(2);
         }
-        let founder = x.inner().newcomer().await.unwrap();
+        let founder = x.inner().membership.newcomer().await.unwrap();
         let round = async || {
-            assert!(x.inner().hear_of_itself(founder.clone()));
-            x.inner().hear(y.inner().newcomer().await.unwrap()).unwrap();
-            x.inner().found_if_all_are_here(None).await
+            assert!(x.inner().membership.hear_of_itself(founder.clone()));
+            x.inner().membership.hear(y.inner().membership.newcomer().await.unwrap()).unwrap();
+            x.inner().membership.found_if_all_are_here(None).await
         };
         // The question is on its way for longer than it is waited for.
         board.isolate(&address("y"), &[address("x")], true);
@@ -289,7 +291,7 @@ fn a_question_of_an_earlier_round_takes_nobody_out_of_the_cluster_that_was_found
         round().await.unwrap();
         // Until Raft is heard for the first time.
         let meant = ("y", y.inner().cluster.raft_id);
-        drop(y.inner().agree_to_found(founder, &late, meant).await);
+        drop(y.inner().membership.agree_to_found(founder, &late, meant).await);
         for node in [&x, &y] {
             wait_ready(node).await;
             assert_eq!(node.inner().cluster.id().as_ref(), Some(&late));
@@ -357,7 +359,7 @@ fn a_member_that_is_dialled_where_it_is_not_says_so_until_it_is_found() {
             let peer = Peer {
                 raft_addr: raft_addr.to_owned(),
                 api_url: api_url.to_owned(),
-                ..lost.inner().own_peer()
+                ..lost.inner().membership.own_peer()
             };
             let deadline = tokio::time::Instant::now() + PATIENCE;
             let id = lost.inner().cluster.raft_id;

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     CopyForm, LoadProgress, Node, Replacement,
-    replacement::step::{Part, Step},
+    command::step::{Part, Step},
 };
 
 /// Makes the database three pieces long.
@@ -57,7 +57,7 @@ async fn a_load_whose_sender_has_died_is_given_up_at_its_deadline() {
     let node = super::simulated_node(&Cluster::new().board, &directory, "a", |_| {}).await;
     node.form(&Formation::Alone).await.unwrap();
     wait_ready(&node).await;
-    let step = async |part| node.inner().step_here(Step::new(7, part), None).await;
+    let step = async |part| node.inner().loads.step_here(Step::new(7, part), None).await;
     let files = || fs::read_dir(directory.path().join("incoming")).unwrap().count();
     step(Part::Begin).await.unwrap();
     tokio::time::sleep(Duration::from_secs(10)).await;
@@ -96,7 +96,7 @@ async fn who_joins_a_single_node_gets_what_was_loaded_past_its_log() {
         let (mut cluster, mut node) = single().await;
         let file = copy(&node).await;
         let other =
-            async |node: &Node, part| node.inner().step_here(Step::new(7, part), None).await;
+            async |node: &Node, part| node.inner().loads.step_here(Step::new(7, part), None).await;
         if !is_purged {
             // Another load keeps the log as a crash right after the swap would.
             other(&node, Part::Begin).await.unwrap();

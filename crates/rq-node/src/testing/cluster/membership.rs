@@ -39,14 +39,14 @@ async fn an_address_that_a_member_said_by_mistake_is_forgotten_when_it_is_back()
     let leader = cluster.leader().await.name.clone();
     let at = cluster.members.iter().position(|member| member.name != leader).unwrap();
     let Member { node, directory, name } = cluster.members.remove(at);
-    let said = node.inner().newcomer().await.unwrap();
+    let said = node.inner().membership.newcomer().await.unwrap();
     let raft_id = said.raft_id;
     node.shutdown().await;
     drop(node);
     let mistyped = Newcomer { raft_addr: "mistyped:4002".to_owned(), ..said.clone() };
     let dialled = |member: &Member| member.node.inner().cluster.address(raft_id, &said.raft_addr);
     for member in &cluster.members {
-        member.node.inner().notified(mistyped.clone()).await.unwrap();
+        member.node.inner().membership.notified(mistyped.clone()).await.unwrap();
         assert_eq!(dialled(member), "mistyped:4002");
     }
     // Without any flag for joining.
@@ -59,8 +59,8 @@ async fn an_address_that_a_member_said_by_mistake_is_forgotten_when_it_is_back()
     wait_ready(&node).await;
     // Or with them.
     let leader = cluster.leader().await;
-    leader.node.inner().notified(mistyped).await.unwrap();
-    leader.node.inner().join(said.clone(), MayJoin::Everybody).await.unwrap();
+    leader.node.inner().membership.notified(mistyped).await.unwrap();
+    leader.node.inner().membership.join(said.clone(), MayJoin::Everybody).await.unwrap();
     assert_eq!(dialled(leader), said.raft_addr);
     node.shutdown().await;
     cluster.close().await;
@@ -99,7 +99,7 @@ async fn who_may_let_replicas_join_cannot_touch_a_voter() {
         client.ask(&address(&leader.name), ask, credentials(who), PATIENCE).await
     };
     let refused = Err(Error::Unauthorized("join".to_owned()));
-    let own = voter.node.inner().newcomer().await.unwrap();
+    let own = voter.node.inner().membership.newcomer().await.unwrap();
     let as_replica = Newcomer { replica: true, ..own.clone() };
     let moved = Newcomer { raft_addr: "elsewhere:4002".to_owned(), ..as_replica.clone() };
     for who in ["old", "new"] {
@@ -176,7 +176,7 @@ async fn a_removal_that_another_leader_finishes_is_not_called_not_done() {
     }
     let removing = {
         let (inner, name) = (leader.node.inner().clone(), removed.name.clone());
-        tokio::spawn(async move { inner.remove_here(&name).await })
+        tokio::spawn(async move { inner.membership.remove_here(&name).await })
     };
     wait_for("it is begun", || heir.node.inner().consensus.is_between_voters()).await;
     cluster.board.isolate(&address(&leader.name), &cluster.addresses(), true);
@@ -274,7 +274,7 @@ async fn reap_while_another_joins(number: Option<u64>) {
     let seen: Vec<_> = leader.consensus.members().into_iter().map(|one| (one, after * 2)).collect();
     let ids = || -> Vec<_> { leader.consensus.members().iter().map(|one| one.raft_id).collect() };
     let before = ids();
-    leader.reap(&seen).await;
+    leader.membership.reap(&seen).await;
     assert_eq!(ids(), before, "all of them answer");
 
     let at = cluster.members.iter().position(|member| member.name == lost).unwrap();
@@ -283,7 +283,7 @@ async fn reap_while_another_joins(number: Option<u64>) {
     let busy = leader.membership.joins.lock().await;
     let reaping = {
         let (leader, seen) = (leader.clone(), seen.clone());
-        tokio::spawn(async move { leader.reap(&seen).await })
+        tokio::spawn(async move { leader.membership.reap(&seen).await })
     };
     let former = seen.iter().find(|(one, _)| one.peer.name == lost).unwrap().0.clone();
     let raft_id = number.unwrap_or(former.raft_id);

@@ -27,7 +27,7 @@ use super::{
 use crate::{
     environment::Seeded,
     internode::{Answerer, Call, CallError, Lane, Network, kind::RAFT},
-    progress::lock,
+    threads::lock,
 };
 
 /// A connection on which nothing is heard for so long is lost, and its calls with it.

@@ -16,8 +16,8 @@ use super::{
     trace::Trace,
 };
 use crate::{
-    Error, Level, Node, Read, Route, Write, Written, environment::Seeded, progress::lock,
-    read::Collected,
+    Error, Level, Node, Read, Route, Write, Written, environment::Seeded, read::Collected,
+    threads::lock,
 };
 
 /// The nodes clients may turn to, by name.

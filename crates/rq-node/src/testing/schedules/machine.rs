@@ -147,7 +147,8 @@ impl Machine {
         self.disks.stop();
         drop(tokio::time::timeout(PATIENCE, node.shutdown()).await);
         forming.abort();
-        let rest = Arc::downgrade(node.inner());
+        // Every part holds the options.
+        let rest = Arc::downgrade(&node.inner().options);
         drop(node);
         for _ in 0..PATIENCE.as_millis() / 20 {
             if rest.strong_count() == 0 {

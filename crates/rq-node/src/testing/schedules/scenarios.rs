@@ -15,7 +15,7 @@ use super::{
     trace::Trace,
     watch_panics,
 };
-use crate::{Error, Level, progress::lock, raft::consensus::LEADERSHIP_INTERVAL};
+use crate::{Error, Level, raft::consensus::LEADERSHIP_INTERVAL, threads::lock};
 
 /// Runs a scenario for two seeds, each with a cluster of three.
 fn of_three(scenario: &impl AsyncFn(&mut Story)) {

@@ -7,7 +7,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use crate::progress::lock;
+use crate::threads::lock;
 
 /// Events of a run; clones are the same.
 #[derive(Clone, Debug, Default)]

@@ -12,8 +12,8 @@ use super::world::{Disk, Fate, Party, TO, Wires, check, send_with, small, transf
 use crate::{
     environment::Seeded,
     internode::Network,
-    progress::lock,
     testing::crash::scratch_directory,
+    threads::lock,
     transfer::{TransferError, TransferOptions, Transfers},
 };
 

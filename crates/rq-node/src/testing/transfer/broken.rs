@@ -13,13 +13,11 @@ use rq_storage::{Execution, FaultFiles, FaultHook, Operation, OperationKind, Rea
 
 use super::world::{Disk, Fate, Party, TO, Wires, check, send, small, transfers};
 use crate::{
+    apply::arrivals::Arrivals,
+    command::step::{Part, Step},
     internode::Network,
-    progress::lock,
-    replacement::{
-        arrivals::Arrivals,
-        step::{Part, Step},
-    },
     testing::crash::scratch_directory,
+    threads::lock,
     transfer::{Cargo, Refusal, TransferError},
 };
 

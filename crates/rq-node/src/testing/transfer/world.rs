@@ -24,15 +24,15 @@ use rq_storage::{Execution, Files, RealFiles};
 use tempfile::TempDir;
 
 use crate::{
-    apply::{Applier, Core},
+    apply::{Applier, Core, durability::Durability},
     environment::Seeded,
     internode::{Answerer, Call, CallError, Lane, Network},
     metrics::Metrics,
-    progress::{Progress, lock},
-    read::worker_permits::WorkerPermits,
+    progress::Progress,
     testing::{crash::scratch_directory, no_arrivals, no_changes},
+    threads::lock,
     transfer::{Cargo, Installer, Receiver, Sent, TransferError, TransferOptions, Transfers},
-    upkeep::durability::Durability,
+    worker_permits::WorkerPermits,
 };
 
 /// The address of the receiver.

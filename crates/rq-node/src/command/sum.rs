@@ -6,12 +6,12 @@ use std::io;
 use rq_storage::File;
 
 /// Pieces begin at multiples of this.
-pub(super) const BLOCK_BYTES: usize = 256 << 10;
+pub(crate) const BLOCK_BYTES: usize = 256 << 10;
 /// SQLite's header is left out: a node notes the entry there before it puts the file in place, and may crash between.
 const HEADER_BYTES: usize = 100;
 
 /// The sum of the piece at this offset.
-pub(super) fn of_piece(offset: u64, bytes: &[u8]) -> u64 {
+pub(crate) fn of_piece(offset: u64, bytes: &[u8]) -> u64 {
     let first = u32::try_from(offset / BLOCK_BYTES as u64).unwrap_or_default();
     let sums = bytes.chunks(BLOCK_BYTES).zip(0..).map(|(block, place)| {
         let number = first.wrapping_add(place);
@@ -22,7 +22,7 @@ pub(super) fn of_piece(offset: u64, bytes: &[u8]) -> u64 {
 }
 
 /// Reads a whole file for its sum.
-pub(super) fn of_file(file: &dyn File) -> io::Result<u64> {
+pub(crate) fn of_file(file: &dyn File) -> io::Result<u64> {
     let (mut block, mut sum) = (vec![0; BLOCK_BYTES], 0);
     for offset in (0..file.length()?).step_by(BLOCK_BYTES) {
         let count = file.read_at(&mut block, offset)?;

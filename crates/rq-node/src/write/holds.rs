@@ -7,12 +7,12 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use tokio::time::{Instant, sleep};
 
-use crate::{Error, progress::lock};
+use crate::{Error, threads::lock};
 
 /// How long a hold lasts.
 const LEASE: Duration = Duration::from_secs(8);
 /// How often it is renewed.
-pub(super) const RENEWAL: Duration = Duration::from_secs(2);
+pub(crate) const RENEWAL: Duration = Duration::from_secs(2);
 /// How often a write looks whether it may go on.
 const GLANCE: Duration = Duration::from_millis(20);
 
@@ -21,11 +21,11 @@ const GLANCE: Duration = Duration::from_millis(20);
 pub(crate) struct Holds(Mutex<BTreeMap<u64, Instant>>);
 
 impl Holds {
-    pub(super) fn renew(&self, number: u64) {
+    pub(crate) fn renew(&self, number: u64) {
         lock(&self.0).insert(number, Instant::now() + LEASE);
     }
 
-    pub(super) fn release(&self, number: u64) {
+    pub(crate) fn release(&self, number: u64) {
         lock(&self.0).remove(&number);
     }
 

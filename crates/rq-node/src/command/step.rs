@@ -20,7 +20,7 @@ pub(crate) struct Step {
 /// What a step does.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Part {
-    /// Asks the leader what it has written so far, and to [hold](super::holds) writes unless the load is 0. Never in the log.
+    /// Asks the leader what it has written so far, and to [hold](crate::write::holds) writes unless the load is 0. Never in the log.
     Look,
     /// Begins an empty file.
     Begin,

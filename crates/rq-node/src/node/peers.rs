@@ -82,7 +82,7 @@ impl Node {
 
     /// Waits until a leader is known; forever on a node that has stopped.
     pub async fn leader_known(&self) {
-        self.inner().leader_known().await;
+        self.inner().membership.leader_known().await;
     }
 
     /// Contacts all members at once. Takes at most `timeout`, and as long again for each retry, however many are

@@ -15,46 +15,33 @@
 //! New requests are refused; Raft stops proposing; entries handed to the applier are finished; the
 //! database is closed; the log is flushed and closed; the lock is released.
 
-use std::{
-    sync::{Arc, Mutex, Weak, atomic::AtomicBool},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use rq_sqlite::{Readers, Settings};
 use rq_storage::{Execution, Log};
 
 use crate::{
-    Error, Node, OpenError,
-    archiving::Archived,
-    changes::Changes,
+    Node, OpenError,
     checks::{
         self,
         repair::{Awaited, Installers},
     },
-    cluster::{
-        OwnMembership, address,
-        formation::Formation,
-        identity::{Cluster, Paths},
-        leader_watch, membership, recovery, silence,
-    },
+    cluster::{address, formation::Formation, leader_watch, membership, recovery, silence},
     copies::Copies,
     engine::Engine,
     environment::Environment,
-    log_limit::LogLimit,
+    identity::Paths,
     metrics::Metrics,
-    node::Inner,
+    node::{Inner, dispatch::Service, wiring::Base},
     options::Options,
-    progress::{Progress, lock},
+    progress::Progress,
     raft::{
         self, consensus::Consensus, log::LogStore, network::Connector, state_machine::StateMachine,
     },
-    read::{rounds::Rounds, stand_in::StandIn},
-    service::{Service, client::Client},
-    shapes::Shapes,
+    service::client::Client,
     stores::Stores,
+    threads::lock,
     transfer::{Receiver, TransferOptions, Transfers},
     upkeep::{disk_watch, housekeeping},
-    write::{batcher::Batcher, command::Stamper},
 };
 
 /// How long opening waits for a leader, so that the node is usually ready when it returns.
@@ -72,26 +59,26 @@ impl Node {
     /// # Errors
     /// Each says what is wrong and what to do; nothing was changed.
     pub async fn open(options: Options, environment: Environment) -> Result<Self, OpenError> {
-        let parts = Parts::start(&options, &environment).await?;
-        let cluster = Arc::clone(&parts.cluster);
-        let answers = parts.consensus.answers(cluster, parts.log.clone());
-        let receiver = parts.receiver.clone();
-        let inner = Inner::assemble(parts, options, environment);
+        let base = Base::start(&Arc::new(options), &environment).await?;
+        let cluster = Arc::clone(&base.cluster);
+        let answers = base.consensus.answers(cluster, base.log.clone());
+        let receiver = base.receiver.clone();
+        let inner = base.wire();
         // Measure free space now, so that the first write is already checked against it.
         if let Some(free) = inner.engine.free_bytes() {
             inner.progress.set_free_bytes(free);
         }
-        *lock(&inner.housekeeping) =
-            housekeeping::start(&inner).map_err(|error| OpenError::Thread(error.to_string()))?;
-        tokio::spawn(leader_watch::observe(Arc::downgrade(&inner)));
-        tokio::spawn(membership::keep(Arc::downgrade(&inner)));
-        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner)));
-        tokio::spawn(address::watch(Arc::downgrade(&inner)));
-        tokio::spawn(silence::watch(Arc::downgrade(&inner)));
+        *lock(&inner.housekeeping) = housekeeping::start(&inner.upkeep)
+            .map_err(|error| OpenError::Thread(error.to_string()))?;
+        tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.membership)));
+        tokio::spawn(membership::keep(Arc::downgrade(&inner.membership)));
+        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.upkeep)));
+        tokio::spawn(address::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(silence::watch(Arc::downgrade(&inner.membership)));
         if !inner.options.check_interval.is_zero() {
-            tokio::spawn(checks::watch(Arc::downgrade(&inner), inner.options.check_interval));
+            tokio::spawn(checks::watch(Arc::downgrade(&inner.checks)));
         }
-        inner.network.listen(Some(Arc::new(Service::new(&inner, answers, receiver))));
+        environment.network.listen(Some(Arc::new(Service::new(&inner, answers, receiver))));
         Ok(Self { inner })
     }
 
@@ -103,7 +90,7 @@ impl Node {
         let node = Self::open(options, environment).await?;
         node.form(&Formation::Alone).await.map_err(OpenError::Raft)?;
         // A node that may lead does so within milliseconds; one that does not is opened nevertheless.
-        let led = node.inner.leader_known();
+        let led = node.inner.membership.leader_known();
         drop(tokio::time::timeout(FIRST_LEADER_PATIENCE, led).await);
         Ok(node)
     }
@@ -112,7 +99,7 @@ impl Node {
     pub async fn shutdown(&self) {
         let inner = &self.inner;
         inner.progress.begin_stopping();
-        inner.network.listen(None);
+        inner.environment.network.listen(None);
         // Needs a timeout: Raft waits for the entry being applied, however long that takes.
         drop(tokio::time::timeout(CLOSING_PATIENCE, inner.consensus.shutdown()).await);
         let closing = Arc::clone(inner);
@@ -142,7 +129,7 @@ impl Inner {
         }
         self.changes.close(self.progress.applied().index);
         self.engine.durability.close();
-        if !self.readers.close(READERS_PATIENCE) {
+        if !self.engine.readers.close(READERS_PATIENCE) {
             tracing::warn!(component = "db", "a read did not end in time and was abandoned");
         }
         self.log.close();
@@ -150,25 +137,9 @@ impl Inner {
     }
 }
 
-/// What a node consists of once Raft runs.
-struct Parts {
-    cluster: Arc<Cluster>,
-    log: Log,
-    readers: Readers,
-    progress: Arc<Progress>,
-    metrics: Arc<Metrics>,
-    engine: Arc<Engine>,
-    consensus: Consensus,
-    transfers: Arc<Transfers>,
-    receiver: Receiver,
-    repair: Awaited,
-    copies: Copies,
-    changes: Arc<Changes>,
-}
-
-impl Parts {
+impl Base {
     /// Opens everything and starts Raft over it.
-    async fn start(options: &Options, environment: &Environment) -> Result<Self, OpenError> {
+    async fn start(options: &Arc<Options>, environment: &Environment) -> Result<Self, OpenError> {
         let Stores { cluster, paths, log, database, metrics, changes } =
             Stores::open(options, environment)?;
         let membership = database.opened.state.membership.clone();
@@ -176,14 +147,9 @@ impl Parts {
         let applied = database.opened.state.applied;
         let readers = database.readers.clone();
         let progress = Arc::new(Progress::new(applied, options.limits.free_bytes_min));
-        let engine = Engine::start(
-            database,
-            &changes,
-            &progress,
-            &metrics,
-            environment,
-            &options.directory,
-        )?;
+        let directory = &options.directory;
+        let engine =
+            Engine::start(database, &changes, &progress, &metrics, environment, directory)?;
         let site = recovery::Site {
             options,
             environment,
@@ -224,6 +190,10 @@ impl Parts {
         let receiver =
             Receiver::new(files, paths.scratch, replacer, environment.execution, install);
         Ok(Self {
+            options: Arc::clone(options),
+            environment: environment.clone(),
+            client: Client::new(Arc::clone(&environment.network), Arc::clone(&cluster)),
+            log_limit: Arc::default(),
             cluster,
             log,
             readers,
@@ -257,66 +227,6 @@ fn log_store(
     Ok(store)
 }
 
-impl Inner {
-    fn assemble(parts: Parts, options: Options, environment: Environment) -> Arc<Self> {
-        let Parts {
-            cluster,
-            log,
-            readers,
-            progress,
-            metrics,
-            engine,
-            consensus,
-            transfers,
-            receiver,
-            repair,
-            copies,
-            changes,
-        } = parts;
-        let settings = Settings { foreign_keys: options.foreign_keys, budget: options.budget };
-        let batcher = Batcher::start(
-            consensus.clone(),
-            Stamper::new(environment.clone(), settings, engine.room()),
-            (log.clone(), Arc::clone(&progress)),
-            Arc::clone(&metrics),
-            &options.limits,
-        );
-        let network = Arc::clone(&environment.network);
-        Arc::new_cyclic(|inner| Self {
-            confirmations: confirmations(Weak::clone(inner)),
-            barriers: barriers(consensus.clone()),
-            consensus,
-            process: crate::cluster::identity::random(&environment),
-            client: Client::new(Arc::clone(&network), Arc::clone(&cluster)),
-            network,
-            membership: OwnMembership::default(),
-            log_limit: LogLimit::default(),
-            transfers,
-            receiver,
-            repair,
-            copies,
-            changes,
-            checks: Mutex::default(),
-            archived: Archived::default(),
-            stand_in: options.serves_archive.then(StandIn::default),
-            shapes: Arc::new(Shapes::new(options.slow_statement)),
-            environment,
-            caught_up: AtomicBool::new(false),
-            log,
-            readers,
-            engine,
-            progress,
-            metrics,
-            batcher,
-            leader_missed: tokio::sync::Notify::new(),
-            cluster,
-            options,
-            awaits_beginning: AtomicBool::new(false),
-            housekeeping: Mutex::default(),
-        })
-    }
-}
-
 /// How databases are sent to members.
 fn transfers(options: &Options, environment: &Environment) -> Transfers {
     /// zstd's fastest level: pages of a database shrink to a half or less at hundreds of megabytes a second.
@@ -327,20 +237,4 @@ fn transfers(options: &Options, environment: &Environment) -> Transfers {
         ..TransferOptions::default()
     };
     Transfers::new(settings, environment.execution, Arc::clone(&environment.entropy))
-}
-
-/// Starts the rounds that find the index a linearizable read must see.
-fn confirmations(inner: Weak<Inner>) -> Rounds<u64> {
-    Rounds::start(move || {
-        let inner = inner.upgrade();
-        async move { inner.ok_or(Error::ShuttingDown)?.read_index().await }
-    })
-}
-
-/// Starts the rounds that write an empty entry to the log, for strong reads.
-fn barriers(consensus: Consensus) -> Rounds<u64> {
-    Rounds::start(move || {
-        let consensus = consensus.clone();
-        async move { consensus.barrier().await }
-    })
 }

@@ -17,11 +17,13 @@ use rq_sqlite::{LocalError, LocalKind};
 use rq_storage::{File, Files};
 use tokio::time::Instant;
 
-use super::{
-    step::{Part, Step},
-    sum,
+use crate::{
+    command::{
+        step::{Part, Step},
+        sum,
+    },
+    threads::lock,
 };
-use crate::progress::lock;
 
 /// A load is given up if no step of it arrives for this long.
 const ABANDONED_AFTER: Duration = Duration::from_secs(180);
@@ -192,23 +194,23 @@ impl Arrivals {
     }
 
     /// Whether this node has all of a load that has begun, without any piece.
-    pub(super) fn is_whole(&self, load: u64) -> bool {
+    pub(crate) fn is_whole(&self, load: u64) -> bool {
         lock(&self.open).get(&load).is_some_and(|arrival| arrival.is_whole)
     }
 
     /// Notes durably that the log has a load without its pieces.
-    pub(super) fn note_unlogged(&self) -> io::Result<()> {
+    pub(crate) fn note_unlogged(&self) -> io::Result<()> {
         if !self.has_unlogged()? {
             self.files.create(&self.directory.join(UNLOGGED))?;
         }
         self.files.sync_directory(&self.directory)
     }
 
-    pub(super) fn has_unlogged(&self) -> io::Result<bool> {
+    pub(crate) fn has_unlogged(&self) -> io::Result<bool> {
         self.files.exists(&self.directory.join(UNLOGGED))
     }
 
-    pub(super) fn forget_unlogged(&self) -> io::Result<()> {
+    pub(crate) fn forget_unlogged(&self) -> io::Result<()> {
         remove(&*self.files, &self.directory.join(UNLOGGED))
     }
 

@@ -22,6 +22,9 @@
 //! - Bytes that are not a command give an error, never a panic, and never take more memory than
 //!   [`PLAIN_BYTES_MAX`].
 
+pub(crate) mod step;
+pub(crate) mod sum;
+
 use std::{fmt, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
@@ -33,8 +36,8 @@ use rq_sqlite::{
 };
 
 use crate::{
+    command::step::{Step, StepMessage},
     environment::Environment,
-    replacement::step::{Step, StepMessage},
 };
 
 /// Commands beyond this many encoded bytes are compressed.

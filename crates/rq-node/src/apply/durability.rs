@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use rq_sqlite::{Checkpointer, EntryId, LocalError, LocalKind};
 use rq_storage::Execution;
 
-use crate::progress::{Progress, lock};
+use crate::{progress::Progress, threads::lock};
 
 /// The checkpoint connection and what it has made durable.
 pub(crate) struct Durability {

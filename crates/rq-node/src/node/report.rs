@@ -8,11 +8,14 @@ use rq_sqlite::{Query, QueryEnd};
 use crate::{
     CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, SettingsStatus, Status,
     TransferStatus,
+    disk_state::DiskState,
     histogram::Times,
     metrics::WriteTimes,
     node::{Inner, Node},
     raft::consensus::View,
     read::Collected,
+    service::message::Metadata,
+    threads::lock,
 };
 
 /// VM steps a question about the file may take.
@@ -86,11 +89,11 @@ impl Inner {
     /// Everything that is wrong at the moment.
     fn impairments(&self) -> Vec<Impairment> {
         let mut found = self.progress.impairments();
-        found.extend(self.endless_log_bytes().map(|bytes| Impairment::LogGrows {
+        found.extend(self.upkeep.endless_log_bytes().map(|bytes| Impairment::LogGrows {
             bytes,
             max: self.options.snapshots.log_bytes_max,
         }));
-        found.extend(self.wal_holder().map(|sentence| Impairment::WalHeld { sentence }));
+        found.extend(self.upkeep.wal_holder().map(|sentence| Impairment::WalHeld { sentence }));
         found
     }
 
@@ -158,7 +161,7 @@ impl Inner {
     fn database_status(&self) -> DatabaseStatus {
         let path = self.options.directory.join("db.sqlite");
         let file = std::fs::metadata(&path).ok();
-        let readers = self.readers.status();
+        let readers = self.engine.readers.status();
         let pages = self.page_facts();
         DatabaseStatus {
             file_bytes: file.as_ref().map_or(0, std::fs::Metadata::len),
@@ -192,7 +195,7 @@ impl Inner {
                 ..Query::default()
             };
             let mut sink = Collected::default();
-            match self.readers.query(&query, &mut sink) {
+            match self.engine.readers.query(&query, &mut sink) {
                 Ok(QueryEnd::Done) => sink.values,
                 Ok(QueryEnd::Yielded) | Err(_) => Vec::new(),
             }
@@ -242,6 +245,33 @@ impl Inner {
             trailing_logs: options.snapshots.trailing_entries,
             auto_vacuum_interval: options.auto_vacuum_interval,
             auto_optimize_interval: options.auto_optimize_interval,
+        }
+    }
+
+    /// What this node tells other nodes about itself.
+    pub(crate) fn metadata(&self) -> Metadata {
+        let view = self.consensus.view();
+        let last = self.log.state().last;
+        // Who has given up takes nothing either.
+        let has_given_up = self.progress.given_up().is_some();
+        let disk = if has_given_up { DiskState::Stuck } else { self.progress.disk() };
+        Metadata {
+            name: self.cluster.name.clone(),
+            raft_id: self.cluster.raft_id,
+            cluster: self.cluster.id(),
+            api_url: self.options.api_url.clone(),
+            version: self.options.api_version.clone(),
+            commit_index: view.commit_index,
+            leads: view.leads,
+            last_log: last.map_or((0, 0), |last| (last.term, last.index)),
+            disk,
+            settings: Some(self.options.settings()),
+            process: (!has_given_up).then_some(self.membership.process),
+            free_bytes: self.engine.free_bytes(),
+            founds: self.membership.candidates.takes_part(),
+            database_user: self.engine.other_user(),
+            changes_delivered: self.changes.delivered(),
+            checks: lock(&self.checks.checksums).clone(),
         }
     }
 }

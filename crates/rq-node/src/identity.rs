@@ -11,7 +11,7 @@ use std::{
 
 use rq_storage::{DataDirectory, Identity, NodeIdentity};
 
-use crate::{OpenError, environment::Environment, options::Options, progress::lock};
+use crate::{OpenError, environment::Environment, options::Options, threads::lock};
 
 /// This node's identity, and the data directory that stores it. The cluster id may be set later than the rest.
 #[derive(Debug)]

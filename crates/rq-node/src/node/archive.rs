@@ -1,0 +1,106 @@
+//! Gives the archive what it needs of a node, and serves reads from an archive.
+
+use std::time::{Duration, Instant};
+
+use rq_sqlite::{Moment, PageReadError, Readers, Tracker};
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    Error, Node,
+    archiving::ROUND,
+    service::message::{Answer, Ask},
+};
+
+/// The pause before a leader is asked again.
+const RETRY: Duration = Duration::from_millis(100);
+
+impl Node {
+    /// The term, if this node leads, is ready, and has applied all that its predecessors committed.
+    pub fn leading_term(&self) -> Option<u64> {
+        let inner = self.inner();
+        let term = inner.consensus.term();
+        (inner.consensus.leads() && inner.progress.applied().term == term && inner.is_ready())
+            .then_some(term)
+    }
+
+    /// Whether its cluster has no other member.
+    pub fn is_alone(&self) -> bool {
+        self.inner().consensus.is_alone()
+    }
+
+    /// The last entry applied here.
+    pub fn applied_index(&self) -> u64 {
+        self.inner().progress.applied().index
+    }
+
+    /// Returns a function that gives the database as it is at each call, and blocks for that. Its first call reads all
+    /// pages, with pauses if `gently`.
+    pub fn track_pages(
+        &self,
+        gently: bool,
+    ) -> impl FnMut() -> Result<Moment, PageReadError> + use<> {
+        let (node, mut kept) = (self.clone(), None);
+        move || {
+            let applier = &node.inner().engine.applier;
+            let mut tracker = kept.take().unwrap_or_else(|| {
+                // Waits for the end of a replacement, which may have been why the last call failed.
+                applier.with_writer(|_| ());
+                Tracker::new(applier.readers())
+            });
+            tracker.prepare(gently)?;
+            kept.insert(applier.cut(tracker)?).finish()
+        }
+    }
+
+    /// Adds an entry to the log that changes nothing, if this node leads.
+    pub async fn write_blank(&self) {
+        drop(self.inner().reads.barriers.join().await);
+    }
+
+    /// The highest index that somebody wants archived.
+    pub fn awaited_in_archive(&self) -> u64 {
+        self.inner().archived.awaited()
+    }
+
+    /// Notes that this node has archived everything up to an entry.
+    pub fn note_archived(&self, index: u64) {
+        self.inner().archived.note(index);
+    }
+
+    /// Waits until a leader has archived an entry; false if the time passes.
+    pub async fn wait_archived(&self, index: u64, patience: Duration) -> bool {
+        let inner = self.inner();
+        let round = async || {
+            if inner.consensus.leads() {
+                return Some(inner.archived.wait(index).await);
+            }
+            let leader = inner.consensus.leader()?;
+            match inner.client.ask(&leader.raft_addr, Ask::Archived(index), None, 2 * ROUND).await {
+                Ok(Answer::Index(archived)) => Some(archived),
+                _ => None,
+            }
+        };
+        let waiting = async {
+            while round().await < Some(index) {
+                sleep(RETRY).await;
+            }
+        };
+        timeout(patience, waiting).await.is_ok()
+    }
+
+    /// Serves reads from these connections, if [`Options::serves_archive`](crate::Options::serves_archive). Later calls only
+    /// say which entry their database has reached, and when that was the newest in the archive.
+    pub fn serve_from(&self, readers: &Readers, index: u64, seen: Option<Instant>) {
+        if let Some(stand_in) = &self.inner().reads.stand_in {
+            stand_in.advance(readers, index, seen);
+        }
+    }
+
+    /// Refuses what needs a database of the node's own.
+    ///
+    /// # Errors
+    /// It serves an archive.
+    pub fn check_own_database(&self) -> Result<(), Error> {
+        self.inner().options.check_own_database()
+    }
+}

@@ -1,0 +1,311 @@
+//! Answers the calls of other nodes: checks each, and hands it to Raft or to the part that does the work.
+//!
+//! # Permissions
+//! Requests to read data, write data or change the cluster carry the *client's* credentials. This node checks them
+//! against its own credentials file, as if the client had connected here. Requests for data must also come from a
+//! member of the same cluster. Any node may ask for this node's metadata. Content that takes more memory than its bytes
+//! is decoded only after these checks (`service::envelope`).
+//!
+//! # Timeouts
+//! A request says how long its sender waits. After that time a read is cancelled, and so is a write that was not
+//! proposed yet. A write already proposed continues, but this node no longer waits for it.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rq_security::{Credentials, Decision, Permission};
+
+use crate::{
+    Error, Level, Node,
+    cluster::membership::MayJoin,
+    internode::{
+        Answerer, Lane,
+        kind::{RAFT, SERVICE},
+    },
+    metrics::Metrics,
+    node::Inner,
+    raft::{Peer, answer::RaftAnswers},
+    service::{
+        envelope::{Most, Sealed},
+        gather::Gather,
+        message::{Answer, Ask, Newcomer, Request},
+    },
+    transfer::Receiver,
+};
+
+/// Answers the calls of other nodes.
+pub(crate) struct Service {
+    inner: Weak<Inner>,
+    raft: Arc<RaftAnswers>,
+    receiver: Receiver,
+}
+
+impl Service {
+    pub(crate) fn new(inner: &Arc<Inner>, raft: RaftAnswers, receiver: Receiver) -> Self {
+        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver }
+    }
+}
+
+impl Answerer for Service {
+    fn answer(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {
+        if lane == Lane::Bulk {
+            return self.receiver.answer(request);
+        }
+        if request.is_empty() {
+            return Box::pin(std::future::ready(Bytes::new()));
+        }
+        let kind = request.split_to(1)[0];
+        match kind {
+            RAFT => {
+                let raft = Arc::clone(&self.raft);
+                Box::pin(async move { raft.answer(request).await })
+            }
+            SERVICE => {
+                let inner = self.inner.upgrade();
+                Box::pin(async move {
+                    let answer = match (inner, Sealed::decode(request)) {
+                        (_, Err(reason)) => Answer::Failed(senseless(&reason)),
+                        (None, Ok(_)) => Answer::Failed(Error::ShuttingDown),
+                        (Some(inner), Ok(request)) => {
+                            let answer = Node { inner }.answer(request).await;
+                            answer.unwrap_or_else(Answer::Failed)
+                        }
+                    };
+                    answer.encode()
+                })
+            }
+            _ => Box::pin(std::future::ready(Bytes::new())),
+        }
+    }
+}
+
+fn senseless(reason: &str) -> Error {
+    Error::Request(format!("the request makes no sense: {reason}"))
+}
+
+/// What an operation is called in "remote … not authorized", and what it needs.
+struct Need {
+    name: &'static str,
+    permissions: &'static [Permission],
+}
+
+fn need(ask: &Ask) -> Option<Need> {
+    let (name, permissions): (_, &'static [Permission]) = match ask {
+        Ask::Metadata | Ask::ReadIndex | Ask::Archived(_) => return None,
+        // The database goes to the address of a member, as a snapshot would.
+        Ask::Repair { .. } => return None,
+        Ask::Execute(_) => ("Execute", &[Permission::Execute]),
+        Ask::Query(_) => ("query", &[Permission::Query]),
+        Ask::Unified(_) => ("Request", &[Permission::Query, Permission::Execute]),
+        // Which one depends on what it joins as.
+        Ask::Join(_) => return None,
+        Ask::Notify(_) | Ask::Found { .. } => ("notify", &[Permission::Join]),
+        Ask::Replace { .. } => ("load", &[Permission::Load]),
+        Ask::Remove(_) => ("remove node", &[Permission::Remove]),
+        Ask::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
+        Ask::SetVote { .. } => ("promote or demote node", &[Permission::Remove]),
+    };
+    Some(Need { name, permissions })
+}
+
+/// Counts what is asked.
+fn count(metrics: &Metrics, ask: &Ask) {
+    let counter = match ask {
+        Ask::Archived(_) | Ask::Repair { .. } => return,
+        Ask::Metadata => &metrics.asked_metadata,
+        Ask::Execute(_) => &metrics.asked_execute,
+        Ask::Query(_) => &metrics.asked_query,
+        Ask::Unified(_) => &metrics.asked_unified,
+        Ask::ReadIndex => &metrics.asked_read_index,
+        Ask::Join(_) => &metrics.asked_join,
+        Ask::Notify(_) | Ask::Found { .. } => &metrics.asked_notify,
+        Ask::Replace { .. } => &metrics.asked_load,
+        Ask::Remove(_) | Ask::SetVote { .. } => &metrics.asked_remove,
+        Ask::StepDown(_) => &metrics.asked_step_down,
+    };
+    counter.add(1);
+}
+
+impl Node {
+    /// Answers what another node asks.
+    async fn answer(&self, sealed: Sealed) -> Result<Answer, Error> {
+        let Sealed { request, statements } = sealed;
+        let Request { cluster, credentials, time_left, ask } = request;
+        let inner = self.open_inner()?;
+        count(&inner.metrics, &ask);
+        if !matches!(ask, Ask::Metadata | Ask::Join(_) | Ask::Notify(_) | Ask::Found { .. }) {
+            inner.check_cluster(cluster.as_deref())?;
+        }
+        if ask != Ask::Metadata {
+            inner.options.check_own_database()?;
+        }
+        if let Some(need) = need(&ask) {
+            for permission in need.permissions {
+                inner.permit(credentials.as_ref(), *permission, need.name).await?;
+            }
+        }
+        let limits = &inner.options.limits;
+        let most = Most { statements: limits.statements_max, parameters: limits.parameters_max };
+        let ask = statements.open(ask, most).map_err(|reason| senseless(&reason))?;
+        match time_left {
+            Some(time) if ask.is_about_data() => self.carry_out_within(time, ask).await,
+            _ => self.carry_out(ask, credentials).await,
+        }
+    }
+
+    /// Carries out what is about data for as long as somebody waits for it.
+    async fn carry_out_within(&self, time: Duration, ask: Ask) -> Result<Answer, Error> {
+        let sooner = |timeout: Option<Duration>| timeout.map_or(time, |timeout| timeout.min(time));
+        let (may_write, ask) = match ask {
+            Ask::Execute(mut write) => {
+                write.timeout = Some(sooner(write.timeout));
+                (true, Ask::Execute(write))
+            }
+            Ask::Unified(mut read) => {
+                read.timeout = Some(sooner(read.timeout));
+                (true, Ask::Unified(read))
+            }
+            other => (false, other),
+        };
+        match tokio::time::timeout(time, self.carry_out(ask, None)).await {
+            Ok(answer) => answer,
+            // It may have been proposed just in time.
+            Err(_) if may_write => {
+                Err(Error::OutcomeUnknown("the time its client gave it is over".to_owned()))
+            }
+            Err(_) => Err(Error::DeadlineExceeded),
+        }
+    }
+
+    async fn carry_out(&self, ask: Ask, credentials: Option<Credentials>) -> Result<Answer, Error> {
+        let inner = self.open_inner()?;
+        match ask {
+            Ask::Metadata => {
+                inner.metrics.told_metadata.add(1);
+                Ok(Answer::Metadata(inner.metadata()))
+            }
+            Ask::Execute(write) => {
+                let written = inner.writes.execute_here(write).await?;
+                Ok(Answer::Results {
+                    results: written.results,
+                    level: Level::Strong,
+                    index: Some(written.index),
+                })
+            }
+            Ask::Query(read) => {
+                let gather = Gather::new(&inner.options.limits);
+                let (collected, served) = inner.reads.query_here(read, gather).await?;
+                let results = collected.outcomes;
+                Ok(Answer::Results { results, level: served.level, index: served.index })
+            }
+            Ask::Unified(read) => {
+                let gather = Gather::new(&inner.options.limits);
+                let (collected, served) = inner.reads.request_here(read, gather).await?;
+                let results = collected.outcomes;
+                Ok(Answer::Results { results, level: served.level, index: served.index })
+            }
+            Ask::ReadIndex => {
+                if !inner.consensus.leads() {
+                    return Err(inner.consensus.not_leader(&inner.cluster));
+                }
+                inner.reads.confirmations.join().await.map(Answer::Index)
+            }
+            Ask::Join(newcomer) => {
+                let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
+                inner.membership.join(newcomer, may).await
+            }
+            Ask::Notify(newcomer) => inner.membership.notified(newcomer).await,
+            Ask::Found { founder, cluster, name, raft_id } => {
+                let agreed =
+                    inner.membership.agree_to_found(founder, &cluster, (&name, raft_id)).await;
+                agreed.map(|()| Answer::Done)
+            }
+            Ask::Replace { step, unless_changed } => {
+                inner.loads.step_here(step, unless_changed).await.map(Answer::Index)
+            }
+            Ask::Archived(index) => Ok(Answer::Index(inner.archived.wait(index).await)),
+            Ask::Repair { raft_id, index } => {
+                Box::pin(inner.checks.send_for_repair(raft_id, index)).await.map(|()| Answer::Done)
+            }
+            Ask::Remove(name) => inner.membership.remove_here(&name).await.map(|()| Answer::Done),
+            Ask::StepDown(target) => {
+                inner.membership.step_down_here(target.as_deref()).await.map(|()| Answer::Done)
+            }
+            Ask::SetVote { name, votes } => {
+                inner.membership.set_vote_here(&name, votes).await.map(|()| Answer::Done)
+            }
+        }
+    }
+}
+
+impl Inner {
+    /// Data is for members of the same cluster only.
+    fn check_cluster(&self, theirs: Option<&str>) -> Result<(), Error> {
+        match theirs {
+            Some(theirs) if self.cluster.is(theirs) => Ok(()),
+            _ => Err(Error::Membership(format!(
+                "the asking node is not of the cluster of {}",
+                self.cluster.name
+            ))),
+        }
+    }
+
+    /// Whether the caller may.
+    ///
+    /// # Errors
+    /// It may not, or too many passwords are being verified.
+    pub(crate) async fn permit(
+        &self,
+        credentials: Option<&Credentials>,
+        permission: Permission,
+        name: &str,
+    ) -> Result<(), Error> {
+        let users = &self.options.users;
+        let decision = match users.check_at_once(credentials, permission) {
+            Some(decision) => decision,
+            None => {
+                let (users, credentials) = (Arc::clone(users), credentials.cloned());
+                let check = move || users.check(credentials.as_ref(), permission);
+                tokio::task::spawn_blocking(check).await.unwrap_or(Decision::Deny)
+            }
+        };
+        match decision {
+            Decision::Allow => Ok(()),
+            Decision::Deny => Err(Error::Unauthorized(name.to_owned())),
+            Decision::Busy => Err(Error::Overloaded),
+        }
+    }
+
+    /// Whom the caller may let join. For a read replica either name of its permission does.
+    ///
+    /// # Errors
+    /// Not this newcomer, or too many passwords are being verified.
+    async fn permit_join(
+        &self,
+        newcomer: &Newcomer,
+        credentials: Option<&Credentials>,
+    ) -> Result<MayJoin, Error> {
+        let members = self.consensus.members();
+        let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
+        let rules = newcomer.rules;
+        if known.is_some_and(|known| {
+            known.peer.rules < rules && newcomer.peer() == Peer { rules, ..known.peer.clone() }
+        }) {
+            // A member says only that its program is newer now.
+            return Ok(MayJoin::Everybody);
+        }
+        let all = self.permit(credentials, Permission::Join, "join").await;
+        if !newcomer.replica || !matches!(all, Err(Error::Unauthorized(_))) {
+            return all.map(|()| MayJoin::Everybody);
+        }
+        let mut replicas = self.permit(credentials, Permission::JoinReadOnly, "join").await;
+        if matches!(replicas, Err(Error::Unauthorized(_))) {
+            replicas = self.permit(credentials, Permission::JoinReadReplica, "join").await;
+        }
+        replicas.map(|()| MayJoin::Replicas)
+    }
+}

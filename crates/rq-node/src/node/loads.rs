@@ -1,0 +1,54 @@
+//! Entry points for replacing the database (`replacement`).
+
+use std::sync::atomic::Ordering;
+
+use crate::{LoadProgress, Node, Replacement, ReplacementError, ScratchFile, forward::Route};
+
+impl Node {
+    /// A new file in the data directory for what is to be loaded; removed when dropped.
+    pub fn scratch_file(&self) -> ScratchFile {
+        self.inner().loads.copies.new_file()
+    }
+
+    /// Whether the disk has room for so many more bytes, and for what is written besides.
+    pub fn has_room_for(&self, bytes: u64) -> bool {
+        let inner = self.inner();
+        let free = inner.engine.free_bytes().unwrap_or(u64::MAX);
+        free >= bytes.saturating_add(inner.options.limits.free_bytes_min)
+    }
+
+    /// Replaces the database on all nodes, or nothing. Returns the index of the entry that did it.
+    ///
+    /// # Errors
+    /// See [`ReplacementError`].
+    pub async fn replace_database(
+        &self,
+        replacement: Replacement,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        self.inner.loads.replace_database(replacement, route, progress).await
+    }
+
+    /// Whether nothing was ever made in the database here, as far as it is applied.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn is_untouched(&self) -> Result<bool, ReplacementError> {
+        self.inner.loads.is_untouched()
+    }
+
+    /// Whether this node takes no writes of clients while it leads, because [`Node::begin_with`] is to come.
+    pub fn set_awaits_beginning(&self, awaits: bool) {
+        self.inner().writes.awaits_beginning.store(awaits, Ordering::Relaxed);
+    }
+
+    /// Puts a SQLite file in the place of the database as soon as this node leads, unless something was made in it by
+    /// then. Returns whether it did. After an error the node takes no writes.
+    ///
+    /// # Errors
+    /// See [`ReplacementError`].
+    pub async fn begin_with(&self, file: ScratchFile) -> Result<bool, ReplacementError> {
+        self.inner.loads.begin_with(file).await
+    }
+}

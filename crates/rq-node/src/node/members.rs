@@ -1,0 +1,76 @@
+//! Entry points for forming a cluster and changing its members (`cluster`).
+
+use crate::{Error, Formation, Node, forward::Route, service::message::Ask};
+
+impl Node {
+    /// Founds or joins a cluster as `formation` says. Returns once this node belongs to one, or if it only has to wait
+    /// for its peers.
+    ///
+    /// # Errors
+    /// A sentence for the operator; the process should exit with it.
+    pub async fn form(&self, formation: &Formation) -> Result<(), String> {
+        self.inner.membership.form(formation).await
+    }
+
+    /// Removes a member, here or through the leader. Unknown names are fine.
+    ///
+    /// # Errors
+    /// No leader, no permission there, the last voter, or an unknown outcome.
+    pub async fn remove(&self, name: &str, route: &Route) -> Result<Option<String>, Error> {
+        let inner = self.open_inner()?;
+        inner
+            .router
+            .change_on_leader(
+                route,
+                Ask::Remove(name.to_owned()),
+                inner.membership.remove_here(name),
+            )
+            .await
+    }
+
+    /// Makes a member a voter or a read replica, here or through the leader. A new voter votes once it has caught up.
+    ///
+    /// # Errors
+    /// No leader, no permission there, no such member, the last voter, the leader itself, or an unknown outcome.
+    pub async fn set_vote(
+        &self,
+        name: &str,
+        votes: bool,
+        route: &Route,
+    ) -> Result<Option<String>, Error> {
+        let inner = self.open_inner()?;
+        let ask = Ask::SetVote { name: name.to_owned(), votes };
+        inner.router.change_on_leader(route, ask, inner.membership.set_vote_here(name, votes)).await
+    }
+
+    /// Waits until a request has to wait for a leader. Used to find out early why there is none.
+    pub async fn leader_missed(&self) {
+        self.inner().router.leader_missed.notified().await;
+    }
+
+    /// Hands leadership over, to the `target` or to the member with the most of the log. Returns once that member
+    /// leads.
+    ///
+    /// # Errors
+    /// No leader, no permission there, nobody to take it.
+    pub async fn step_down(
+        &self,
+        target: Option<&str>,
+        route: &Route,
+    ) -> Result<Option<String>, Error> {
+        let inner = self.open_inner()?;
+        let ask = Ask::StepDown(target.map(str::to_owned));
+        inner.router.change_on_leader(route, ask, inner.membership.step_down_here(target)).await
+    }
+
+    /// Waits until this node is removed from its cluster while it leads, then stops Raft. Its data can still be read at
+    /// level none.
+    pub async fn retire_when_removed(&self) {
+        self.inner.membership.retire_when_removed().await;
+    }
+
+    /// Why this node no longer takes part in its cluster, if so: it has stopped after a failure, or was excluded.
+    pub fn given_up(&self) -> Option<String> {
+        self.inner().progress.given_up()
+    }
+}

@@ -1,0 +1,232 @@
+//! Builds the parts of a node, and hands each what it needs.
+
+use std::sync::{Arc, Mutex, Weak, atomic::AtomicBool};
+
+use rq_sqlite::Readers;
+use rq_storage::Log;
+
+use crate::{
+    Error,
+    archiving::Archived,
+    changes::Changes,
+    checks::{Checks, repair::Awaited},
+    cluster::{Membership, candidates::Candidates},
+    command::Stamper,
+    copies::Copies,
+    engine::Engine,
+    environment::Environment,
+    forward::Router,
+    identity::{self, Cluster},
+    log_limit::LogLimit,
+    metrics::Metrics,
+    node::Inner,
+    options::Options,
+    progress::Progress,
+    raft::consensus::Consensus,
+    read::{Reads, rounds::Rounds, stand_in::StandIn},
+    replacement::Loads,
+    service::client::Client,
+    shapes::Shapes,
+    transfer::{Receiver, Transfers},
+    upkeep::Upkeep,
+    write::{Writes, batcher::Batcher},
+};
+
+/// What the base are built on: the stores, Raft, and the way to other nodes.
+pub(super) struct Base {
+    pub(super) options: Arc<Options>,
+    pub(super) environment: Environment,
+    pub(super) client: Client,
+    pub(super) log_limit: Arc<LogLimit>,
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) log: Log,
+    pub(super) readers: Readers,
+    pub(super) progress: Arc<Progress>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) engine: Arc<Engine>,
+    pub(super) consensus: Consensus,
+    pub(super) transfers: Arc<Transfers>,
+    pub(super) receiver: Receiver,
+    pub(super) repair: Awaited,
+    pub(super) copies: Copies,
+    pub(super) changes: Arc<Changes>,
+}
+
+impl Base {
+    /// Builds the parts. Each holds only parts that were built before it, so dropping the node frees all of them.
+    pub(super) fn wire(self) -> Arc<Inner> {
+        let router = self.router();
+        let writes = self.writes();
+        let reads = self.reads(&router, &writes);
+        let loads = self.loads(&writes, &reads);
+        let archived = Arc::default();
+        Arc::new(Inner {
+            membership: self.membership(&loads),
+            checks: self.checks(&archived),
+            upkeep: self.upkeep(&writes, &loads),
+            router,
+            writes,
+            reads,
+            loads,
+            archived,
+            environment: self.environment,
+            consensus: self.consensus,
+            log: self.log,
+            engine: self.engine,
+            progress: self.progress,
+            metrics: self.metrics,
+            options: self.options,
+            cluster: self.cluster,
+            client: self.client,
+            transfers: self.transfers,
+            receiver: self.receiver,
+            changes: self.changes,
+            caught_up: AtomicBool::new(false),
+            housekeeping: Mutex::default(),
+        })
+    }
+
+    fn router(&self) -> Arc<Router> {
+        Arc::new(Router {
+            leader_missed: tokio::sync::Notify::new(),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            client: self.client.clone(),
+            metrics: Arc::clone(&self.metrics),
+            options: Arc::clone(&self.options),
+        })
+    }
+
+    fn writes(&self) -> Arc<Writes> {
+        let batcher = Batcher::start(
+            self.consensus.clone(),
+            Stamper::new(self.environment.clone(), self.options.settings(), self.engine.room()),
+            (self.log.clone(), Arc::clone(&self.progress)),
+            Arc::clone(&self.metrics),
+            &self.options.limits,
+        );
+        Arc::new(Writes {
+            batcher,
+            awaits_beginning: AtomicBool::new(false),
+            shapes: Arc::new(Shapes::new(self.options.slow_statement)),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            options: Arc::clone(&self.options),
+        })
+    }
+
+    fn reads(&self, router: &Arc<Router>, writes: &Arc<Writes>) -> Arc<Reads> {
+        Arc::new(Reads {
+            confirmations: confirmations(Arc::downgrade(router)),
+            barriers: barriers(self.consensus.clone()),
+            stand_in: self.options.serves_archive.then(StandIn::default),
+            running: Arc::default(),
+            writes: Arc::clone(writes),
+            readers: self.readers.clone(),
+            permits: Arc::clone(&self.engine.permits),
+            copies: self.copies.clone(),
+            shapes: Arc::clone(&writes.shapes),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            options: Arc::clone(&self.options),
+            execution: self.environment.execution,
+        })
+    }
+
+    fn loads(&self, writes: &Arc<Writes>, reads: &Arc<Reads>) -> Arc<Loads> {
+        Arc::new(Loads {
+            joins: Arc::default(),
+            writes: Arc::clone(writes),
+            reads: Arc::clone(reads),
+            arrivals: Arc::clone(&self.engine.arrivals),
+            readers: self.readers.clone(),
+            copies: self.copies.clone(),
+            log: self.log.clone(),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            client: self.client.clone(),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            options: Arc::clone(&self.options),
+            environment: self.environment.clone(),
+        })
+    }
+
+    fn membership(&self, loads: &Arc<Loads>) -> Arc<Membership> {
+        Arc::new(Membership {
+            process: identity::random(&self.environment),
+            candidates: Candidates::default(),
+            join_credentials: Mutex::default(),
+            joins: Arc::clone(&loads.joins),
+            leadership: Mutex::default(),
+            retired: AtomicBool::new(false),
+            loads: Arc::clone(loads),
+            log: self.log.clone(),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            client: self.client.clone(),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            log_limit: Arc::clone(&self.log_limit),
+            options: Arc::clone(&self.options),
+            environment: self.environment.clone(),
+        })
+    }
+
+    fn checks(&self, archived: &Arc<Archived>) -> Arc<Checks> {
+        Arc::new(Checks {
+            checksums: Mutex::default(),
+            repair: Arc::clone(&self.repair),
+            engine: Arc::clone(&self.engine),
+            transfers: Arc::clone(&self.transfers),
+            archived: Arc::clone(archived),
+            network: Arc::clone(&self.environment.network),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            client: self.client.clone(),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            log_limit: Arc::clone(&self.log_limit),
+            options: Arc::clone(&self.options),
+        })
+    }
+
+    fn upkeep(&self, writes: &Arc<Writes>, loads: &Arc<Loads>) -> Arc<Upkeep> {
+        Arc::new(Upkeep {
+            writes: Arc::clone(writes),
+            loads: Arc::clone(loads),
+            engine: Arc::clone(&self.engine),
+            transfers: Arc::clone(&self.transfers),
+            receiver: self.receiver.clone(),
+            log: self.log.clone(),
+            consensus: self.consensus.clone(),
+            cluster: Arc::clone(&self.cluster),
+            client: self.client.clone(),
+            progress: Arc::clone(&self.progress),
+            metrics: Arc::clone(&self.metrics),
+            log_limit: Arc::clone(&self.log_limit),
+            options: Arc::clone(&self.options),
+            execution: self.environment.execution,
+        })
+    }
+}
+
+/// Starts the rounds that find the index a linearizable read must see.
+fn confirmations(router: Weak<Router>) -> Rounds<u64> {
+    Rounds::start(move || {
+        let router = router.upgrade();
+        async move { router.ok_or(Error::ShuttingDown)?.read_index().await }
+    })
+}
+
+/// Starts the rounds that write an empty entry to the log, for strong reads.
+fn barriers(consensus: Consensus) -> Rounds<u64> {
+    Rounds::start(move || {
+        let consensus = consensus.clone();
+        async move { consensus.barrier().await }
+    })
+}
