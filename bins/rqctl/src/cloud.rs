@@ -1,4 +1,4 @@
-//! Objects of clouds in the place of files.
+//! Uses cloud objects in place of files.
 
 use std::{fmt, path::Path};
 
@@ -31,19 +31,19 @@ fn read<T>(
         .map_err(|error| Failure::new(Exit::Usage, format!("{url}: {}", error.for_url())))
 }
 
-/// What clouds call a bucket that is not there. Where a bucket as a whole is asked, their words are all there is.
+/// Error codes for a missing bucket. For requests about a whole bucket, only the error text shows the cause.
 const MISSING: [&str; 2] = ["NoSuchBucket", "ContainerNotFound"];
 
-/// What they call keys that are wrong, or do not permit something.
+/// Error codes for wrong or insufficient credentials.
 const REFUSED: [&str; 4] =
     ["AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AuthenticationFailed"];
 
-/// What to say if a cloud refuses.
+/// Converts an object store's error to a message and an exit code.
 pub(crate) fn failure(place: &impl fmt::Display, error: &Error) -> Failure {
     let (place, told) = (place.to_string(), error.to_string());
     let says = |codes: &[&str]| codes.iter().any(|code| told.contains(code));
     if error.is_missing() || says(&MISSING) {
-        // Its words are a page of XML that says the same.
+        // Omit the store's message: it is a page of XML that adds nothing.
         let advice = if place.ends_with('/') { "" } else { "; the name of a folder ends in /" };
         let message = format!("{place}: there is no such object or bucket{advice}");
         return Failure::new(Exit::NotFound, message);

@@ -1,4 +1,4 @@
-//! What is known of a cluster: its members, asked one by one.
+//! Collects the status of a cluster by asking each member.
 
 use std::time::Duration;
 
@@ -29,13 +29,13 @@ pub(crate) struct Cluster {
 /// A member.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
-    /// What the cluster says of it.
+    /// Its entry in the cluster's list of nodes.
     pub(crate) node: Node,
-    /// What it says of itself, or why that is not known.
+    /// The status it reports, or why that is unavailable.
     pub(crate) state: Result<State, String>,
 }
 
-/// What a member says of itself.
+/// The status that a member reports.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct State {
     /// Program and version.
@@ -62,13 +62,13 @@ pub(crate) struct State {
     pub(crate) makes_backups: bool,
     /// The archive that it writes while it leads.
     pub(crate) archive: Option<ArchiveState>,
-    /// What is wrong with it, in its own words.
+    /// The problems it reports.
     pub(crate) troubles: Vec<String>,
     /// What its operator should know.
     pub(crate) warnings: Vec<String>,
 }
 
-/// What a member says of its archive.
+/// The archive status that a member reports.
 #[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct ArchiveState {
     /// Where it is.
@@ -154,7 +154,7 @@ impl Cluster {
     /// The member of a name.
     ///
     /// # Errors
-    /// There is none.
+    /// No member has this name.
     pub(crate) fn member(&self, name: &str) -> Result<&Member, Failure> {
         self.members.iter().find(|member| member.node.id == name).ok_or_else(|| {
             let known: Vec<_> = self.members.iter().map(|member| member.node.id.as_str()).collect();
@@ -172,7 +172,7 @@ impl Cluster {
         let mut hosts: Vec<Host> =
             others.filter_map(|member| member.api_url().parse().ok()).collect();
         hosts.extend_from_slice(client.hosts());
-        // If they are not to be spoken to, the named ones have to do.
+        // If no client can be made for the members, fall back to the configured hosts.
         client.for_members(hosts).unwrap_or_else(|_| client.clone())
     }
 
@@ -194,7 +194,7 @@ impl Cluster {
         Votes { voters: self.votes(None).voters, reachable: self.votes(Some(name)).reachable }
     }
 
-    /// Whether a voter answers, and does its work as far as that can be told: without a leader nobody is ready.
+    /// Whether a voter answers and appears to work. Without a leader no node is ready, so readiness is ignored then.
     fn is_of_use(&self, member: &Member) -> bool {
         let is_fit = member
             .state
@@ -231,7 +231,7 @@ impl Member {
         matches!(self.node.contact, Contact::Reached { .. })
     }
 
-    /// What it is, in one word.
+    /// Its role, in one word.
     pub(crate) fn role(&self) -> &'static str {
         match (&self.node.contact, self.node.is_voter) {
             (Contact::Reached { is_leader: true, .. }, _) => "leader",
@@ -249,7 +249,7 @@ impl Member {
         }
     }
 
-    /// Whether another cluster has it: this one was left out of a recovery, or it was started anew by itself.
+    /// Whether it belongs to another cluster, after a recovery or a fresh start on its own.
     pub(crate) fn is_elsewhere(&self) -> bool {
         matches!(&self.node.contact, Contact::Failed { error } if error.contains(ELSEWHERE))
     }
@@ -280,7 +280,7 @@ impl Member {
         }
     }
 
-    /// What is known of it, for programs.
+    /// Its details as JSON.
     pub(crate) fn data(&self, cluster: &Cluster) -> Value {
         let mut data = json!({
             "id": self.node.id,
@@ -332,7 +332,7 @@ impl State {
             lists.filter_map(Value::as_str).map(str::to_owned).collect()
         };
         let mut troubles: Vec<String> = texts(&["/store/impairments"]);
-        // All nodes know of the last proof, and one is enough to tell.
+        // Every node knows the last proof; report its error only for the node that writes the archive.
         let proof =
             if status["archive"]["writing"] == true { text("/archive/proof/error") } else { "" };
         let errors = [
@@ -358,7 +358,7 @@ impl State {
             applied_index: number("/store/raft/applied_index"),
             database_bytes: number("/store/sqlite3/db_size"),
             free_bytes: status.pointer("/store/dir_free").and_then(Value::as_u64),
-            // Before the first one it is the year 1.
+            // Before the first backup, the node reports the year 1.
             backup_at: text("/auto_backups/last_upload_time")
                 .parse()
                 .ok()

@@ -1,8 +1,8 @@
-//! Completion of what is typed in a shell.
+//! Shell completion.
 //!
-//! A short script in the shell calls this program at each Tab, with the words of the line. Commands and flags come from their
-//! definition. For names that only the cluster, a folder of copies or the file of profiles know, this program is run once more,
-//! without a terminal: so nobody is asked for a password in the middle of a line, and no failure is seen.
+//! On each Tab, a short shell script calls this program with the words of the line. Commands and flags come from their
+//! definition. Names from the cluster, a backup folder or the profiles are fetched by running this program again
+//! without a terminal, so that no password prompt or error interrupts the line.
 
 use std::{
     env,
@@ -27,13 +27,13 @@ use rq_terminal::settings::Settings;
 
 use crate::cli;
 
-/// What the scripts set when they call this program.
+/// The environment variable that the completion scripts set.
 const VARIABLE: &str = "RQCTL_COMPLETE";
 
 /// How long a Tab may take.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// How a manifest's name ends. It belongs to a copy, and is none.
+/// The suffix of manifests, which are not offered as backups.
 const MANIFEST: &str = ".manifest.json";
 
 /// The shells whose lines can be completed.
@@ -69,7 +69,7 @@ pub fn script(shell: Shell, program: &str) -> String {
         .expect("a Vec takes everything");
     let mut script = String::from_utf8(script).expect("scripts are text");
     if shell == Shell::Zsh {
-        // Found by its name in a folder of completions, it is the function that completes.
+        // When zsh autoloads the script, the script itself must run the completion.
         script.push_str(
             "if [ \"$funcstack[1]\" = _rqctl ]; then _clap_dynamic_completer_rqctl \"$@\"; fi\n",
         );
@@ -133,7 +133,7 @@ fn without_flags(command: clap::Command) -> clap::Command {
         let is_flag = !arg.is_positional();
         arg.hide(is_flag)
     };
-    // These two are made later, and could not be hidden.
+    // Disable `--help` and `--version`: clap adds them too late to be hidden.
     let command = command.disable_help_flag(true).disable_version_flag(true);
     command.mut_args(hide).mut_subcommands(without_flags)
 }
@@ -176,11 +176,11 @@ fn ask(command: &[&OsStr]) -> Vec<CompletionCandidate> {
     let (sender, names) = mpsc::channel();
     thread::spawn(move || {
         let names = stdout.and_then(|stdout| io::read_to_string(stdout).ok());
-        // Nobody waits any more if it took too long.
+        // The receiver is gone after a timeout.
         drop(sender.send(names.unwrap_or_default()));
     });
     let names = names.recv_timeout(PATIENCE).unwrap_or_default();
-    // It has ended, or is to end: nothing is waited for but its end.
+    // Kill the child if it still runs, and reap it.
     drop(running.kill());
     drop(running.wait());
     names.lines().map(CompletionCandidate::new).collect()
@@ -194,7 +194,7 @@ fn connection() -> Vec<OsString> {
     let mut found = Vec::new();
     for flag in Settings::augment_args(clap::Command::new("")).get_arguments() {
         let (id, name) = (flag.get_id().as_str(), flag.get_long().unwrap_or_default());
-        // No command of a line is run before Enter.
+        // Skip the password command: completion must not run commands from the line.
         if line.value_source(id) != Some(ValueSource::CommandLine) || id == "password_command" {
             continue;
         }
@@ -242,7 +242,7 @@ impl EnvCompleter for Bash {
         folder: Option<&Path>,
         answer: &mut dyn Write,
     ) -> io::Result<()> {
-        // What the script says besides the words.
+        // The script passes the word index and the separator in the environment.
         let text = |name| env::var(name).unwrap_or_default();
         let (index, separator) = (text("_CLAP_COMPLETE_INDEX"), text("_CLAP_IFS"));
         let line = Line::join(words, index.parse().unwrap_or_default());
@@ -256,7 +256,7 @@ impl EnvCompleter for Bash {
 #[derive(Debug, PartialEq, Eq)]
 struct Line {
     words: Vec<OsString>,
-    /// Which of them is completed.
+    /// The index of the word being completed.
     index: usize,
     /// The bytes at its beginning that the shell keeps, and does not want to hear again.
     kept: usize,

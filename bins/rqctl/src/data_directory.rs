@@ -1,4 +1,4 @@
-//! What a data directory holds, as `rqd -inspect` reads it: this program knows neither log nor database.
+//! Inspects a data directory through `rqd -inspect`, because this program cannot read its formats.
 
 use std::{
     env, fmt,
@@ -31,7 +31,7 @@ pub(crate) struct Held {
     pub(crate) incarnation: String,
     /// The cluster it belongs to; empty if it has never come to one.
     pub(crate) cluster: String,
-    /// Who uses it at the moment. Nothing more is known then.
+    /// The process that is using it. If set, no other details are available.
     pub(crate) in_use: Option<String>,
     /// Term and index of the last entry.
     pub(crate) last: (u64, u64),
@@ -78,7 +78,7 @@ impl FromStr for EntryId {
 pub(crate) struct Listed {
     /// Its name.
     pub(crate) id: String,
-    /// That of the directory it uses.
+    /// The incarnation of its data directory.
     pub(crate) incarnation: String,
     /// Its internode address.
     pub(crate) raft_addr: String,
@@ -103,7 +103,7 @@ impl DataDirectory {
     /// # Errors
     /// There is no program that can.
     pub(crate) fn look(path: &Path, reader: &Path) -> Result<Self, Failure> {
-        // A name may begin like a flag.
+        // Use an absolute path: a relative one may start with `-`.
         let whole = absolute(path).unwrap_or_else(|_| path.to_owned());
         let output = Command::new(reader).arg("-inspect").arg(whole).output().map_err(|error| {
             let message = format!(
@@ -172,7 +172,7 @@ impl DataDirectory {
         }
     }
 
-    /// What it holds, for programs.
+    /// Its contents as JSON.
     pub(crate) fn data(&self) -> Value {
         let mut data = json!({ "directory": self.path.display().to_string() });
         match &self.held {

@@ -1,4 +1,4 @@
-//! A copy as a SQLite file that can be looked into, wherever it is kept and however it is packed.
+//! Turns a backup into a local SQLite file for inspection, whatever its location and compression.
 
 use std::{
     fs,
@@ -25,11 +25,11 @@ use crate::{
 pub(crate) struct Examined {
     /// The database in it.
     pub(crate) database: PathBuf,
-    /// What it is, once it is unpacked.
+    /// Its format after decompression.
     pub(crate) kind: Kind,
     /// Length and SHA-256 as it is stored.
     pub(crate) finding: Finding,
-    /// What had to be fetched, unpacked or run. It goes with this.
+    /// Holds the downloaded, decompressed or generated files; deleted on drop.
     _scratch: TempDir,
 }
 

@@ -1,4 +1,4 @@
-//! Whether a copy of a database is whole, told while it passes by.
+//! Checks that a backup is complete while it is streamed.
 
 use std::{
     fmt::Write as _,
@@ -43,7 +43,7 @@ enum Packed {
     Zstd(Box<ZstdWriter<Content, ZstdDecoder<'static>>>),
 }
 
-/// What a whole copy was.
+/// The result of inspecting a complete backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// Its length as it was written.
@@ -56,7 +56,7 @@ impl Inspector {
     /// Begins.
     ///
     /// # Errors
-    /// There is no memory.
+    /// The decompressor cannot be allocated.
     pub(crate) fn new(compression: Compression) -> Result<Self, Failure> {
         let content = Content::default();
         let content = match compression {

@@ -59,7 +59,7 @@ pub struct Context {
     consent: Consent,
     /// The client of a program that runs commands itself.
     client: Option<Client>,
-    /// The name such a program wants to be typed before a text of SQL that nobody has looked over.
+    /// The name that the user of such a program must type to confirm running unreviewed SQL.
     production: Option<String>,
 }
 
@@ -116,7 +116,7 @@ impl Context {
         }
     }
 
-    /// Prints what is worth a line to people, but not to cron. Who asks for a form wants it in any case.
+    /// Prints a report, unless `--quiet` is set and the output format is the default table.
     fn print_unless_quiet(&self, report: &Report) -> Result<(), Failure> {
         if self.common.quiet && self.common.output == Format::Table {
             return Ok(());
@@ -124,11 +124,11 @@ impl Context {
         self.print(report)
     }
 
-    /// Asks whether a change is to be made, if it needs consent. With `--dry-run` it is only told, with the requests that would make
-    /// it, and `false` says that it is not to be.
+    /// Asks for confirmation if the change needs it. With `--dry-run`, prints the change and its requests and returns
+    /// `false`.
     ///
     /// # Errors
-    /// Nobody has agreed.
+    /// The user did not confirm.
     fn agree(
         &self,
         change: &str,
@@ -183,7 +183,7 @@ impl Context {
         }
     }
 
-    /// Says what is going on, unless nobody wants to know.
+    /// Prints a progress message, unless `--quiet` is set.
     fn say(&self, text: &str) {
         if !self.common.quiet {
             terminal::say(text);
@@ -223,7 +223,7 @@ impl Context {
         }
     }
 
-    /// Reports a change: in words to people, as data to programs. `name` is that of what was changed.
+    /// Reports a change as text or as data, by output format. `name` names the changed object.
     fn done(&self, text: &str, name: &str, data: Value) -> Result<(), Failure> {
         if self.common.output == Format::Table {
             self.say(text);
@@ -255,7 +255,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
             return fail(&Failure::new(Exit::Usage, cli::reason(&error)), true);
         }
         Err(error) => {
-            // Nobody is left to tell if the stream is closed.
+            // A closed stream leaves nowhere to report the error.
             drop(error.print());
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
         }
@@ -301,7 +301,7 @@ fn start(cli: Cli) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     let ended = runtime.block_on(commands::run(&context, command));
-    // What was stopped may still be reading a file, and ends with the process.
+    // Do not wait for cancelled work that may still be reading a file.
     runtime.shutdown_background();
     ended.map_err(|failure| {
         let is_named = context.settings().map_or(true, |settings| !settings.hosts.is_empty());

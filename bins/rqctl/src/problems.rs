@@ -6,7 +6,7 @@ use rq_api::nodes::Contact;
 
 use crate::cluster::{Cluster, Member, Votes};
 
-/// Entries a member may be behind without anybody being told. A busy cluster always has some under way.
+/// How many entries a member may lag before that is reported. Some lag is normal under load.
 pub(crate) const LAG_ALLOWED: u64 = 1000;
 
 /// Something that is wrong, and what to do about it.
@@ -62,7 +62,7 @@ fn without_archive(cluster: &Cluster) -> Option<Problem> {
     (!idle.is_empty()).then(|| Problem::new(what, "start all voters with the same -archive"))
 }
 
-/// Why nobody leads.
+/// Explains why there is no leader.
 fn without_leader(cluster: &Cluster) -> Problem {
     let votes = cluster.votes(None);
     let Votes { voters, reachable } = votes;
@@ -111,7 +111,7 @@ fn silence(cluster: &Cluster, member: &Member) -> Option<Problem> {
     };
     let what = format!("node {id} does not answer: {error}");
     let advice = match (cluster.leader(), cluster.votes(None).spare()) {
-        // Said above.
+        // Already reported above.
         (None, None) if member.is_elsewhere() => return None,
         (Some(leader), _) if member.is_elsewhere() => format!(
             "see what it holds, for both may take writes: rqctl --host with its address; then stop it, and start it with an \
@@ -124,7 +124,7 @@ fn silence(cluster: &Cluster, member: &Member) -> Option<Problem> {
     Some(Problem::new(what, advice))
 }
 
-/// What a member that answers complains of.
+/// The problems that a reachable member reports.
 fn troubles(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     let Ok(state) = &member.state else { return Vec::new() };
     let id = &member.node.id;
@@ -144,7 +144,7 @@ fn troubles(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     problems
 }
 
-/// What operators should know. Nodes are mostly started alike, so they are warned of together.
+/// The nodes' warnings. Equal ones are grouped, because nodes are usually configured alike.
 fn warnings(cluster: &Cluster) -> Vec<Problem> {
     let mut warned = BTreeMap::<_, Vec<_>>::new();
     for member in &cluster.members {

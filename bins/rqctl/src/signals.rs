@@ -1,9 +1,9 @@
-//! Ctrl-C and SIGTERM, for work that has something to put away.
+//! Handles Ctrl-C and SIGTERM for work that needs cleanup.
 
 use rq_terminal::failure::{Exit, Failure};
 use tokio::signal::unix::{self, SignalKind};
 
-/// Does the work, unless somebody stops the program before. `rest` says what is left then.
+/// Runs `work` until it ends or a signal arrives. `rest` tells the user what an interruption leaves behind.
 ///
 /// From the first call on the system no longer ends the program by itself: whatever may take long must go through here, too.
 ///
@@ -30,7 +30,7 @@ async fn signal() -> (Exit, &'static str) {
     let (Ok(mut interrupt), Ok(mut terminate)) =
         (unix::signal(SignalKind::interrupt()), unix::signal(SignalKind::terminate()))
     else {
-        // Without these the system ends the process as it ends others.
+        // Without handlers, the signals keep their default action.
         return std::future::pending().await;
     };
     tokio::select! {

@@ -1,4 +1,4 @@
-//! A file or stream that is to be sent to a cluster: what it is, and whether it can be.
+//! Opens a file or stream to send to a cluster, detects its format and validates it.
 
 use std::{
     fs::File,
@@ -21,18 +21,18 @@ use crate::{
 /// How files begin that gzip has packed.
 pub(crate) const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 
-/// The same for zstd.
+/// The magic bytes of zstd.
 const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 
-/// What is to be sent, unpacked.
+/// The decompressed input to send.
 pub(crate) struct Source {
     /// Its content.
     pub(crate) reader: Box<dyn Read + Send>,
-    /// What it is.
+    /// Its format.
     pub(crate) kind: Kind,
     /// Its length, if that is known.
     pub(crate) length: Option<u64>,
-    /// What to call it.
+    /// Its name in messages.
     pub(crate) name: String,
     /// Whether it is a SQLite file without a table.
     pub(crate) is_empty: bool,
@@ -84,7 +84,7 @@ impl Source {
             (head, reader, length)
         };
         let kind = if head.starts_with(SQLITE_MAGIC) { Kind::Sqlite } else { Kind::Sql };
-        // Servers unpack more than this does, and would take for a database what was confirmed as a text.
+        // Servers decompress more formats, and could load as a database what the user confirmed as SQL text.
         if kind == Kind::Sql && !is_text(&head) {
             let message = format!(
                 "{name} is neither a SQLite file nor a text of SQL, plain or packed with gzip or zstd; text must be UTF-8"
@@ -104,7 +104,7 @@ impl Source {
             Some([high, low]) => u64::from(*high) << 8 | u64::from(*low),
             _ => 0,
         };
-        // Each table has a page of its own.
+        // Each table needs its own page, so a one-page file has no tables.
         let is_empty = kind == Kind::Sqlite && length.is_some_and(|length| length <= page_bytes);
         Ok(Self { reader, kind, length, name, is_empty, time: None })
     }
@@ -117,7 +117,7 @@ impl Source {
         });
         let size =
             self.length.map_or_else(String::new, |length| format!(" ({})", friendly_bytes(length)));
-        // Copied from under a program that writes, it may be.
+        // A file copied while a program was writing to it can be empty.
         let empty = if self.is_empty { ", WHICH HOLDS NO TABLE" } else { "" };
         format!("{}{time}{size}{empty}", self.name)
     }
@@ -131,7 +131,7 @@ pub(crate) fn is_packed(head: &[u8]) -> bool {
 /// Unpacks a file that begins so, and is packed.
 ///
 /// # Errors
-/// There is no memory.
+/// The decompressor cannot be allocated.
 pub(crate) fn unpack(
     head: &[u8],
     reader: impl Read + Send + 'static,
@@ -155,7 +155,7 @@ pub(crate) async fn download(bucket: &Bucket) -> Result<File, Failure> {
 
 /// Compares a copy with its manifest, if it has one, and gives its time.
 async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<Timestamp>, Failure> {
-    // What is no file, or not there, is told of by whoever reads it.
+    // A missing or special file is dealt with later, when it is read.
     let Ok(copy) = Copy::find(path).await else { return Ok(None) };
     let damaged = |reason: &str| Failure::new(Exit::Invalid, format!("{} is {reason}", copy.path));
     let manifest = match &copy.manifest {

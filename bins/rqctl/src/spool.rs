@@ -19,8 +19,8 @@ use crate::{
 /// How much of a file shows whether it is packed.
 const MAGIC_BYTES: u64 = 4;
 
-/// Opens a file, standard input for `-`, or an object of a cloud. What is no plain file is first copied, unpacked, into
-/// a temporary one.
+/// Opens a file, standard input for `-`, or a cloud object. Anything but a plain file is first decompressed into a
+/// temporary file.
 ///
 /// # Errors
 /// It cannot be read, or there is no room for the copy.
@@ -51,7 +51,7 @@ pub(crate) async fn open(path: &Path) -> Result<File, Failure> {
     opened.await?.map_err(|error| unreadable(name, &error))
 }
 
-/// What to call a file in messages.
+/// The file's name in messages.
 pub(crate) fn name(path: &Path) -> String {
     if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() }
 }
@@ -71,8 +71,8 @@ fn unpacked(mut stream: impl Read + Send + 'static) -> io::Result<File> {
     Ok(file)
 }
 
-/// Does what takes long in a thread of its own, so that Ctrl-C is noticed meanwhile. The work can ask whether somebody
-/// still waits for it.
+/// Runs blocking work on its own thread, so that Ctrl-C is still handled. The work gets a function that says whether
+/// its result is still wanted.
 ///
 /// # Errors
 /// It came to no end.
@@ -82,7 +82,7 @@ pub(crate) async fn in_thread<T: Send + 'static>(
     let (sender, receiver) = oneshot::channel();
     thread::spawn(move || {
         let done = work(&|| !sender.is_closed());
-        // Nobody is left to tell if it was interrupted.
+        // The receiver is gone after an interruption.
         drop(sender.send(done));
     });
     receiver.await.map_err(|_| Failure::new(Exit::Failed, "the file could not be read to its end"))

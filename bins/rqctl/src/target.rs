@@ -72,7 +72,7 @@ impl Target {
             Self::Object { upload, bucket } => {
                 upload.write(piece).await.map_err(|error| cloud::failure(bucket, &error))
             }
-            // A reader that goes away has no whole copy.
+            // A broken pipe is an error here: the reader's backup is incomplete.
             Self::Stdout => io::stdout().write_all(piece).map_err(|error| {
                 Failure::new(
                     Exit::Failed,
@@ -104,7 +104,7 @@ impl Target {
     /// Makes the copy durable, then gives it its name.
     ///
     /// # Errors
-    /// There is none then, or the old one.
+    /// The backup cannot be completed. The destination is then missing or unchanged.
     pub(crate) async fn finish(self) -> Result<(), Failure> {
         let (file, path, force) = match self {
             Self::File { file, path, force } => (file, path, force),
@@ -145,7 +145,7 @@ fn unwritable(path: &Path, error: &io::Error) -> Failure {
         }
         _ => "",
     };
-    // The name of the temporary file may stand behind the reason.
+    // Strip the temporary file's name from the error.
     let error = error.to_string();
     let reason = error.split(" at path ").next().unwrap_or_default();
     Failure::new(Exit::Failed, format!("{} cannot be written: {reason}{advice}", path.display()))

@@ -1,4 +1,4 @@
-//! A node that is there for a moment, on this machine.
+//! Runs a temporary local node.
 //!
 //! A shell keeps it: when this process ends, however it ends, the shell's standard input does too, and the shell ends the node and
 //! removes its files.
@@ -54,7 +54,7 @@ impl Throwaway {
         Self::start_with(rqd, None, &[]).await
     }
 
-    /// The same with more flags, at an address where everybody may read.
+    /// Starts a node with additional flags that allows anonymous reads at `address`.
     pub(crate) async fn start_for_readers(
         rqd: &Path,
         address: &str,
@@ -91,7 +91,7 @@ impl Throwaway {
         command.arg("-auth").arg(users).arg("-cluster-secret-file").arg(secret);
         command.arg(folder.path().join("data"));
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        // Ctrl-C is for this process, which then ends the node in its own way.
+        // Use a new process group, so that Ctrl-C reaches only this process, which then stops the node.
         let mut keeper = command.process_group(0).spawn().map_err(failed)?;
         // From here on the keeper removes it.
         let _kept = folder.keep();
@@ -143,14 +143,14 @@ impl Drop for Throwaway {
     }
 }
 
-/// Finds the program of the node: what was named, what stands beside this program, what is in PATH.
+/// Finds `rqd`: at the given path, else next to this program, else in `PATH`.
 ///
 /// # Errors
-/// There is none.
+/// `rqd` cannot be found.
 pub(crate) fn find_rqd(named: Option<&Path>) -> Result<PathBuf, Failure> {
     if let Some(named) = named {
         if named.is_file() {
-            // The keeper would look in PATH for what has no slash.
+            // Add `./`, or the keeper would search `PATH` for a bare name.
             return Ok(Path::new(".").join(named));
         }
         let message = format!("there is no program {}", named.display());
@@ -165,13 +165,13 @@ pub(crate) fn find_rqd(named: Option<&Path>) -> Result<PathBuf, Failure> {
     })
 }
 
-/// Gives two addresses of this machine that nobody uses at the moment.
+/// Returns two loopback addresses whose ports are currently free.
 fn free_addresses() -> io::Result<[String; 2]> {
     let [first, second] = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
     Ok([first.local_addr()?.to_string(), second.local_addr()?.to_string()])
 }
 
-/// Gives 32 letters that nobody can guess.
+/// Returns 32 unpredictable characters.
 fn random_word() -> Result<String, Failure> {
     let mut bytes = [0; 16];
     let filled = SystemRandom::new().fill(&mut bytes);

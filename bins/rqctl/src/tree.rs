@@ -21,7 +21,7 @@ pub(crate) fn copy(from: &Path, to: &Path, progress: &mut Progress) -> io::Resul
     let mut partial = OsString::from(to);
     partial.push(".partial");
     let partial = Path::new(&partial);
-    // One that was interrupted.
+    // Remove the remains of an interrupted copy.
     match fs::remove_dir_all(partial) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}

@@ -37,7 +37,7 @@ use crate::{
 /// How this node is to be run.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The data directory, absolute. Not looked at yet.
+    /// The absolute path of the data directory, not yet checked.
     pub data_directory: PathBuf,
     /// The name of this node; `None` keeps the stored one, or else takes the advertised Raft
     /// address.
@@ -72,7 +72,7 @@ pub struct Config {
     pub record_changes: bool,
     /// The file that says what a new cluster begins with.
     pub auto_restore: Option<PathBuf>,
-    /// What it has to do with archives.
+    /// The node's archive settings.
     pub archive: ArchiveConfig,
     /// The time between two comparisons of the database with those of the voters; zero is never.
     pub check_interval: Duration,
@@ -82,7 +82,7 @@ pub struct Config {
     pub strict_infinity: bool,
     /// What is logged, and how.
     pub log: LogConfig,
-    /// What is accepted and has no effect: a sentence each, to be logged as warnings at start.
+    /// Warnings to log at start about settings that are accepted but have no effect.
     pub warnings: Vec<String>,
 }
 
@@ -169,7 +169,7 @@ pub struct LogConfig {
 /// Why a command line cannot be run. The process exits with 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
-    /// Shown behind `fatal: `.
+    /// Printed after `fatal: `.
     Fatal(String),
     /// Shown as it is.
     Bare(String),
@@ -249,7 +249,7 @@ impl Config {
     }
 }
 
-/// Finds the data directory among the words behind the flags.
+/// Finds the data directory among the arguments after the flags.
 fn data_directory(words: &[OsString]) -> Result<PathBuf, Problem> {
     let missing = || Problem::fatal("data directory path is required");
     let (directory, rest) = words.split_first().ok_or_else(missing)?;
@@ -331,7 +331,7 @@ fn queue(flags: &QueueFlags) -> Result<QueueConfig, Problem> {
 }
 
 fn raft(cli: &Cli) -> Result<RaftConfig, Problem> {
-    /// What a Raft library knows without being told, for thresholds of zero.
+    /// The defaults that apply when the threshold is zero.
     const SNAPSHOT_ENTRIES: u64 = 8192;
     const TRAILING_ENTRIES: u64 = 10_240;
     let flags = &cli.raft;
@@ -359,7 +359,7 @@ fn log(cli: &Cli) -> Result<LogConfig, Problem> {
         "WARN" => LogLevel::Warn,
         "ERROR" => LogLevel::Error,
         "OFF" => LogLevel::Off,
-        // What nobody knows is taken for INFO, as upstream has it.
+        // An unknown level means INFO, as in rqlite.
         _ => LogLevel::Info,
     };
     let slow_statement = length("log-slow", cli.own.log_slow)?;

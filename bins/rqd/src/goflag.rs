@@ -43,7 +43,7 @@ pub enum Stop {
     Misuse(String),
 }
 
-/// Parses the words behind the program's name.
+/// Parses the arguments after the program's name.
 pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, Stop> {
     let command = command();
     let plain = translate(&command, words)?;
@@ -53,7 +53,7 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, Stop> {
         .map_err(|error| Stop::Misuse(error.to_string()))
 }
 
-/// What a flag takes.
+/// The type of a flag's value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A boolean, taken by `=` alone.
@@ -117,7 +117,7 @@ fn translate(
     Ok(plain)
 }
 
-/// Gives a flag's text without its dashes; `None` for a word that is no flag.
+/// Returns a flag without its dashes; `None` if the word is not a flag.
 fn flag_text(word: &OsStr) -> Result<Option<&str>, Stop> {
     if word.len() < 2 || word.as_encoded_bytes()[0] != b'-' {
         return Ok(None);
@@ -132,8 +132,7 @@ fn flag_text(word: &OsStr) -> Result<Option<&str>, Stop> {
     Ok(Some(bare))
 }
 
-/// Checks one flag and gives it in the plain form, taking its value from the words behind if it
-/// is not attached.
+/// Checks and normalizes one flag. Takes its value from the next argument if it is not attached.
 fn flag(
     command: &Command,
     typed: &str,

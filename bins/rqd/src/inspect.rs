@@ -17,7 +17,7 @@ pub(crate) fn answer(directory: &Path) -> Answer {
 }
 
 fn document(holding: &Holding) -> Value {
-    // As text: many programs read numbers with 53 bits.
+    // Write the incarnation as a string: many JSON parsers keep only 53 bits of a number.
     let member = |(member, incarnation): &(Member, u64)| {
         json!({
             "id": member.id,

@@ -37,10 +37,10 @@ pub struct Invocation {
     pub words: Vec<OsString>,
 }
 
-/// What is to be said instead of running, and the exit code to say it with.
+/// The text to print and the code to exit with instead of running a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// What is said, ends of lines included: on standard output if it was asked for, which the code tells.
+    /// The text, including line ends. Goes to standard output if the code is 0, otherwise to standard error.
     pub text: String,
     /// The exit code.
     pub code: u8,
@@ -56,7 +56,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
         Err(answer) => {
             let text = answer.text.as_bytes();
-            // Nobody is left to tell if it is closed.
+            // A closed stream leaves nowhere to report the error.
             drop(match answer.code {
                 0 => std::io::stdout().write_all(text),
                 _ => std::io::stderr().write_all(text),

@@ -103,7 +103,7 @@ pub(crate) fn run(invocation: &Invocation, config: Config) -> ExitCode {
             ExitCode::FAILURE
         }
     };
-    // What still blocks a thread is a read that was cancelled; it holds nothing that must be kept.
+    // Do not wait for blocked threads: they only run cancelled reads.
     runtime.shutdown_background();
     code
 }
@@ -397,7 +397,7 @@ fn end_process_on_panic() {
     }));
 }
 
-/// An error with its sources behind it.
+/// Displays an error followed by its sources.
 pub(crate) struct Chain<'a>(pub(crate) &'a dyn std::error::Error);
 
 impl std::fmt::Display for Chain<'_> {

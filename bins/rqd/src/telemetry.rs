@@ -50,8 +50,7 @@ const OWN: [&str; 12] = [
 /// The Raft library.
 const RAFT: &str = "openraft";
 
-/// Parts of it that warn of an absent member several times a second, for as long as it is absent. Who is absent
-/// is said by the node itself, once.
+/// Its modules that warn several times a second while a member is unreachable. The node logs that itself, once.
 const RAFT_PER_HEARTBEAT: [&str; 5] = [
     "openraft::core::heartbeat",
     "openraft::core::raft_core",
@@ -62,8 +61,8 @@ const RAFT_PER_HEARTBEAT: [&str; 5] = [
 /// Parts of it that report an ordinary stop as an error. A Raft that ends by itself is reported by the node.
 const RAFT_AT_STOP: [&str; 1] = ["openraft::raft::raft_inner"];
 
-/// Installs the log of the process. The zone is read once, here: whoever changes `TZ` for SQLite
-/// does it later. A second call has no effect.
+/// Installs the process's logger. Reads the time zone once, before `TZ` is changed for SQLite. A second call has no
+/// effect.
 pub fn install(program: &str, config: LogConfig) {
     let format = Format {
         program: program.to_owned(),
@@ -80,7 +79,7 @@ pub fn install(program: &str, config: LogConfig) {
     drop(tracing::subscriber::set_global_default(subscriber));
 }
 
-/// Gives one log line of the program itself, for what is said before the log is installed.
+/// Formats a log line for use before the logger is installed.
 pub fn line(program: &str, message: &str) -> String {
     let mut line = String::new();
     text_prefix(&mut line, program, Timestamp::now(), &TimeZone::system());
@@ -153,7 +152,7 @@ impl Format {
         text_prefix(&mut line, component, (self.now)(), &self.zone);
         if *metadata.level() != Level::INFO || component == "raft" {
             let tag = format!("[{}]", metadata.level());
-            // Levels have four or five letters; messages stand below each other.
+            // Pad the level, so that messages line up.
             push_escaped(&mut line, &format!("{tag:<8}"));
         }
         push_escaped(&mut line, &fields.message);

@@ -1,4 +1,4 @@
-//! Who is connected to: the cluster that flags, environment or a profile name, and others by `.connect`.
+//! Connects to the cluster named by flags, environment or a profile, and to others with `.connect`.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(crate) struct Access {
     pub(crate) connect: Duration,
     /// How long a statement may take in all.
     pub(crate) total: Option<Duration>,
-    /// What the connection was made of.
+    /// The settings used to connect.
     pub(crate) settings: Settings,
     /// The user of the connection.
     pub(crate) user: Option<String>,
@@ -63,7 +63,7 @@ impl Access {
             let settings = Settings::resolve(&Settings::default(), Some(name))?;
             return self.make(&settings);
         }
-        // The flags were typed for whatever this shell connects to; a profile's password goes nowhere else.
+        // Command-line flags apply to every connection; a profile's password is never sent to other hosts.
         let hosts = name.split(',').map(str::to_owned).collect();
         let settings = Settings::resolve(&Settings { hosts, ..self.flags.clone() }, None)?;
         self.make(&settings)
@@ -79,7 +79,7 @@ impl Access {
         let options = settings.options(limits)?;
         let user = options.credentials.as_ref().map(|credentials| credentials.user.clone());
         let client = Client::new(options)?;
-        // Without a client the shell stays where it is, and so do the questions it asks there.
+        // Update these only on success: otherwise the old connection and its confirmations still apply.
         (self.settings, self.user) = (settings.clone(), user);
         Ok(client)
     }
@@ -91,7 +91,7 @@ impl Shell {
     pub(crate) fn find_host(&self) {
         if self.connection.client().hosts().len() > 1 {
             let client = self.connection.client().with_silence_limit(GREETING_MAX);
-            // If nobody answers, the first statement says so.
+            // Ignore errors: the first statement reports them.
             drop(self.connection.wait(client.send(Request::get(paths::READYZ))));
         }
     }
@@ -99,7 +99,7 @@ impl Shell {
     /// Finds out who answers, in a line.
     ///
     /// # Errors
-    /// Nobody does, or the credentials permit no statement.
+    /// No host answers, or the credentials permit no statement.
     pub(crate) fn greeting(&mut self) -> Result<String, Failure> {
         let client = self.connection.client().with_silence_limit(GREETING_MAX);
         let (line, server) = self.connection.wait(greeting(&client))?;
@@ -111,7 +111,7 @@ impl Shell {
 async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> {
     let status = match client.status("").await {
         Ok(status) => status,
-        // Who may not see this may still run statements.
+        // A user without this permission may still be allowed to run statements.
         Err(Error::Unauthorized { host, user }) => {
             for path in [paths::QUERY, paths::EXECUTE] {
                 // Servers check the permission before the method, so nothing is done.

@@ -1,4 +1,4 @@
-//! The way to the cluster: one call at a time, which Ctrl-C ends, and what is known of who answered.
+//! The connection to the cluster: makes one call at a time, handles Ctrl-C, and tracks which node answered.
 
 use std::{
     io::{self, Read},
@@ -61,7 +61,7 @@ pub(crate) struct Call<'a> {
     pub(crate) params: Params,
 }
 
-/// What is known of an answer besides its results.
+/// The metadata of a response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Answer {
     /// The API address of the node that did it, if it says so.
@@ -72,7 +72,7 @@ pub(crate) struct Answer {
     pub(crate) was_write: bool,
     /// Whether a number in it is infinite, which arrives as NULL.
     pub(crate) has_infinity: bool,
-    /// What stood behind the results.
+    /// The fields of the response other than its results.
     pub(crate) tail: Tail,
     /// How long the head of the answer took.
     pub(crate) waited: Duration,
@@ -81,7 +81,7 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Whether a leader gave it: nobody else writes, or answers at these levels.
+    /// Whether the leader answered: only it serves writes, and reads at these levels.
     pub(crate) fn is_from_leader(&self) -> bool {
         // rqlite does not say at which level it read.
         self.was_write || matches!(self.level.as_deref(), Some("weak" | "strong"))
@@ -94,7 +94,7 @@ impl Connection {
     /// # Errors
     /// The system gives no threads.
     pub(crate) fn new(client: Client) -> Result<Self, Failure> {
-        // The one thread notices when servers close connections while nothing is asked.
+        // The worker thread notices when a server closes an idle connection.
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
         let (interrupt, _) = watch::channel(false);
@@ -121,7 +121,7 @@ impl Connection {
         }
         let interrupt = self.interrupt.clone();
         self.runtime.spawn(async move {
-            // Without the signal Ctrl-C ends the program, as everywhere.
+            // Without a handler, Ctrl-C ends the program as usual.
             let Ok(mut signal) = signal(SignalKind::interrupt()) else { return };
             while signal.recv().await.is_some() {
                 interrupt.send_replace(true);
@@ -197,7 +197,7 @@ impl Connection {
         call: &Call<'_>,
         receiver: &mut dyn Receiver,
     ) -> Result<Answer, Failure> {
-        // So pressed while something was asked before, which is no reason to doubt what became of this.
+        // Ctrl-C came during an earlier call. Stop before sending, so that the outcome is certain.
         if self.is_interrupted() {
             return Err(Failure::new(Exit::Interrupted, "interrupted; nothing was sent"));
         }
@@ -209,7 +209,7 @@ impl Connection {
             Effect::Write => self.wait_for_write(begin),
         };
         let response = response.map_err(|failure| sent(failure, call.effect))?;
-        // What came of a write is said, also to whoever wanted no more of what follows.
+        // Report the outcome of a write even after Ctrl-C.
         let was_interrupted = call.effect == Effect::Write && self.interrupt.send_replace(false);
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let mut answer = Answer {
@@ -227,7 +227,7 @@ impl Connection {
             return Err(sent(failure, call.effect));
         }
         answer.tail = match read {
-            // Whoever wanted no more knows why.
+            // No tail means that the receiver stopped early; it reports why.
             Ok(tail) => tail.unwrap_or_default(),
             Err(error) => {
                 let reason = format!("an answer that is not understood: {error}");
@@ -258,16 +258,16 @@ impl Connection {
     /// Asks for the members, without waiting for the answer.
     pub(crate) fn ask_for_members(&self) {
         lock(&self.members).asked_at = Some(Instant::now());
-        // Whoever knows most of the members is not for that reason the host to talk to.
+        // Use a separate client, so that this lookup does not change the shell's current host.
         let (client, members) = (self.client.aside(), Arc::clone(&self.members));
         self.runtime.spawn(async move {
-            // Who may not ask sees addresses in the place of names.
+            // Without permission to list nodes, the shell shows addresses instead of names.
             if let Ok(nodes) = client.nodes(MEMBERS_TIMEOUT).await {
                 let reached = nodes.iter().filter_map(|node| match &node.contact {
                     Contact::Reached { api_url, .. } => api_url.parse().ok(),
                     Contact::Failed { .. } => None,
                 });
-                // One of them goes on if the host that was named goes away.
+                // Remember them for failover.
                 client.note_members(reached);
                 lock(&members).nodes = nodes;
             }
@@ -294,8 +294,8 @@ impl Connection {
         lock(&self.members).nodes.iter().map(|node| node.id.clone()).collect()
     }
 
-    /// Gives name and role of the node with an address. Of a leader that was asked by another node, nodes give the
-    /// internode address.
+    /// Returns the name and role of the node at an address. A forwarded request names the leader by its internode
+    /// address.
     pub(crate) fn member_at(&self, address: &str) -> Option<(String, &'static str)> {
         let members = lock(&self.members);
         members.nodes.iter().find_map(|node| match &node.contact {

@@ -71,7 +71,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     let (cli, sources) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
-            // Nobody is left to tell if the stream is closed.
+            // A closed stream leaves nowhere to report the error.
             drop(error.print());
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
         }
@@ -92,7 +92,7 @@ fn start(cli: &Cli, mut sources: Vec<Source>, is_rqlite: bool) -> Result<u8, Fai
     let mut access = access(cli)?;
     let client = access.client()?;
     let options = options(cli, access.settings.level, is_interactive, is_screen)?;
-    // Scripts of rqlite cannot answer.
+    // Scripts written for rqlite do not expect confirmation prompts.
     let yes = cli.yes || is_rqlite && !is_interactive;
     let consent = Consent { yes, confirm: cli.confirm.clone() };
     let mut shell = Shell::new(client, access, options, consent)?;
@@ -101,15 +101,15 @@ fn start(cli: &Cli, mut sources: Vec<Source>, is_rqlite: bool) -> Result<u8, Fai
     shell.parameters.extend(cli.param.iter().cloned());
     if is_interactive {
         let code = prompt(&mut shell, cli.no_init)?;
-        // Where results went to a program, that one ends first.
+        // If output is piped to a program, wait for it to exit.
         return shell.target.reset(None).map(|()| code);
     }
-    // One who types a command and looks at the screen wants to know what became of it.
+    // Show summaries for command-line statements if the output is a terminal.
     shell.has_footer = is_screen
         && io::stderr().is_terminal()
         && sources.iter().all(|source| matches!(source, Source::Text(_)));
     if shell.has_footer {
-        // So it says what became of a write. A script may wait for its next line, and Ctrl-C must end that.
+        // Catch Ctrl-C to report a write's outcome. Scripts do not: Ctrl-C must end their wait for input.
         shell.connection.catch_interrupts();
     }
     if sources.is_empty() {
@@ -119,7 +119,7 @@ fn start(cli: &Cli, mut sources: Vec<Source>, is_rqlite: bool) -> Result<u8, Fai
     let done = run_sources(&mut shell, &sources, cli.transaction);
     let done = done.and(shell.target.reset(None));
     match shell.leaving {
-        // What .exit says counts more than an error that was passed over.
+        // A non-zero code from `.exit` takes precedence over an earlier error.
         Some(code) if code > 0 => {
             if let Err(failure) = done {
                 report(&failure);
@@ -152,7 +152,7 @@ fn run_sources(shell: &mut Shell, sources: &[Source], is_whole: bool) -> Result<
         }
     }
     if is_whole && shell.transaction.is_some() {
-        // A script that leaves with an error is not done.
+        // Roll back if the script exits with a non-zero code.
         if shell.leaving.is_some_and(|code| code > 0) {
             shell.roll_back()
         } else {

@@ -1,4 +1,4 @@
-//! What the server says of a statement, with the place it means and the names that may have been meant.
+//! Explains a statement's error: shows its position and suggests similar names.
 
 use rq_api::error::Code;
 use rq_client::Error;
@@ -19,7 +19,7 @@ const SHORTEST_MISSPELT: usize = 4;
 /// How many characters of a line are shown.
 const SHOWN_MAX: usize = 100;
 
-/// What a name was meant for that SQLite does not know.
+/// The kind of object that SQLite did not find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Missing {
     /// A table or view.
@@ -32,7 +32,7 @@ pub(crate) enum Missing {
     Function,
 }
 
-/// What SQLite says before such a name.
+/// The text that precedes the unknown name in SQLite's messages.
 const UNKNOWN: [(&str, Missing); 5] = [
     ("no such table: ", Missing::Table),
     ("no such view: ", Missing::Table),
@@ -112,7 +112,7 @@ pub(crate) fn nearest<'a, T: AsRef<str>>(wrong: &str, names: &'a [T]) -> Option<
 
 /// The name that SQLite does not know, and what it was meant for.
 fn unknown(message: &str) -> Option<(&str, Missing)> {
-    // So it says of an INSERT.
+    // SQLite's wording for an INSERT.
     if let Some((table, column)) = message.split_once(" has no column named ")
         && table.starts_with("table ")
     {
@@ -135,7 +135,7 @@ fn misspelt(text: &str, near: &str) -> Option<&'static str> {
     let mut words = words.into_iter().flatten().filter(|word| !complete::is_keyword(word));
     words.find_map(|word| {
         let word = word.to_uppercase();
-        // One letter too many, missing, wrong, or two in each other's place.
+        // One letter added, missing or wrong, or two swapped.
         let is_alike = |keyword: &&str| {
             word.len() >= SHORTEST_MISSPELT && strsim::osa_distance(&word, keyword) == 1
         };

@@ -89,7 +89,7 @@ pub(crate) fn value(text: &str) -> Value {
             _ => {}
         }
     }
-    // What would come back in another form, like 007, is no number.
+    // A text that would not round-trip as a number, like 007, stays a text.
     if let Some(integer) = text.parse::<i64>().ok().filter(|integer| integer.to_string() == text) {
         return Value::Integer(integer);
     }

@@ -1,4 +1,4 @@
-//! Query plans as trees, with what reads a whole table marked.
+//! Prints query plans as trees, and marks full table scans.
 
 use std::collections::BTreeMap;
 

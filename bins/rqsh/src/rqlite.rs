@@ -1,5 +1,5 @@
-//! What differs when the program is installed as `rqlite`: it takes that program's flags, a statement ends with its line, and
-//! scripts find on standard output what they look for there. Nothing else in the program knows that name.
+//! Emulates rqlite's shell when the program is installed as `rqlite`: accepts its flags, ends a statement at the end of
+//! the line, and prints what scripts expect. No other module checks for that name.
 
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
@@ -83,7 +83,7 @@ pub(crate) fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
     };
     cli.timeout = Some(flags.http_timeout);
     cli.output = Some(Mode::Table);
-    // Errors do not end a script there.
+    // In rqlite's shell, errors do not end a script.
     cli.keep_going = true;
     Ok(cli)
 }
@@ -100,7 +100,7 @@ fn hosts(flags: &Flags) -> Vec<String> {
     });
     let others = flags.alternatives.iter().map(|host| host.trim()).filter(|host| !host.is_empty());
     let others = others.map(|host| format!("{scheme}://{host}"));
-    // In a URL every character of a password can stand, if it is escaped.
+    // Escape the credentials, so that the URL can carry any character.
     let user = flags.user.as_ref().map(|user| {
         let (user, password) = user.split_once(':').unwrap_or((user, ""));
         format!("{}:{}@", escaped(user), escaped(password))
@@ -143,7 +143,7 @@ pub(crate) fn run(shell: &mut Shell, name: &str, rest: &str) -> Option<Result<()
         ("nodes", _) => shell.print_part(paths::NODES, ""),
         ("leader", _) => shell.print_part(paths::LEADER, ""),
         ("status", key) => shell.print_part(paths::STATUS, key),
-        // Its form `column` has lines around the columns.
+        // rqlite's `column` mode draws borders, like `table` here.
         ("mode", "") if shell.options.look.mode == Mode::Table => print(b"column\n"),
         ("mode", "column") => {
             shell.options.look.mode = Mode::Table;

@@ -20,7 +20,7 @@ use crate::{input::complete, mistake::Missing, shell::Shell};
 /// How long a message waits for the names that would make it better.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How old the knowledge may be that nobody else has changed the schema.
+/// How long the cached schema is used before checking for changes.
 const AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The number by which SQLite tells one schema from the next.
@@ -34,20 +34,20 @@ const TABLES: &str = "SELECT m.name, c.name FROM sqlite_schema m LEFT JOIN pragm
 const INDEXES: &str =
     "SELECT name FROM sqlite_schema WHERE type = 'index' AND sql IS NOT NULL ORDER BY name";
 
-/// The names, shared with whoever reads them.
+/// The cached schema, shared with the task that loads it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedSchema(Arc<Mutex<Schema>>);
 
-/// What there is in the database, by name.
+/// The names of the database's objects.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Schema {
     /// The columns of tables and views.
     pub(crate) tables: BTreeMap<String, Vec<String>>,
     /// Indexes.
     pub(crate) indexes: Vec<String>,
-    /// What SQLite told this schema by.
+    /// SQLite's version number of this schema.
     pub(crate) version: Option<Cell>,
-    /// When somebody looked last whether it is still the same.
+    /// When the version was last checked.
     pub(crate) looked_at: Option<Instant>,
 }
 
@@ -57,9 +57,9 @@ impl SharedSchema {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads the names anew.
+    /// Reloads the names.
     async fn refresh(&self, client: &Client, min_index: Option<u64>) -> Result<(), Error> {
-        // Whoever changes the schema in the middle is noticed by its number the next time.
+        // The version is read first, so the next check detects a concurrent schema change.
         let mut results = read(client, min_index, &[VERSION, TABLES, INDEXES]).await?.into_iter();
         let version = first_cell(results.next());
         let mut tables = BTreeMap::<_, Vec<_>>::new();
@@ -80,7 +80,7 @@ impl SharedSchema {
         Ok(())
     }
 
-    /// Reads the names anew if somebody else has changed the schema.
+    /// Reloads the names if the schema has changed.
     async fn follow(&self, client: &Client, min_index: Option<u64>) -> Result<(), Error> {
         let version = first_cell(read(client, min_index, &[VERSION]).await?.into_iter().next());
         if version == self.get().version {
@@ -119,7 +119,7 @@ fn first_cell(rows: Option<Vec<Vec<Cell>>>) -> Option<Cell> {
 }
 
 impl Shell {
-    /// Has the names read anew while the shell goes on, if a person may need them.
+    /// Reloads the names in the background, in interactive mode only.
     pub(crate) fn refresh_schema(&self) {
         if !self.is_interactive {
             return;
@@ -128,12 +128,12 @@ impl Shell {
         let (schema, client) = (self.schema.clone(), self.connection.client().clone());
         let min_index = self.last_index;
         self.connection.spawn(async move {
-            // Without names there is less to complete, and nothing else is missing.
+            // A failure only means fewer completions.
             drop(schema.refresh(&client, min_index).await);
         });
     }
 
-    /// Has the names read anew, beside the shell, if somebody else has changed the schema since they were looked at.
+    /// Reloads the names in the background if the schema has changed since the last check.
     pub(crate) fn follow_schema(&self) {
         let mut known = self.schema.get();
         if known.looked_at.is_some_and(|looked_at| looked_at.elapsed() < AGE_MAX) {
@@ -152,7 +152,7 @@ impl Shell {
         }
         if self.schema.get().tables.is_empty() {
             let refresh = self.schema.refresh(self.connection.client(), self.last_index);
-            // The message is complete without.
+            // A failure only means fewer suggestions.
             drop(self.connection.wait(in_time(refresh)));
         }
         let schema = self.schema.get();
@@ -164,7 +164,7 @@ impl Shell {
         }
     }
 
-    /// Gives what SQLite has against a read, and the name of that kind of failure; `None` also if nobody says it in time.
+    /// Returns SQLite's error for a read and the name of its code; `None` on success or timeout.
     pub(crate) fn refusal(&self, statement: Statement) -> Option<(String, Option<String>)> {
         let (query, params) = ([statement], self.params(self.options.level));
         let received = self.connection.client().query(&query, &params);
@@ -181,7 +181,7 @@ impl Shell {
     /// Gives the rows of a read of the shell's own.
     ///
     /// # Errors
-    /// There are none.
+    /// The query fails.
     pub(crate) fn rows(
         &mut self,
         statement: Statement,

@@ -24,7 +24,7 @@ pub(crate) struct Item {
     pub(crate) line: usize,
 }
 
-/// What is to be done.
+/// The kind of a script item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ItemKind {
     /// One statement.
@@ -37,7 +37,7 @@ pub(crate) enum ItemKind {
 #[derive(Debug, Default)]
 pub(crate) struct Script {
     splitter: Splitter,
-    /// What stands before the open statement if that is an argument of a command, and its line.
+    /// The command that takes the unfinished statement as its argument, and its line number.
     command: Option<(String, usize)>,
     /// How many lines were taken.
     lines: usize,
@@ -56,13 +56,13 @@ impl Script {
         self.lines += 1;
         let text = line.trim_start_matches('\u{feff}').trim();
         if self.is_idle() && is_command(text) {
-            // Comments before it belong to nothing.
+            // Discard comments before the command.
             self.finish();
             if let Some(begin) = begin_of_sql(text).filter(|_| !self.is_by_line) {
                 self.command = Some((text[..begin].to_owned(), self.lines));
                 return self.take(&text[begin..]);
             }
-            // By habit, unless it is an argument, as in `.separator ;` and `.shell find … \;`.
+            // Strip a `;` typed from habit, unless it is an argument, as in `.separator ;` and `.shell find … \;`.
             let shorter = text.trim_end_matches(';');
             let is_argument = shorter.ends_with(|c: char| c == '\\' || c.is_whitespace());
             let text = if is_argument { text } else { shorter }.to_owned();
@@ -124,7 +124,7 @@ impl Script {
         if self.open_text().len() > EXPLAINED_BYTES_MAX { ";" } else { self.missing() }
     }
 
-    /// The same for a statement of any length.
+    /// What the open statement still needs, however long it is.
     fn missing(&self) -> &'static str {
         let mut depth = 0_usize;
         for token in tokens(self.open_text()) {
@@ -143,7 +143,7 @@ impl Script {
                     b'[' => return "]",
                     _ => {}
                 },
-                // Only the body of a trigger has them inside.
+                // Only a trigger's body contains semicolons.
                 TokenKind::Semicolon => return "END;",
                 _ => {}
             }
@@ -176,7 +176,7 @@ fn begin_of_sql(line: &str) -> Option<usize> {
     Some(first.map_or(line.len(), |first| first.as_ptr().addr() - line.as_ptr().addr()))
 }
 
-/// Makes an item of a command and the statement behind it.
+/// Combines a command and its SQL argument into one item.
 fn with_sql((command, line): (String, usize), sql: &str) -> Item {
     let sql = sql.trim_end().trim_end_matches(';');
     Item { kind: ItemKind::Command, text: (command + sql).trim_end().to_owned(), line }

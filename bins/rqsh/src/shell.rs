@@ -1,4 +1,4 @@
-//! The shell: its settings, what it remembers, and how one item after the other is done.
+//! The shell's settings and state, and the loop that runs statements and commands.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +30,7 @@ use crate::{
 /// How deep scripts may run scripts.
 const DEPTH_MAX: usize = 32;
 
-/// How it is said how long things take.
+/// Whether and how timings are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Timer {
     Off,
@@ -40,7 +40,7 @@ pub(crate) enum Timer {
     Json,
 }
 
-/// What can be set.
+/// The shell's settings.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent switch")]
 pub(crate) struct Options {
@@ -54,9 +54,9 @@ pub(crate) struct Options {
     pub(crate) freshness: Option<Duration>,
     /// Whether that counts for what the leader has written, and not for when it was last heard of.
     pub(crate) is_strict: bool,
-    /// Whether it is said how long things take.
+    /// Whether and how timings are printed.
     pub(crate) timer: Timer,
-    /// Whether the id of the row inserted last is said.
+    /// Whether to print the last inserted row ID.
     pub(crate) has_changes: bool,
     /// Whether each statement is printed before it is run.
     pub(crate) has_echo: bool,
@@ -81,7 +81,7 @@ pub(crate) struct Options {
 pub(crate) struct Shell {
     /// The way to the cluster.
     pub(crate) connection: Connection,
-    /// What can be set.
+    /// The shell's settings.
     pub(crate) options: Options,
     /// Where results go.
     pub(crate) target: Target,
@@ -93,7 +93,7 @@ pub(crate) struct Shell {
     pub(crate) settings: BTreeMap<&'static str, Statement>,
     /// The last result.
     pub(crate) kept: Option<Kept>,
-    /// What is known of the tables.
+    /// The cached schema.
     pub(crate) schema: SharedSchema,
     /// Where statements are written down.
     pub(crate) log: Option<Log>,
@@ -101,19 +101,19 @@ pub(crate) struct Shell {
     pub(crate) consent: Consent,
     /// How other clusters are reached.
     pub(crate) access: Access,
-    /// Which program answers, once it has said so.
+    /// The server program, once it is known.
     pub(crate) server: Option<Server>,
     /// The statement that was run last.
     pub(crate) last_text: String,
-    /// What a person has written in an editor, until the history has it.
+    /// Text from the external editor that is not in the history yet.
     pub(crate) written: Option<String>,
     /// The last change of this shell, which a node must have that is asked for names.
     pub(crate) last_index: Option<u64>,
     /// Whether a person types.
     pub(crate) is_interactive: bool,
-    /// Whether it is said of each result how much it is and who gave it.
+    /// Whether to print each result's size and serving node.
     pub(crate) has_footer: bool,
-    /// Whether nothing is said but data and errors.
+    /// Whether to print only data and errors.
     pub(crate) is_quiet: bool,
     /// Whether the program goes by the name of rqlite's shell.
     pub(crate) is_rqlite: bool,
@@ -123,7 +123,7 @@ pub(crate) struct Shell {
     depth: usize,
     /// How deep the script is that a person has just written, or 0.
     written_depth: usize,
-    /// Where the innermost of them stands.
+    /// The folder of the innermost running script.
     folder: Option<PathBuf>,
 }
 
@@ -218,7 +218,7 @@ impl Shell {
         read.and(outcome.first.map_or(Ok(()), Err))
     }
 
-    /// Runs a file. Within a script, one that is not there is looked for beside the script, which so can be run from anywhere.
+    /// Runs a file. Inside a script, falls back to the script's folder, so that scripts work from any directory.
     ///
     /// # Errors
     /// It cannot be read, or as [`Shell::run_script`].
@@ -284,13 +284,13 @@ impl Shell {
     /// Does one item of a script, and notes whether the script goes on.
     fn run_item(&mut self, outcome: &mut Outcome<'_>, item: &Item) {
         let done = self.run(item).and_then(|()| match self.connection.is_interrupted() {
-            // It was a write, which was finished.
+            // Ctrl-C came during a write, which was allowed to finish.
             true => Err(Failure::new(Exit::Interrupted, "interrupted; the script ends here")),
             false => Ok(()),
         });
         if let Err(mut failure) = done {
             failure.message = match (outcome.name, item.line) {
-                // What was told already needs no place, nor does what was typed in one line.
+                // Add no location to an error that was already reported, or to single-line input.
                 _ if failure.message.is_empty() => failure.message,
                 ("", 1) => failure.message,
                 ("", line) => format!("line {line}: {}", failure.message),
@@ -298,7 +298,7 @@ impl Shell {
             };
             outcome.is_ended = self.options.is_bailing || self.connection.is_interrupted();
             if self.is_rqlite && !self.is_interactive {
-                // Its scripts look for errors there. What SQLite refuses leaves the exit code at 0.
+                // As in rqlite's shell: errors go to standard output, and SQL errors leave the exit code at 0.
                 drop(print(format!("Error: {}\n", failure.message).as_bytes()));
                 failure.message.clear();
                 if failure.exit == Exit::Sql {
@@ -334,7 +334,7 @@ impl Shell {
             if !is_typed {
                 return refusal;
             }
-            // That was no mistake.
+            // Declining is not labelled as an error.
             self.say(&refusal.message);
             Failure::new(refusal.exit, "")
         })
@@ -344,16 +344,16 @@ impl Shell {
 /// How a script fares.
 struct Outcome<'a> {
     name: &'a str,
-    /// The first failure. Its message is empty if it was told already.
+    /// The first failure. Its message is empty if it was already printed.
     first: Option<Failure>,
     is_ended: bool,
 }
 
-/// Tells a failure, unless it was told already.
+/// Prints a failure, unless it was already printed.
 pub(crate) fn report(failure: &Failure) {
     match (failure.message.as_str(), failure.exit) {
         ("", _) => {}
-        // Whoever presses Ctrl-C makes no mistake.
+        // Ctrl-C is not labelled as an error.
         (message, Exit::Interrupted) => terminal::say(message),
         (message, _) => terminal::say(&format!("error: {message}")),
     }

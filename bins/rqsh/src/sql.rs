@@ -1,4 +1,4 @@
-//! What a statement does, as far as its words tell: the shell must know whom to ask, and what to ask before.
+//! Classifies statements by their keywords, so that the shell can choose the endpoint and ask for confirmation.
 
 use rq_sql::{
     classify::{Kind, first_keyword, kind},
@@ -10,7 +10,7 @@ use rq_sql::{
 pub(crate) enum Way {
     /// It only reads.
     Reads,
-    /// It may read or write; who only reads refuses it if it writes.
+    /// It may read or write; the read endpoint refuses it if it writes.
     Perhaps,
     /// It writes.
     Writes,
@@ -63,7 +63,7 @@ const SETTINGS: [&str; 11] = [
     "writable_schema",
 ];
 
-/// Names the setting that a statement changes for those behind it.
+/// Names the setting that a statement changes for later statements.
 pub(crate) fn setting(sql: &str) -> Option<&'static str> {
     let words: Vec<_> = tokens(sql).filter(Token::is_significant).take(6).collect();
     let value = words.iter().position(|word| matches!(word.text, "=" | "("))?;
@@ -79,7 +79,7 @@ pub(crate) fn makes_temporary(sql: &str) -> bool {
         && words.next().is_some_and(|word| word.is_word("temp") || word.is_word("temporary"))
 }
 
-/// Whether EXPLAIN can stand before a statement, if it is one.
+/// Whether the statement can be prefixed with EXPLAIN.
 pub(crate) fn has_plan(sql: &str) -> bool {
     let is_pragma = first_keyword(sql).is_some_and(|first| first.eq_ignore_ascii_case("pragma"));
     !is_pragma && kind(sql) != Kind::Explain
@@ -98,7 +98,7 @@ pub(crate) fn planned(sql: &str) -> Option<&str> {
 /// worse counts too.
 pub(crate) fn danger(sql: &str, is_production: bool) -> Option<String> {
     let first = outer(sql).next()?;
-    // Most statements are none of these, and some of them are long.
+    // Fast path: avoid tokenizing other statements, which may be long.
     if !["drop", "alter", "delete", "update", "with"].iter().any(|word| first.is_word(word)) {
         return None;
     }
@@ -144,13 +144,13 @@ fn is_constant(condition: &str) -> bool {
     tokens(condition).filter(Token::is_significant).all(is_plain)
 }
 
-/// Gives the word that says what a statement does, behind the tables of a WITH.
+/// Returns a statement's main keyword, skipping a WITH clause.
 fn main_verb(sql: &str) -> Option<Token<'_>> {
     let verbs = ["select", "values", "insert", "replace", "update", "delete"];
     outer(sql).find(|token| verbs.iter().any(|verb| token.is_word(verb)))
 }
 
-/// Gives the tokens of a statement that mean something and stand outside of parentheses.
+/// Returns a statement's significant tokens outside parentheses.
 pub(crate) fn outer(sql: &str) -> impl Iterator<Item = Token<'_>> {
     let mut depth = 0_usize;
     tokens(sql).filter(|token| token.is_significant()).filter(move |token| {

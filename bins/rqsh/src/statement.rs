@@ -1,4 +1,4 @@
-//! One statement: whom to ask, what to print, and what to say of it.
+//! Runs one statement: chooses the endpoint, and prints the results and a summary.
 
 use std::{io::Write as _, time::Duration};
 
@@ -25,14 +25,14 @@ use crate::{
     sql::{self, Way},
 };
 
-/// What rqlite says of a write where only reads are taken.
+/// rqlite's error for a write sent to the read endpoint.
 const READ_ONLY_WORDS: &str = "attempt to change database via query operation";
 
-/// What a run gave besides what was printed.
+/// The outcome of a run, apart from the printed rows.
 pub(crate) struct Done {
-    /// What is known of the answer.
+    /// The metadata of a response.
     pub(crate) answer: Answer,
-    /// What each statement gave.
+    /// The result of each statement.
     pub(crate) ended: Vec<Ended>,
     /// Whether each statement was to change rows.
     changes_rows: Vec<bool>,
@@ -44,7 +44,7 @@ impl Shell {
     /// Does what a statement says, or keeps it for the end of its transaction.
     ///
     /// # Errors
-    /// It was refused, or nobody took it.
+    /// The statement failed, or no node accepted it.
     pub(crate) fn run_statement(&mut self, text: &str) -> Result<(), Failure> {
         match kind(text) {
             Kind::Empty => return Ok(()),
@@ -72,7 +72,7 @@ impl Shell {
             let plan = self.plan(text)?;
             say(plan.trim_end());
         }
-        // A person sees more in a tree than in numbers.
+        // On a terminal, show a query plan as a tree.
         if let Some(planned) = sql::planned(text)
             && self.target.room().is_some()
             && self.options.look.mode.is_tabular()
@@ -100,7 +100,7 @@ impl Shell {
             }
             _ => false,
         };
-        // Such a refusal says for certain that nothing was done.
+        // Safe to resend as a write: the read endpoint's refusal guarantees that nothing changed.
         let may_write = !self.options.is_read_only && sql::way(&text) == Way::Perhaps;
         if reads && may_write && done.ended.iter().any(is_refused) {
             done = self.send(false, &statements, self.params(level))?;
@@ -152,11 +152,11 @@ impl Shell {
         if self.is_interactive {
             self.follow_schema();
         }
-        // Rows of a transaction that is undone were never there.
+        // Withhold the output: rows of a transaction that rolls back must not be shown.
         if call.params.transaction {
             self.target.hold();
         }
-        // What a statement sets holds for itself anyway.
+        // A statement that only changes a setting does not need the session's settings sent before it.
         let settings: Vec<_> = match call.statements {
             [only] if sql::setting(&only.sql).is_some() => Vec::new(),
             _ => self.settings.values().cloned().collect(),
@@ -247,18 +247,18 @@ impl Shell {
     /// Draws the plan of a statement.
     ///
     /// # Errors
-    /// There is none.
+    /// The plan cannot be obtained.
     pub(crate) fn plan(&mut self, text: &str) -> Result<String, Failure> {
         let query = parameters::bind(&format!("EXPLAIN QUERY PLAN {text}"), &self.parameters)?;
         let rows = self.rows(query, self.options.level)?;
         Ok(plan::tree(&rows))
     }
 
-    /// Says what a person wants to know of a result: how much, how long, who, how fresh.
+    /// Prints a result's summary: row count, time, serving node and read level.
     pub(crate) fn describe(&self, done: &Done) {
         let answer = &done.answer;
         if self.is_rqlite && !self.is_interactive {
-            // Without a standard output there is nobody to tell.
+            // A closed stream leaves nowhere to report the error.
             drop(rqlite::describe(&done.ended, self.options.has_changes));
         }
         match self.options.timer {
@@ -272,7 +272,7 @@ impl Shell {
             }
             return;
         }
-        // Of all statements together, of which a transaction may have many.
+        // Totals over all statements: a transaction may have many.
         let (mut affected, mut rows) = (None, None);
         for (index, ended) in done.ended.iter().enumerate() {
             let changes_rows = done.changes_rows.get(index).copied().unwrap_or_default();

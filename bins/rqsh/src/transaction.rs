@@ -1,5 +1,5 @@
-//! Transactions: what stands between BEGIN and COMMIT is collected and sent as one request, which is done as a whole or not
-//! at all. So nothing is locked meanwhile, and nothing is half done when a leader or a shell goes away.
+//! Collects the statements between BEGIN and COMMIT and sends them as one atomic request. No lock is held meanwhile,
+//! and the loss of a leader or shell leaves nothing half done.
 
 use rq_api::{params::Params, paths, results::stream::ResultEnd};
 use rq_client::{Effect, Statement};
@@ -16,7 +16,7 @@ use crate::{
 /// How many statements are better sent as a file.
 const LARGE: usize = 10_000;
 
-/// How many statements of a transaction are looked over when they come. Beyond it nobody types them.
+/// How many statements of a transaction are checked on entry. Longer transactions are unlikely to be typed by hand.
 const TYPED_MAX: usize = 100;
 
 /// The statements since BEGIN.
@@ -24,7 +24,7 @@ const TYPED_MAX: usize = 100;
 pub(crate) struct Transaction {
     /// In their order.
     pub(crate) statements: Vec<Statement>,
-    /// Whether they were sent, and nobody knows what became of them.
+    /// Whether they were sent and their outcome is unknown.
     pub(crate) may_be_done: bool,
 }
 
@@ -67,8 +67,8 @@ impl Shell {
         Ok(())
     }
 
-    /// Has SQLite compile a statement that a person typed, so that its mistakes are not found by COMMIT alone. What earlier
-    /// statements of the transaction make is not there yet, so behind those only the syntax counts.
+    /// Compiles a typed statement on the server to find mistakes before COMMIT. If earlier statements of the
+    /// transaction change the schema, only syntax errors count.
     fn look_over(&mut self, statement: &Statement) -> Result<(), Failure> {
         let collected =
             self.transaction.as_ref().map_or(&[][..], |open| open.statements.as_slice());
@@ -93,7 +93,7 @@ impl Shell {
     /// `COMMIT`. If nothing was done, a person can mend the statements and try again.
     ///
     /// # Errors
-    /// Nothing was done, or nobody knows.
+    /// The transaction failed, or its outcome is unknown.
     pub(crate) fn commit(&mut self) -> Result<(), Failure> {
         let mut transaction = self
             .transaction
@@ -128,7 +128,7 @@ impl Shell {
     fn send_whole(&mut self, statements: &[Statement]) -> Result<(), Failure> {
         let writes_alone =
             statements.iter().all(|statement| sql::way(&statement.sql) == Way::Writes);
-        // Who may not read can still write.
+        // Use the write endpoint if possible: it needs no permission to read.
         let path = if writes_alone { paths::EXECUTE } else { paths::REQUEST };
         if self.options.is_read_only {
             return Err(misplaced("this shell only reads (--read-only); nothing was sent"));

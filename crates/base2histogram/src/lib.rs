@@ -1,12 +1,12 @@
-//! Histograms that remember nothing, in the place of the library of this name.
+//! A no-op replacement for the histogram crate of this name.
 //!
 //! openraft counts the sizes of its batches with that library, and shows them only under its feature
 //! `runtime-stats`, which is off here. The library makes tables for all widths of buckets when the first histogram is
 //! made: 26 MB in every process, of which a few hundred bytes would ever be read. So the manifest of the workspace
 //! patches it away.
 //!
-//! It has what openraft names, and nothing else. Whoever turns `runtime-stats` on must remove the patch, or
-//! is shown zeros.
+//! It provides only the items that openraft uses. Remove the patch before enabling `runtime-stats`, or all statistics
+//! are zero.
 
 use std::{fmt, marker::PhantomData};
 
@@ -16,7 +16,7 @@ pub struct Histogram<T = ()> {
     kind: PhantomData<T>,
 }
 
-/// What a histogram says of its samples: nothing but zeros.
+/// The statistics of a histogram; always zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PercentileStats {
     /// The number of samples.

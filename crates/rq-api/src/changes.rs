@@ -46,7 +46,7 @@ pub fn write_gap(out: &mut Vec<u8>, index: u64, reason: &str) {
     out.push(b'}');
 }
 
-/// Appends the beginning of what is sent at once: the entries follow, separated by commas, then `]}`.
+/// Appends the start of a batch. The entries follow, separated by commas, then `]}`.
 pub fn begin_envelope(out: &mut Vec<u8>, service_id: &str, node_id: &str) {
     out.push(b'{');
     if !service_id.is_empty() {

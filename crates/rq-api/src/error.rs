@@ -16,7 +16,7 @@ pub enum Outcome {
     Unknown,
 }
 
-/// What the table says about a code.
+/// The table entry of an error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The code.
@@ -137,7 +137,7 @@ codes! {
 }
 
 impl Code {
-    /// What the table says about this code.
+    /// The table entry of an error code.
     pub fn entry(self) -> &'static Entry {
         &TABLE[self as usize]
     }
@@ -172,7 +172,7 @@ impl Code {
         self.header_value_with(self.outcome())
     }
 
-    /// The same with another outcome, where more or less is known about it than the table says.
+    /// The header value with an outcome that overrides the table's.
     pub fn header_value_with(self, outcome: Outcome) -> String {
         format!("{}; outcome={outcome}", self.name())
     }

@@ -15,9 +15,9 @@ pub struct Node {
     pub address: String,
     /// Whether it votes.
     pub is_voter: bool,
-    /// What contacting it gave.
+    /// The result of contacting it.
     pub contact: Contact,
-    /// What an operator should know of it; empty for nothing.
+    /// A warning for the operator; empty if there is none.
     pub warning: String,
 }
 
@@ -105,7 +105,7 @@ pub fn decode(body: &[u8]) -> Result<Vec<Node>, serde_json::Error> {
 /// Decodes the answer of `GET /leader`.
 ///
 /// # Errors
-/// It is no node.
+/// The body does not describe a node.
 pub fn decode_leader(body: &[u8]) -> Result<Node, serde_json::Error> {
     serde_json::from_slice::<Received>(body).map(Node::from)
 }

@@ -1,7 +1,7 @@
 //! Parses the query string: decoding, validation, and the typed parameters.
 //!
-//! Validation is the same for every path. Of a repeated key the first value counts; unknown keys
-//! are ignored; a flag is true when its key is present, whatever its value.
+//! Validation is the same for every path. If a key is repeated, its first value counts; unknown keys are ignored; a
+//! flag is true when its key is present, whatever its value.
 
 mod encode;
 

@@ -14,7 +14,7 @@ pub const LOAD: &str = "/db/load";
 pub const RUNNING: &str = "/db/running";
 /// How statements did, by their shape.
 pub const STATEMENTS: &str = "/db/statements";
-/// Which rows entries change, as a stream.
+/// The stream of row changes.
 pub const CHANGES: &str = "/db/changes";
 /// Shows what would be executed for a statement.
 pub const SQL: &str = "/db/sql";
@@ -38,7 +38,7 @@ pub const NODES: &str = "/nodes";
 pub const LEADER: &str = "/leader";
 /// Whether this node is ready to serve.
 pub const READYZ: &str = "/readyz";
-/// The licences of what the program is made of.
+/// The licences of the program's components.
 pub const LICENSES: &str = "/licenses";
 /// The web console.
 pub const CONSOLE: &str = "/console";

@@ -14,7 +14,7 @@ pub enum Readiness {
     },
     /// The store is not ready.
     StoreNotReady,
-    /// The store cannot become ready before somebody does something.
+    /// The store cannot become ready without operator action.
     StoreUnfit {
         /// What and why.
         reason: String,

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::json;
 
-/// What `/status` says of a node whose log waits for space: it stores nothing, so it is of no use to a quorum.
+/// The `/status` text of a node whose log waits for disk space. It stores nothing, so it cannot help form a quorum.
 pub const LOG_WAITS: &str = "the log waits for free space on disk";
 
 /// How `/status` begins to say that a node has too little free space for writes. Its reads go on.

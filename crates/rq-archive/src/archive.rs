@@ -147,7 +147,7 @@ impl Archive {
         }
     }
 
-    /// Stores a small JSON file, unless somebody else has since `before`. May be repeated after an error.
+    /// Stores a small JSON file if it is unchanged since `before` (compare-and-swap). Safe to retry after an error.
     pub(crate) fn swap(
         &self,
         name: &str,

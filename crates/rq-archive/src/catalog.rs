@@ -128,7 +128,7 @@ impl Catalog {
     /// Finds a point and its files.
     ///
     /// # Errors
-    /// There is none so old, or the one that is meant is lost. An older one is never taken in its place.
+    /// No point is that old, or the requested one is lost. Never falls back to an older point.
     pub fn plan(&mut self, at: At) -> Result<Plan, Error> {
         self.around_damage(|this| this.try_plan(at))
     }
@@ -258,7 +258,7 @@ impl Catalog {
         files
     }
 
-    /// Finds the cheapest chains for somebody who has the point `start`.
+    /// Finds the cheapest chains that begin at the point `start`.
     fn steps_from(&self, start: u64) -> BTreeMap<u64, Step> {
         let mut steps = BTreeMap::<u64, Step>::new();
         for (place, file) in self.files.iter().enumerate() {

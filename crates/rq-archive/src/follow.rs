@@ -26,7 +26,7 @@ impl Mirror {
     pub fn open(archive: &Archive, path: &Path, scratch: &Path) -> Result<Self, Error> {
         let readers = Readers::of_file(path, scratch)?;
         if !path.exists() {
-            // SQLite would apply the WAL of a file that somebody has removed.
+            // Remove a WAL left by a deleted database, or SQLite would apply it to the new file.
             for ending in ["-wal", "-shm"] {
                 let mut beside = path.as_os_str().to_owned();
                 beside.push(ending);
@@ -58,7 +58,7 @@ impl Mirror {
         self.head.as_ref()?.index_of(self.txid)
     }
 
-    /// Goes to the newest point, in one transaction. If there is none newer, that takes one request.
+    /// Advances to the newest point in one transaction. Costs one request if the file is already current.
     pub fn advance(&mut self) -> Result<(), Error> {
         if let Some(known) = &self.head
             && let Some((head, _)) =

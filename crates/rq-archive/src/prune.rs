@@ -55,7 +55,7 @@ impl Archive {
         if let Some(newest) = files.iter().find(|file| file.level == 0) {
             self.tree.put(PRUNED, json(&newest.max.max(self.pruned()?)))?;
         }
-        // One by one and in this order, or somebody who lists meanwhile would see a loss.
+        // Delete one by one and in this order, or a concurrent listing would report a loss.
         files.iter().try_for_each(|file| Ok(self.tree.delete(&file.name)?))
     }
 }

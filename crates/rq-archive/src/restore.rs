@@ -24,7 +24,7 @@ use crate::{
     },
 };
 
-/// Neighbouring pages are written together up to this many bytes. Progress is told as often.
+/// Adjacent pages are written in runs of up to this many bytes. Progress is reported at the same interval.
 const RUN_BYTES: usize = 1 << 20;
 /// After this many bytes of pages it is noted how far the restore is.
 const NOTE_BYTES: usize = 64 << 20;
@@ -204,7 +204,7 @@ impl Partial {
         note.map_or(Ok(()), |note| fs::write(&self.note, json(&note)))
     }
 
-    /// The checksums of what really stands in the file.
+    /// Computes the checksums of the file's actual contents.
     fn sums(&self, header: &Header) -> io::Result<Sums> {
         let mut sums = Sums::default();
         sums.resize(header.page_size, header.page_count);

@@ -53,7 +53,7 @@ impl Catalog {
             files.iter().zip(found).for_each(|(file, damage)| note(file, damage));
         }
         if !damaged.is_empty() {
-            // What was pruned meanwhile is no damage.
+            // Files that were pruned meanwhile do not count as damaged.
             *self = self.archive.catalog()?;
             damaged.retain(|(name, _)| self.files.iter().any(|file| file.name == *name));
             self.exclude(damaged);

@@ -79,7 +79,7 @@ fn section(text: &str, names: &[&str]) -> BTreeMap<String, String> {
             let words: Vec<_> = name.split_whitespace().collect();
             is_inside = names.contains(&words.join(" ").as_str());
         } else if is_inside
-            // Indented ones belong to a group, and comments to nobody.
+            // Skip comments, and indented lines, which belong to a nested group.
             && !line.starts_with([' ', '\t', '#', ';'])
             && let Some((name, value)) = line.split_once('=')
         {

@@ -25,7 +25,7 @@ use crate::{
 /// How long to wait after a failure before the next try. Doubles with each failure in a row, up to the interval.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// What backups need of a node.
+/// The interface that backups need from a node.
 pub trait Database: Send + Sync + 'static {
     /// Whether this node leads the cluster.
     fn is_leader(&self) -> bool;
@@ -80,7 +80,7 @@ struct Last {
     verified: Option<Timestamp>,
 }
 
-/// What is shown about the backups of this process.
+/// The backup status of this process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// Where they go.
@@ -307,7 +307,7 @@ impl<D: Database> Backups<D> {
         }
     }
 
-    /// What is shown about them.
+    /// The backup status of this process.
     pub fn status(&self) -> Status {
         let state = self.state();
         let Last { index, made, took, verified } = state.last;
@@ -328,7 +328,7 @@ impl<D: Database> Backups<D> {
         }
     }
 
-    /// What has been counted.
+    /// The current counters.
     pub fn counts(&self) -> Counts {
         self.state().counts
     }

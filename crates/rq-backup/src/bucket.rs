@@ -55,7 +55,7 @@ impl Bucket {
         Some(opened())
     }
 
-    /// What the store says of it.
+    /// Fetches the object's metadata.
     ///
     /// # Errors
     /// It is not there, or the store refuses.
@@ -213,10 +213,10 @@ impl Upload {
         Ok(())
     }
 
-    /// Makes an object of what was sent.
+    /// Completes the upload.
     ///
     /// # Errors
-    /// The store refuses; then there is none.
+    /// The store refuses; no object is created.
     pub async fn finish(self) -> Result<(), Error> {
         Ok(self.0.finish().await.map(drop)?)
     }

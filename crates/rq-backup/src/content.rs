@@ -78,8 +78,7 @@ impl Parts {
         self.ready.recv().await
     }
 
-    /// What all parts were together. To be asked once there are no more, and before what was sent is taken for
-    /// complete.
+    /// Returns the length and checksum of all parts. Call it after the last part and before completing the upload.
     ///
     /// # Errors
     /// Reading failed on the way.

@@ -19,7 +19,7 @@ pub enum ConfigError {
     /// No time at all between two backups, or to download one.
     #[error("invalid interval")]
     Interval,
-    /// An interval that is none.
+    /// An invalid interval.
     #[error(transparent)]
     Duration(#[from] DurationError),
     /// Not JSON, or a value of the wrong type.
@@ -32,7 +32,7 @@ pub enum ConfigError {
         /// The column in bytes, from 1.
         column: usize,
     },
-    /// A key without which there is no destination.
+    /// A required key of the destination is missing.
     #[error("\"{0}\" is missing or empty in \"sub\"")]
     Missing(&'static str),
     /// A URL of an unknown kind of store.
@@ -66,15 +66,15 @@ pub enum ConfigError {
         /// Why.
         problem: String,
     },
-    /// What speaks to the store cannot be set up.
+    /// The store's client cannot be created.
     #[error("the object store cannot be used: {0}")]
     Client(object_store::Error),
 }
 
 impl ConfigError {
-    /// The same in words for somebody who has given a URL, and keys in the environment.
+    /// The message, reworded for a user who gave a URL and has the keys in the environment.
     pub fn for_url(&self) -> String {
-        /// What is said of keys that are there in part, and the variable that has the rest.
+        /// The errors about incomplete credentials, each with the variable that is missing.
         const HALVES: [(&str, &str); 3] = [
             ("Missing SecretAccessKey", "AWS_SECRET_ACCESS_KEY"),
             ("Missing AccessKeyId", "AWS_ACCESS_KEY_ID"),
@@ -118,7 +118,7 @@ pub enum Error {
     /// The download took longer than it may.
     #[error("not done within {0:?}")]
     Timeout(std::time::Duration),
-    /// What was downloaded is no database.
+    /// The download is not an SQLite database.
     #[error("file {0} is not a valid SQLite file")]
     NotSqlite(PathBuf),
 }

@@ -7,7 +7,7 @@ use jiff::{Timestamp, tz::TimeZone};
 /// How many are kept: the last ones, and the last one of so many days and weeks. Zero keeps none by its rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Keep {
-    /// Of all.
+    /// The newest backups, whatever their date.
     pub last: usize,
     /// One a day.
     pub daily: usize,
@@ -15,7 +15,7 @@ pub struct Keep {
     pub weekly: usize,
 }
 
-/// Names the time a backup stands for, of which the newest one is kept. It is told how many are newer.
+/// Maps a backup's rank (0 is the newest) and time to its period. The newest backup of a period is kept.
 type Period = fn(usize, Timestamp) -> String;
 
 impl Keep {

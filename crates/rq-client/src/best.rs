@@ -20,7 +20,7 @@ const HEAD_START: Duration = Duration::from_millis(500);
 /// How much longer than its work an answer may take, once there is another one.
 const MARGIN: Duration = Duration::from_secs(1);
 
-/// How much longer than its work an answer may take while there is none.
+/// How much longer than its work an answer may take while no host has answered.
 const SILENCE: Duration = Duration::from_secs(10);
 
 /// The worth of an answer that cannot be bettered.

@@ -322,7 +322,7 @@ impl Client {
                 let (_, nodes) = host.decoded(request, nodes::decode).await?;
                 let worth = match knowledge(&nodes) {
                     BEST => BEST,
-                    // Who was removed remembers members that go on without it.
+                    // A removed node's list of members is stale.
                     _ if !is_alone && host.was_removed(timeout).await => 0,
                     voters => voters,
                 };
@@ -345,7 +345,7 @@ impl Client {
         self.decoded(request, nodes::decode_leader).await.map(|(_, leader)| leader)
     }
 
-    /// Hands leadership over, to `target` or to whoever is best, and waits until that is done.
+    /// Transfers leadership to `node`, or to the best candidate, and waits until that is done.
     pub async fn transfer_leadership(&self, node: Option<&str>) -> Result<(), Error> {
         let path = target(paths::LEADER, &Params { wait: true, ..Params::default() });
         let body = node.map(|node| json!({ "id": node }).to_string().into());
@@ -355,7 +355,7 @@ impl Client {
         self.done(Request { content_type, ..request }).await.map(|_| ())
     }
 
-    /// Takes a member out of the cluster. It is no error if there is none of that name.
+    /// Removes a member from the cluster. An unknown name is not an error.
     pub async fn remove(&self, node: &str) -> Result<(), Error> {
         let body = json!({ "id": node }).to_string().into();
         let request = Request { method: Method::DELETE, ..Request::post(paths::REMOVE, body) };
@@ -433,7 +433,7 @@ impl Client {
         self.done(Request { patience: Some(WORK_MAX), content_type, ..request }).await.map(|_| ())
     }
 
-    /// Sends a request that is answered without a word if it is done.
+    /// Sends a request whose successful response has no content.
     async fn done(&self, request: Request) -> Result<Response, Error> {
         self.send(request).await?.accept().await
     }

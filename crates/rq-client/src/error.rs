@@ -10,7 +10,7 @@ use rq_api::{
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The address of a host is none.
+    /// A host's address is invalid.
     #[error("{text:?} is not the address of a host: {reason}; write host:port or http://host:port")]
     Address {
         /// The address as it was given, without a password.
@@ -32,7 +32,7 @@ pub enum Error {
     /// A statement cannot be sent.
     #[error("the statement was not sent: {0}")]
     Statement(#[from] EncodeError),
-    /// What was to be sent could not be read to its end. The server does nothing with a part.
+    /// The request body could not be read to its end. The server ignores a partial body.
     #[error("what was to be sent to {host} could not be read: {error}; nothing was changed")]
     Source {
         /// The server that got a part.
@@ -46,7 +46,7 @@ pub enum Error {
     /// The credentials are missing, wrong, or do not permit this.
     #[error("{}", unauthorized(host, user.as_deref()))]
     Unauthorized {
-        /// Who refused.
+        /// The host that refused.
         host: String,
         /// The user whose credentials were sent.
         user: Option<String>,
@@ -54,7 +54,7 @@ pub enum Error {
     /// The server answered, and its answer is a failure.
     #[error("{host}: {message}")]
     Refused {
-        /// Who refused.
+        /// The host that refused.
         host: String,
         /// The status of the answer.
         status: u16,
@@ -62,13 +62,13 @@ pub enum Error {
         code: Option<Code>,
         /// What is known about the effect.
         outcome: Outcome,
-        /// What the server says.
+        /// The server's error message.
         message: String,
     },
-    /// A write was sent, and nobody knows whether it was done.
+    /// A write was sent, and its outcome is unknown.
     #[error("{host}: {reason}; it may have been done: look before you repeat it")]
     OutcomeUnknown {
-        /// Who got it.
+        /// The host it was sent to.
         host: String,
         /// What happened instead of an answer.
         reason: String,
@@ -84,7 +84,7 @@ pub enum Error {
     /// A read took longer than a call may.
     #[error("{host}: no complete answer within {}; allow more time, or ask for less", seconds(*limit))]
     TimedOut {
-        /// Who was asked last.
+        /// The last host tried.
         host: String,
         /// How long a call may take.
         limit: Duration,
@@ -94,7 +94,7 @@ pub enum Error {
         "{host} does not answer as rq does ({found}); check the host, its port and the prefix of its paths"
     )]
     NotRq {
-        /// Who answered.
+        /// The host that answered.
         host: String,
         /// What the answer was instead.
         found: String,
@@ -102,7 +102,7 @@ pub enum Error {
     /// A redirect was not followed.
     #[error("{host} redirects to {target}, and that is not followed: {reason}")]
     Redirect {
-        /// Who redirects.
+        /// The host that sent the redirect.
         host: String,
         /// To where.
         target: String,

@@ -93,7 +93,7 @@ fn follow(client: &Client, from: &Url, target: &str, is_stream: bool) -> Result<
     if is_stream {
         return Err("the data can be sent only once; name that host instead".to_owned());
     }
-    // Whoever is redirected to gets the password. So it must be somebody the user knows.
+    // The redirect's target would get the password, so it must be a known host.
     let is_known = client.options.hosts.iter().any(|host| host.is_origin_of(&url))
         || url.host_str() == from.host_str();
     if client.options.credentials.is_some() && !is_known {
@@ -179,7 +179,7 @@ fn judge(client: &Client, url: &Url, error: &reqwest::Error, progress: &Progress
             "nobody who is trusted here vouches for its certificate; name the file of its authority"
                 .to_owned()
         }
-        // It vouches for itself.
+        // A self-signed certificate.
         Some(TlsError::InvalidCertificate(CertificateError::Other(other)))
             if format!("{other:?}").contains("CaUsedAsEndEntity") =>
         {
@@ -201,7 +201,7 @@ fn causes<'a>(
     error: &'a (dyn StdError + 'static),
 ) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
     std::iter::successors(Some(error), |&error| {
-        // What an I/O error wraps is not its source, but takes its place.
+        // `io::Error::source` skips the wrapped error, so fetch that explicitly.
         let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         wrapped.map(|wrapped| wrapped as &(dyn StdError + 'static)).or_else(|| error.source())
     })

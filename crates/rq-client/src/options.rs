@@ -43,13 +43,13 @@ pub struct Credentials {
 /// The certificates of both sides.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsOptions {
-    /// The PEM file of the authorities that may vouch for servers, instead of those the operating system trusts.
+    /// A PEM file of CAs to trust instead of the system's.
     pub authority: Option<PathBuf>,
     /// The PEM files of this client's certificate and of its key.
     pub identity: Option<(PathBuf, PathBuf)>,
     /// The name servers' certificates must be for, instead of their host.
     pub server_name: Option<String>,
-    /// Believe any server. Who sits in between can then read and change everything.
+    /// Skip certificate verification. A man in the middle can then read and change everything.
     pub insecure: bool,
 }
 
@@ -88,7 +88,7 @@ impl Host {
     /// Reads an address: `host`, `host:port`, or a URL with `http` or `https`, which may have a prefix and credentials.
     ///
     /// # Errors
-    /// It is none of these.
+    /// The text has none of these forms.
     pub fn parse(text: &str) -> Result<(Self, Option<Credentials>), Error> {
         Self::parse_as(text, "http")
     }

@@ -56,7 +56,7 @@ pub enum Upload {
     Stream(Stream),
 }
 
-/// What a reader gives, read by a thread of its own. Clones share it.
+/// A body that a dedicated thread reads from a reader. Clones share it.
 #[derive(Clone)]
 pub struct Stream {
     source: Arc<Mutex<Source>>,
@@ -102,7 +102,7 @@ impl Upload {
         Self::Bytes(Bytes::new())
     }
 
-    /// Streams what a reader gives. If its `length` is known, the server is told before.
+    /// Streams a body from a reader. A known `length` is announced to the server.
     pub fn stream(mut reader: impl io::Read + Send + 'static, length: Option<u64>) -> Self {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         // Not a thread of the runtime: that would wait at its end for a reader that never gives anything.
@@ -199,7 +199,7 @@ impl Progress {
     }
 }
 
-/// Nobody panics while one of these locks is held.
+/// Locks a mutex and ignores poisoning: no code panics while it holds one of these.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -225,7 +225,7 @@ impl Body for Sending {
             Poll::Ready(Some(Ok(chunk))) => {
                 source.sent += chunk.len() as u64;
                 let now = Instant::now();
-                // Of a body whose length is known the end is not asked for.
+                // A body of known length is not polled again after its last byte.
                 let is_last = self.stream.length == Some(source.sent);
                 let state = if is_last { State::Sent(now) } else { State::Sending(now) };
                 (state, Poll::Ready(Some(Ok(Frame::data(chunk)))))

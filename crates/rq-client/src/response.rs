@@ -165,7 +165,7 @@ impl Response {
         Error::Unauthorized { host: self.host.to_string(), user: self.user.clone() }
     }
 
-    /// What the header of rq says about a failure.
+    /// Parses the error code and outcome from rq's error header.
     fn named(&self) -> Option<(Option<Code>, Outcome)> {
         self.headers().get(headers::ERROR)?.to_str().ok().map(read_header)
     }
@@ -222,7 +222,7 @@ pub(crate) fn refusal(
 ) -> Error {
     let (code, outcome) = named.unwrap_or_else(|| {
         let code = code_of(&message);
-        // Refused before anything was done, or told by the words; of the rest nobody knows.
+        // Use the code's outcome if there is a code. Otherwise only reads and 4xx are known to have had no effect.
         let is_known = effect == Effect::Read || (400..500).contains(&status);
         let unnamed = if is_known { Outcome::NotDone } else { Outcome::Unknown };
         (code, code.map_or(unnamed, Code::outcome))

@@ -1,4 +1,4 @@
-//! What the operator says about discovery: JSON, in a file or as it is, after environment variables are filled in.
+//! Reads the discovery configuration: JSON, inline or in a file, with environment variables expanded.
 //!
 //! Unknown keys are passed over.
 //!
@@ -24,7 +24,7 @@ use crate::{
     store::Store,
 };
 
-/// Whom to ask.
+/// The discovery mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// DNS, for the addresses of a name.
@@ -53,7 +53,7 @@ pub enum ConfigError {
     /// A text that is not JSON, and no file has its name.
     #[error("it is neither JSON nor a file that can be read: {0}")]
     File(io::Error),
-    /// A file that is no text.
+    /// The file is not valid UTF-8.
     #[error(transparent)]
     Text(#[from] NotUtf8),
     /// Not JSON, or a value of the wrong type.
@@ -77,7 +77,7 @@ pub enum ConfigError {
         /// Why.
         source: io::Error,
     },
-    /// Certificates or keys that are none.
+    /// Invalid certificates or keys.
     #[error("\"tls_config\" cannot be used: {0}")]
     Tls(#[from] reqwest::Error),
 }
@@ -101,7 +101,7 @@ impl Source {
     /// what nodes listen on if DNS does not say it, and `variable` knows the environment.
     ///
     /// # Errors
-    /// What is wrong with it. Nobody has been asked anything yet.
+    /// The configuration is invalid. No lookup has been made yet.
     pub fn read(
         mode: Mode,
         config: &str,

@@ -86,7 +86,7 @@ struct Record {
     time: String,
 }
 
-/// What the key said when it was looked at.
+/// The key's contents at one read.
 #[derive(Clone, Debug)]
 pub struct Seen {
     record: Option<Record>,
@@ -123,7 +123,7 @@ impl Seen {
         self.is_silent || (self.record.is_some() && self.others(own).is_empty())
     }
 
-    /// Whether it names this cluster. Who has just claimed the key could not name it yet.
+    /// Whether the record belongs to this cluster. A fresh claim has no cluster ID yet, so it is matched by its node.
     fn is_of(&self, cluster: &str, nodes: &BTreeMap<String, String>) -> bool {
         self.record.as_ref().is_none_or(|record| match &record.cluster {
             Some(theirs) => theirs == cluster,

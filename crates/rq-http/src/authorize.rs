@@ -48,7 +48,7 @@ pub(crate) async fn authorize(
     Ok(())
 }
 
-/// Verifies a password hash on a thread where it delays nobody.
+/// Verifies a password hash on a separate thread, so that other requests are not delayed.
 async fn check_off_thread(
     service: &Service,
     credentials: Option<Credentials>,

@@ -115,7 +115,7 @@ fn tell(
         }
         told = match follower.next(Duration::ZERO) {
             Ok(Some(next)) => Some(next),
-            // Everything is told: send it, then wait.
+            // Caught up: flush, then wait for more.
             Ok(None) => {
                 outlet.flush()?;
                 match follower.next(SIGN_OF_LIFE) {

@@ -64,7 +64,7 @@ pub(crate) async fn serve(socket: TcpStream, service: Arc<Service>, watched: Wat
     }
 }
 
-/// Does the TLS handshake; `None` if the client spoke plain HTTP, which it is told.
+/// Does the TLS handshake. If the client speaks plain HTTP, sends it an error and returns `None`.
 async fn handshake(
     mut socket: TcpStream,
     acceptor: TlsAcceptor,

@@ -31,8 +31,8 @@ const FILES: [(&str, &str, &str); 18] = {
     ]
 };
 
-/// What browsers may do with these files. Only the node's own are run, no text can become markup, no other page can show
-/// the console in a frame, and a new version of the program is seen at once.
+/// Security and cache headers: run only the node's own scripts, never turn text into markup, forbid framing, and pick
+/// up a new version at once.
 const HEADERS: &[(&str, &str)] = &[
     (
         "content-security-policy",

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) struct Link {
     /// The server.
     pub(crate) service: Arc<Service>,
-    /// The connection's vital signs.
+    /// The connection's phase and timeouts.
     pub(crate) activity: Arc<Activity>,
     /// The watch it is under.
     pub(crate) watch: Arc<Watch>,

@@ -143,8 +143,7 @@ async fn run(call: &mut Call<'_>, body: &Spooled) -> Reply {
     }
 }
 
-/// Replaces the database with a SQLite file. Only the leader does it, so that nobody boots another cluster than
-/// intended.
+/// Replaces the database with a SQLite file. Only the leader accepts this, to avoid booting the wrong cluster.
 pub(crate) async fn boot(call: &mut Call<'_>) -> Reply {
     call.service.metrics.boots.increment();
     let unavailable = |code, message: &str| {

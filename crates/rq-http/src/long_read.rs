@@ -1,4 +1,4 @@
-//! Answers reads that take long: a large answer is sent while the query runs.
+//! Sends the results of all reads. A long read runs on another thread, and streams its answer if that is large.
 //!
 //! Up to [`WHOLE_BYTES`] an answer is sent as a whole. Beyond, its parts go out as they are made. The query never waits
 //! for the client, because the WAL cannot be emptied while it runs: what the client has not taken yet stays in memory,
@@ -30,7 +30,7 @@ const WHOLE_BYTES: usize = 1 << 20;
 /// Bytes of each part of a larger answer.
 const PART_BYTES: usize = 256 << 10;
 
-/// What a read on another thread has come to.
+/// The progress of a read on another thread.
 enum Progressed {
     /// It has ended, and nothing was sent.
     Whole(Result<Results, Error>),

@@ -100,7 +100,7 @@ counters! {
     loads = "http" "loads";
     /// Requests for `/boot`.
     boots = "http" "boot";
-    /// Copies of the database made for somebody.
+    /// Copies of the database made on request.
     backups_made = "store" "num_backups";
     /// SQLite files that took the place of the database.
     loads_done = "store" "num_loads";

@@ -22,7 +22,7 @@ pub struct Options {
     pub allow_origin: Option<String>,
     /// This node's cluster settings, shown in `/status` only.
     pub cluster: Cluster,
-    /// What the program is.
+    /// The program's version and build information.
     pub build: Build,
     /// How queued writes are gathered.
     pub queue: QueueOptions,
@@ -52,7 +52,7 @@ pub struct Cluster {
     pub compress: bool,
 }
 
-/// What the program says of itself.
+/// The program's version and build information.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Build {
     /// The level of the API, as `X-Rqlite-Version` and `build.version` state it: `v10.2.7`.

@@ -5,7 +5,7 @@
 //! last, its connection is closed and the thread ends. An answer that breaks off lacks the end that HTTP expects, so no
 //! client takes it for complete.
 //!
-//! [`Parts`] is for who must not wait for the client, and limits the memory of what waits in another way.
+//! [`Parts`] is for producers that must not wait for the client; it limits buffered memory in another way.
 
 use std::{
     io::{self, Write},

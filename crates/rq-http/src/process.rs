@@ -93,7 +93,7 @@ pub(crate) fn memory() -> Value {
     })
 }
 
-/// What the process uses of the machine.
+/// The process's resource usage.
 pub(crate) struct Usage {
     pub(crate) resident_bytes: u64,
     pub(crate) open_files: usize,

@@ -44,7 +44,7 @@ enum Mode {
     Open,
     /// Batches do not wait for more requests, and are tried once: the server is stopping.
     Hurrying,
-    /// The same, and new requests are refused.
+    /// Like `Hurrying`, and new requests are refused.
     Closed,
 }
 
@@ -122,7 +122,7 @@ struct Waiter {
 impl Waiter {
     fn tell(&mut self, result: Result<(), Failure>) {
         if let Some(done) = self.done.take() {
-            // Nobody may be waiting.
+            // The client may have stopped waiting.
             drop(done.send(result));
         }
     }
@@ -315,7 +315,7 @@ impl Worker {
             let error = match self.attempt(items).await {
                 Ok(written) => {
                     if let Some(error) = self.undone_by(&written) {
-                        // What was undone may be run again, one by one if there are several.
+                        // Requests that were rolled back can be retried, one by one if there are several.
                         mark(false);
                         if items.len() == 1 {
                             self.count_statement_failures(&written);

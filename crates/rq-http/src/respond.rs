@@ -23,10 +23,10 @@ const X_RQ_LEVEL: HeaderName = HeaderName::from_static(rq_api::headers::LEVEL);
 const X_RQ_INDEX: HeaderName = HeaderName::from_static(rq_api::headers::INDEX);
 pub(crate) const X_RQ_SHA256: HeaderName = HeaderName::from_static(rq_api::headers::SHA256);
 
-/// Who did the work of a request, as reported to clients.
+/// The node that served the request, as reported to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ServedBy {
-    /// Nobody is named.
+    /// No node is reported.
     Nobody,
     /// This node, by its advertised HTTP address.
     ThisNode,
@@ -64,7 +64,7 @@ pub(crate) struct Reply {
     pub(crate) content_type: Option<&'static str>,
     /// Whether this is a text error, whose type browsers must not guess.
     pub(crate) nosniff: bool,
-    /// Who did the work.
+    /// The node that served the request, as reported to clients.
     pub(crate) served_by: ServedBy,
     /// The read level that was actually used.
     pub(crate) level: Option<Level>,

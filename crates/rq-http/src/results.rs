@@ -31,7 +31,7 @@ pub(crate) enum Kind {
 pub(crate) struct Done {
     /// The log entry they went through.
     pub(crate) index: Option<u64>,
-    /// Who produced them.
+    /// The node that served the request, as reported to clients.
     pub(crate) by: ServedBy,
     /// The read level that was actually used; `None` if nothing was read.
     pub(crate) level: Option<Level>,
@@ -79,18 +79,18 @@ impl Done {
 }
 
 impl Done {
-    /// Of a write.
+    /// Describes a write.
     pub(crate) fn written(written: Written, unit: Unit) -> Self {
         Self { index: Some(written.index), by: written.served_by.into(), level: None, unit }
     }
 
-    /// Of a database that was replaced by the entry of this index.
+    /// Describes the replacement of the database by the entry at `index`.
     pub(crate) fn replaced(index: u64) -> Self {
         let by = ServedBy::ThisNode;
         Self { index: Some(index), by, level: None, unit: Unit::Whole }
     }
 
-    /// Of a read, or of a request that may also have written.
+    /// Describes a read, or a request that may also have written.
     pub(crate) fn served(served: Served, unit: Unit) -> Self {
         // A request that went through the log saw all earlier writes, whatever level was requested.
         let level = if served.index.is_some() { Level::Strong } else { served.level };

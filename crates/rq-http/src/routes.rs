@@ -27,13 +27,13 @@ pub(crate) enum Endpoint {
     Backup,
     /// Replacing the database.
     Load,
-    /// What would be run.
+    /// Shows statements as they would be run.
     Sql,
-    /// What takes long.
+    /// Long-running work.
     Running,
     /// How statements did.
     Statements,
-    /// Which rows entries change.
+    /// The stream of row changes.
     Changes,
     /// Starting from a database file.
     Boot,
@@ -47,7 +47,7 @@ pub(crate) enum Endpoint {
     Promote,
     /// Making a node a read replica.
     Demote,
-    /// What the node says of itself.
+    /// The node's status.
     Status,
     /// The members.
     Nodes,
@@ -57,7 +57,7 @@ pub(crate) enum Endpoint {
     Ready,
     /// The licence.
     Licenses,
-    /// What monitoring reads.
+    /// Metrics for monitoring.
     Metrics,
     /// Counters.
     DebugVars,
@@ -72,7 +72,7 @@ enum Rule {
     Prefix,
 }
 
-/// Which methods an endpoint knows.
+/// The methods that an endpoint accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Methods {
     /// All there are.
@@ -96,9 +96,9 @@ pub(crate) enum Methods {
 pub(crate) struct Route {
     path: &'static str,
     rule: Rule,
-    /// What is there.
+    /// The endpoint at this path.
     pub(crate) endpoint: Endpoint,
-    /// What a caller needs, all of it.
+    /// The permissions that a caller needs; all are required.
     pub(crate) permissions: &'static [Permission],
     /// The methods.
     pub(crate) methods: Methods,

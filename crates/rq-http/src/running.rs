@@ -81,7 +81,7 @@ pub(crate) async fn statements(call: &Call<'_>) -> Reply {
     Reply::json(rq_api::status::encode(&list, "", call.params.pretty))
 }
 
-/// Whoever may only look must not change anything for others.
+/// Requires a further permission for changes, because they affect other clients.
 async fn permit_change(call: &Call<'_>) -> Result<(), Reply> {
     let permitted = authorize(call.service, &call.head.headers, &[Permission::LeaderOps]).await;
     permitted.map_err(refuse_permission)

@@ -59,7 +59,7 @@ pub enum BindError {
     Listen {
         /// The address as configured.
         address: String,
-        /// What the operating system says.
+        /// The operating system's error.
         source: io::Error,
     },
     /// A configured value cannot be sent in a header.

@@ -72,7 +72,7 @@ pub(crate) struct Service {
     /// When a copy of the database was last asked for and made, in milliseconds since 1970; 0 for never.
     pub(crate) last_backup_ms: AtomicI64,
     pub(crate) requests: AtomicUsize,
-    /// The same of those that only ask how the node is.
+    /// Like `requests`, for those that only ask for the node's status or health.
     pub(crate) questions: AtomicUsize,
     /// HTTP/2 streams whose body has not come yet.
     pub(crate) streams_unread: AtomicUsize,
@@ -92,7 +92,7 @@ pub(crate) struct Call<'a> {
     pub(crate) share: Option<Share<'a>>,
     /// Its place among the requests being processed, returned while the body is awaited.
     pub(crate) admission: Admission<'a>,
-    /// The connection's vital signs; HTTP/2 streams have none.
+    /// The connection's phase and timeouts; `None` for HTTP/2 streams.
     pub(crate) activity: Option<&'a Activity>,
     pub(crate) params: Params,
     /// Statements of the body, once it was read.
@@ -380,7 +380,7 @@ impl Call<'_> {
 }
 
 impl Admission<'_> {
-    /// Takes a place, unless there is none.
+    /// Takes a slot; false if none is free.
     pub(crate) fn take(&mut self) -> bool {
         let before = self.lane.fetch_add(1, Ordering::Relaxed);
         self.is_held = self.most == 0 || before < self.most;

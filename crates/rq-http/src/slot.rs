@@ -1,4 +1,4 @@
-//! Holds the node once it is open, and the status of what runs beside it.
+//! Holds the node once it is open, and the status of its background services.
 //!
 //! The port answers before the store is open; until then the slot is empty, and handlers reply that the store is not
 //! open.
@@ -28,7 +28,7 @@ type Show = Box<dyn Fn() -> Value + Send + Sync>;
 /// Returns the state of a service.
 type ShowService = Box<dyn Fn() -> ServiceShown + Send + Sync>;
 
-/// The state of what runs beside the node, as shown to users.
+/// The status of a background service, as shown to users.
 #[derive(Clone, Debug)]
 pub struct ServiceShown {
     /// `auto_backups` or `cdc` in `/status`.

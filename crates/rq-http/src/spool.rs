@@ -34,8 +34,8 @@ enum Trouble {
     Damaged(io::Error),
 }
 
-/// Writes the body into a new file in the data directory. `judge` says by the first bytes why it cannot be used, so that
-/// nobody has to send the rest.
+/// Writes the body to a new file in the data directory. `judge` can reject it by its first bytes, so that the client
+/// need not send the rest.
 ///
 /// # Errors
 /// The reply to send instead.

@@ -359,7 +359,7 @@ fn impairment(impairment: &Impairment) -> String {
     }
 }
 
-/// Who elects the leader, and which voters answered last; nobody is contacted while there is a leader.
+/// The voters, and which of them answered last. Contacts no node while there is a leader.
 fn quorum(service: &Service) -> Value {
     let Some(node) = service.slot.get() else { return Value::Null };
     let outlook = service.quorum.outlook(node, node.leader().is_none());

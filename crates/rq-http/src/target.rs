@@ -16,7 +16,7 @@ const TARGET_BYTES: usize = 65_534;
 /// The longest token that starts a request line we touch, with its blank.
 const METHOD_BYTES: usize = 16;
 
-/// What the query that is kept aside is replaced with; a number follows.
+/// The placeholder for a query string that is kept aside; a number follows.
 const TOKEN: &str = "rq-query-kept-aside=";
 
 /// The stored query for the next request, and the number of its token.

@@ -7,7 +7,7 @@ use rq_node::{Histogram, Times};
 
 use crate::{metrics::Counter, routes::Endpoint};
 
-/// The endpoints that are told apart. All others together are the last one.
+/// The endpoints that are counted separately. The last name covers all others.
 const NAMES: [&str; 6] = ["execute", "query", "request", "backup", "load", "other"];
 
 /// The classes of status codes.

@@ -49,7 +49,7 @@ pub enum ConfigError {
         /// Why.
         source: io::Error,
     },
-    /// It is no text.
+    /// The file is not valid UTF-8.
     #[error("{path}: {reason}")]
     Text {
         /// The file.
@@ -65,10 +65,10 @@ pub enum ConfigError {
         "cdc: unsupported scheme \"{0}\"; the endpoint is a URL with http or https, or the word stdout"
     )]
     Scheme(String),
-    /// A pattern that is none.
+    /// An invalid regular expression.
     #[error("table_filter: {0}")]
     Pattern(#[from] regex::Error),
-    /// Certificates or keys that are none.
+    /// Invalid certificates or keys.
     #[error("tls: {0}")]
     Tls(#[from] reqwest::Error),
     /// Half of a pair.
@@ -121,7 +121,7 @@ impl Default for Keys {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Tls {
-    /// The authorities that may vouch for the endpoint; if not set, those the system trusts.
+    /// The CAs to trust for the endpoint; the system's if not set.
     pub ca_cert_file: String,
     /// The certificate presented to it.
     pub cert_file: String,
@@ -201,7 +201,7 @@ impl Config {
         }
     }
 
-    /// What messages bear as the name of their sender; empty if they do not.
+    /// The sender's name in messages; empty for none.
     pub fn service_id(&self) -> &str {
         &self.service_id
     }

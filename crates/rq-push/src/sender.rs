@@ -18,13 +18,13 @@ use crate::{
     config::{Endpoint, Tls},
 };
 
-/// How often it is looked whether a message is still to be sent.
+/// How often to check whether sending was cancelled.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// Bytes of a message to which no further entry is added.
 const LARGE_BYTES: usize = 4 << 20;
 
-/// What was sent since the start.
+/// Delivery counters since the start.
 #[derive(Debug, Default)]
 pub struct Counts {
     /// Entries whose changes were accepted.
@@ -46,7 +46,7 @@ pub enum Sent {
     Delivered,
     /// It was refused as often as allowed.
     Dropped,
-    /// It is no longer to be sent from here.
+    /// This node should no longer send it.
     Interrupted,
 }
 
@@ -56,7 +56,7 @@ pub struct Sender {
     config: Config,
     node_id: String,
     http: Option<Http>,
-    /// What was sent.
+    /// Delivery counters since the start.
     pub counts: Counts,
 }
 
@@ -168,7 +168,7 @@ impl Sender {
     async fn try_once(&self, body: &[u8]) -> Result<(), String> {
         let Some(http) = &self.http else {
             let line = [body, b"\n"].concat();
-            // Whoever reads it may stop doing so.
+            // The write blocks if the reader of standard output stalls.
             let write = tokio::task::spawn_blocking(move || {
                 let mut out = io::stdout().lock();
                 out.write_all(&line).and_then(|()| out.flush())

@@ -1,4 +1,4 @@
-//! How a file is written: what was said of it, what its name says, and what its beginning shows.
+//! Determines a file's format from the user's options, its name and its first bytes.
 
 use std::path::Path;
 
@@ -6,10 +6,10 @@ use encoding_rs::UTF_8;
 
 use crate::{Encoding, Wrong, separated::At, text::detect};
 
-/// What may stand between values.
+/// The candidate value separators.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
-/// How many rows are compared to find out what stands between values.
+/// How many rows are sampled to detect the separator.
 const COMPARED_MAX: usize = 100;
 
 /// The kinds of files.
@@ -17,22 +17,22 @@ const COMPARED_MAX: usize = 100;
 pub enum Format {
     /// Values with a comma or another character between them; quotes enclose values with such a character.
     Csv,
-    /// Values with tabs between them; backslashes stand before what would end a value, and `\N` is NULL.
+    /// Tab-separated values with backslash escapes; `\N` is NULL.
     Tsv,
     /// A JSON object a line.
     Ndjson,
 }
 
-/// What a user says of a file. The rest is found out.
+/// The format options that the user gave. The rest is detected.
 #[derive(Clone, Debug, Default)]
 pub struct Told {
     /// Its kind.
     pub format: Option<Format>,
-    /// What stands between values.
+    /// The value separator.
     pub separator: Option<u8>,
     /// Its encoding.
     pub encoding: Option<Encoding>,
-    /// What stands for NULL.
+    /// The text that means NULL.
     pub null: Option<String>,
 }
 
@@ -49,16 +49,16 @@ pub(crate) enum Escapes {
 pub struct Form {
     /// Its kind.
     pub format: Format,
-    /// What stands between values.
+    /// The value separator.
     pub separator: u8,
     /// Whether it begins with a byte-order mark.
     pub has_mark: bool,
     pub(crate) encoding: Encoding,
     pub(crate) null: Option<String>,
     pub(crate) escapes: Escapes,
-    /// What ends a line.
+    /// The line terminator.
     pub(crate) line_end: u8,
-    /// Whether the first line says what stands between values, as Excel writes it.
+    /// Whether the first line declares the separator, as Excel writes it.
     pub(crate) names_separator: bool,
 }
 
@@ -133,7 +133,7 @@ impl Form {
     }
 }
 
-/// Finds out what stands between the values of a text: what gives most rows the same number of them, above one.
+/// Detects the separator: the one that splits the most rows into the same number of values, at least two.
 fn separator(text: &str, line_end: u8) -> Result<u8, String> {
     let scores = SEPARATORS.map(|separator| {
         let mut widths = widths(text.as_bytes(), separator, line_end);

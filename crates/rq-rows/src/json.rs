@@ -44,7 +44,7 @@ pub(crate) fn object(line: &str) -> Result<(Vec<String>, Vec<Value>), String> {
             _ => "",
         };
         let text = error.to_string();
-        // The line is another one here.
+        // Drop the parser's line number, which is relative to this row.
         let reason = text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason);
         format!("character {}: {reason}{advice}", error.column())
     })?;

@@ -31,7 +31,7 @@ pub struct Row {
     pub names: Option<Vec<String>>,
     /// Its values.
     pub values: Vec<Value>,
-    /// How it stands in the file, but in UTF-8.
+    /// Its original text, converted to UTF-8.
     pub text: String,
 }
 
@@ -45,13 +45,13 @@ impl Row {
 /// What is wrong with a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wrong {
-    /// The line, from 1. Of a row with several, its first.
+    /// The line number, from 1; the first line of a multi-line row.
     pub line: usize,
     /// The column of the row, from 1, if it is one value that is wrong.
     pub column: Option<usize>,
-    /// What it is, and what to do.
+    /// The problem, and how to fix it.
     pub reason: String,
-    /// How the row stands in the file, if those behind it can be read.
+    /// The row's original text, if reading can continue after it.
     pub text: Option<String>,
 }
 
@@ -68,7 +68,7 @@ impl Wrong {
 }
 
 impl fmt::Display for Wrong {
-    /// As it stands behind the name of the file and a colon.
+    /// Formats the part of the message after `FILE:`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.column {
             Some(column) => write!(f, "{}: column {column}: {}", self.line, self.reason),

@@ -1,6 +1,6 @@
-//! Numbers as people write them: with a decimal comma, and with something between thousands.
+//! Parses localized numbers, with decimal commas and thousands separators.
 
-/// What stands before the fraction of a number.
+/// The decimal separator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// As in SQL: `1234.5`, `1,234.5`.
@@ -28,9 +28,9 @@ pub enum Reading {
     Only(Mark, String),
     /// It is one number with a point and another one with a comma.
     Either {
-        /// What it is with a point.
+        /// Its value if the decimal separator is a point.
         point: String,
-        /// What it is with a comma.
+        /// Its value if the decimal separator is a comma.
         comma: String,
     },
 }
@@ -47,10 +47,10 @@ impl Reading {
     }
 }
 
-/// Reads a text as a number; `None` if it is none, whatever the mark.
+/// Parses a number; `None` if the text is not one with either decimal separator.
 pub fn read(text: &str) -> Option<Reading> {
     let text = text.trim();
-    // Most values are told apart by their first character.
+    // Fast path: the first character rules out most texts.
     if !text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '-' | '+')) {
         return None;
     }
@@ -76,7 +76,7 @@ fn parse(text: &str, mark: char, between: char) -> Option<String> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let whole = if is_digits(whole) { whole.to_owned() } else { thousands(whole, between)? };
     let Some(fraction) = fraction else { return Some(format!("{sign}{whole}")) };
-    // As programs write large and small numbers.
+    // Accept scientific notation.
     let (places, exponent) = fraction.split_once(['e', 'E']).unwrap_or((fraction, "0"));
     let is_number = is_digits(places) && is_digits(exponent.trim_start_matches(['-', '+']));
     is_number.then(|| format!("{sign}{whole}.{fraction}"))

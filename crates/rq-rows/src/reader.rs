@@ -16,7 +16,7 @@ const ROW_BYTES_MAX: usize = 128 << 20;
 /// How much is read at once.
 const PIECE_BYTES: usize = 128 << 10;
 
-/// How many characters around a byte that is no text are shown.
+/// How many characters are shown around an invalid byte.
 const SHOWN_CHARACTERS: usize = 12;
 
 /// Gives the rows of a file.
@@ -53,7 +53,7 @@ impl Reader {
                     return Err(Wrong::line(line, "a quote that is opened here is never closed"));
                 }
                 Ok(_) => self.lines += 1,
-                // What stood before it was no row yet.
+                // Report a decoding error at the line being read, not at the start of the row.
                 Err(error) if error.kind() == ErrorKind::InvalidData => {
                     return Err(Wrong::line(self.lines + 1, error.to_string()));
                 }

@@ -4,7 +4,7 @@ use rq_sql::Value;
 
 use crate::form::{Escapes, Form};
 
-/// Where in a row of CSV a byte stands.
+/// The parser's state within a CSV row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum At {
     /// At the beginning of a value.
@@ -75,7 +75,7 @@ pub(crate) fn csv(row: &str, form: &Form) -> Result<Vec<Value>, Wrong> {
     }
 }
 
-/// Gives a value that stands without quotes. A BLOB stands there as the shell writes it.
+/// Parses an unquoted value. Recognizes BLOBs in the shell's notation.
 fn plain(text: &str, null: &str) -> Value {
     if text == null {
         return Value::Null;

@@ -1,4 +1,4 @@
-//! Other encodings than UTF-8: which one it is, and the text in it.
+//! Detects and decodes encodings other than UTF-8.
 
 use std::io::{self, Read};
 
@@ -13,7 +13,7 @@ const PIECE_BYTES: usize = 64 << 10;
 /// Finds an encoding by one of the names it has on the web.
 ///
 /// # Errors
-/// There is none.
+/// The encoding is unknown.
 pub fn encoding(name: &str) -> Result<Encoding, String> {
     let found = encoding_rs::Encoding::for_label(name.as_bytes());
     found.filter(|encoding| *encoding != encoding_rs::REPLACEMENT).ok_or_else(|| {
@@ -31,7 +31,7 @@ pub(crate) fn detect(head: &[u8]) -> Result<(Encoding, bool), &'static str> {
     if let Some((encoding, _)) = encoding_rs::Encoding::for_bom(head) {
         return Ok((encoding, true));
     }
-    // Without a mark: text has no NUL, and what is ASCII has one in every other byte of UTF-16.
+    // No byte-order mark: UTF-8 text has no NULs, while ASCII in UTF-16 has one in every other byte.
     let nuls = |first: usize| head.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
     match (nuls(0), nuls(1)) {
         (0, 0) => Ok((UTF_8, false)),
@@ -66,7 +66,7 @@ impl<R: Read> Decoded<R> {
         }
     }
 
-    /// Decodes the next piece. What stands before a broken character is given before that is said.
+    /// Decodes the next chunk. Delivers the text before an invalid character first, and the error afterwards.
     fn decode(&mut self) -> io::Result<()> {
         if self.is_broken {
             let message = format!(

@@ -13,7 +13,7 @@ pub enum Error {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the operating system says.
+        /// The operating system's error.
         reason: String,
     },
     /// The file is larger than any sensible file of its kind.
@@ -68,7 +68,7 @@ pub enum Error {
         /// What is wrong, for example that they do not match.
         reason: String,
     },
-    /// No certificate authority is known that could vouch for the other side.
+    /// No certificate authority is available to verify the peer.
     #[error("no certificate authority to verify others with: {reason}")]
     NoAuthority {
         /// Where it was looked for and what happened.

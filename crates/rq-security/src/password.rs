@@ -40,12 +40,12 @@ pub(crate) enum Secret {
     Plain(hmac::Tag),
     /// The text of an Argon2id hash, checked when it was read.
     Hash(String),
-    /// The same, as something to fail on: it costs a hash and never matches.
+    /// A hash that takes the usual time to verify but never matches.
     Decoy(String),
 }
 
 impl Secret {
-    /// What verifying it costs, to compare with others: memory times passes; 0 without a hash.
+    /// The relative cost of verifying it: memory times passes; 0 without a hash.
     pub(crate) fn cost(&self) -> u64 {
         match self {
             Self::Plain(_) => 0,
@@ -65,7 +65,7 @@ impl Secret {
     }
 }
 
-/// What verifying a presented password led to.
+/// The result of verifying a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// It is the stored one.
@@ -94,7 +94,7 @@ impl Verifier {
         Ok(Self { key, remembered: Mutex::default(), gate })
     }
 
-    /// Turns the text of the file into a stored password; the error says why a hash is none.
+    /// Parses a password from the credentials file; the error says why a hash is invalid.
     pub(crate) fn store(&self, text: &str) -> Result<Secret, String> {
         if !text.starts_with(HASH_PREFIX) {
             return Ok(Secret::Plain(hmac::sign(&self.key, text.as_bytes())));
@@ -141,8 +141,7 @@ impl Verifier {
             return verdict;
         };
         let Some(_turn) = self.gate.enter() else { return Verdict::Busy };
-        // Clients often open many connections with the same password at once; whoever waited
-        // may find the work done.
+        // Check the cache again: another connection may have verified the same password while this one waited.
         let digest = self.digest(text, presented);
         let is_decoy = matches!(secret, Secret::Decoy(_));
         if !is_decoy && lock(&self.remembered).contains(&digest) {

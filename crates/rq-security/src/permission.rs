@@ -1,7 +1,7 @@
 //! The permissions a user can hold.
 //!
-//! Names are those of the credentials file. A name nobody knows is accepted there and has no
-//! effect, so that one file can serve programs of different age.
+//! The names are those of the credentials file. Unknown names are accepted and ignored, so that one file works with
+//! different versions.
 
 /// One right, as the credentials file names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -76,7 +76,7 @@ impl Permission {
         }
     }
 
-    /// Finds the permission of a name; `None` if nobody knows it.
+    /// Finds a permission by name; `None` if the name is unknown.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::EVERY.into_iter().find(|permission| permission.name() == name)
     }

@@ -26,7 +26,7 @@ const FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The bytes of a proof.
 pub const PROOF_BYTES: usize = 32;
 
-/// That somebody knows the secret, as HMAC-SHA-256 over a message.
+/// Proves knowledge of the secret: an HMAC-SHA-256 of a message.
 pub type Proof = [u8; PROOF_BYTES];
 
 /// The secret of a file that may be replaced while it is in use.

@@ -5,8 +5,8 @@
 //! the last counts. Keys are recognized in any case; others are ignored with a warning, as a
 //! misspelt `password` would otherwise leave a user without one.
 //!
-//! The file is looked at again when a check comes and a second has passed. A new file that
-//! cannot be used leaves the old users in place and is reported once.
+//! Permission checks reload a changed file, at most once a second. An invalid file leaves the old users in place and is
+//! reported once.
 
 use std::{
     collections::HashMap,
@@ -64,8 +64,8 @@ struct Source {
 #[derive(Default)]
 struct Table {
     everybody: Permissions,
-    /// What a wrong name or a wrong plaintext password is verified against, if any password of the
-    /// file is a hash: the costliest of them.
+    /// The costliest hash in the file, if any. Unknown names and wrong plaintext passwords are verified against it, so
+    /// that they take as long.
     decoy: Option<Secret>,
     users: HashMap<String, User>,
 }
@@ -79,7 +79,7 @@ struct User {
 pub enum StoredPassword {
     /// The password itself.
     Plain(Credentials),
-    /// A hash, from which nobody gets the password.
+    /// A hash; the password cannot be recovered.
     Hashed,
     /// Nothing: there is no file, or no such user.
     NoUser,
@@ -108,7 +108,7 @@ impl Users {
     /// Reads a user's password from the file, for a node that presents it to others as its own.
     ///
     /// # Errors
-    /// Fails if the file cannot be read, or is no such file.
+    /// Fails if the file cannot be read or is not a credentials file.
     pub fn stored_password(&self, username: &str) -> Result<StoredPassword, Error> {
         let Some(source) = &self.source else { return Ok(StoredPassword::NoUser) };
         let objects = objects(&source.path)?;

@@ -1,9 +1,8 @@
 //! Noticing that files were replaced.
 //!
-//! Nothing runs in the background: whoever uses the files asks, and at most once per interval
-//! the question reaches the file system. What changed is told by identity, size and
-//! modification time, following symbolic links, so that a renamed-over file, a rewritten file
-//! and a swapped link all count.
+//! Nothing runs in the background: callers poll, and the file system is checked at most once per interval. Changes are
+//! detected by identity, size and modification time, following symbolic links, so a rename, a rewrite and a swapped
+//! link all count.
 
 use std::{
     fmt::Display,
@@ -14,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How often files are looked at, at most. A change is noticed by the first use after it.
+/// The minimum time between checks of the files. The first use after that notices a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A group of files that are loaded together.
@@ -39,9 +38,9 @@ struct Signature {
     modified: (i64, i64),
 }
 
-/// What a look at the files led to.
+/// The result of checking the files.
 pub(crate) enum Refresh<E> {
-    /// Nothing to do: not time yet, nothing changed, or somebody else is looking right now.
+    /// No check is due, nothing changed, or another thread is checking.
     Unchanged,
     /// The files changed and were loaded.
     Loaded,

@@ -23,7 +23,7 @@ pub struct RowChange {
     pub error: Option<String>,
 }
 
-/// What a change needs of its table.
+/// The table metadata that describes a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChangedTable {
     /// Its name.

@@ -29,7 +29,7 @@ pub enum Kind<'a> {
     },
     /// `REINDEX [[schema.]name]`.
     Reindex {
-        /// What to build anew; everything if absent.
+        /// What to reindex; everything if absent.
         target: Option<Target<'a>>,
     },
     /// `PRAGMA [schema.]optimize`, with or without an argument.
@@ -235,7 +235,7 @@ fn may_be_refused(text: &str) -> bool {
     ["pragma", "tach", "vacuum"].iter().any(|word| mentions(text, word))
 }
 
-/// Whether a word in small letters occurs in a text, in any case of letters.
+/// Whether a text contains a word, ignoring case. `word` must be lowercase.
 pub fn mentions(text: &str, word: &str) -> bool {
     let (mut rest, word) = (text.as_bytes(), word.as_bytes());
     while let Some(position) = rest.iter().position(|byte| byte | 0x20 == word[0]) {

@@ -1,4 +1,4 @@
-//! What one statement string gave: as data ([`Outcome`]) or as a stream ([`ResultSink`]).
+//! The result of one statement string, as data ([`Outcome`]) or as a stream ([`ResultSink`]).
 //!
 //! The writer produces [`Outcome`]s, because an answer may have to cross the log or the network
 //! before it is encoded. Readers push rows straight into a [`ResultSink`], normally an encoder,
@@ -8,7 +8,7 @@ use std::{error::Error, fmt, time::Duration};
 
 use crate::{Value, ValueRef};
 
-/// What one statement string gave.
+/// The result of one statement string.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     /// A read of an empty or comment-only string: no columns, no rows, no error.
@@ -74,7 +74,7 @@ pub enum ErrorKind {
     Sql,
     /// A constraint: UNIQUE, NOT NULL, CHECK, FOREIGN KEY, RAISE, datatype of a STRICT table.
     Constraint,
-    /// The same, of a statement that had changed something before: with the conflict policy FAIL that stands.
+    /// A constraint failed after the statement had made changes, which remain under the conflict policy FAIL.
     ConstraintKept,
     /// The statement is not allowed here (authorizer, allow-list of PRAGMAs, temp objects, ATTACH).
     NotAuthorized,

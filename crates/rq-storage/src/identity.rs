@@ -45,7 +45,7 @@ const NODE_JSON_BYTES_MAX: usize = 64 * 1024;
 const INCARNATION_MAGIC: &[u8; 8] = b"rqd-inca";
 const INCARNATION_BYTES: usize = 24;
 
-/// Who a node is.
+/// The identity of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeIdentity {
     /// The operator's name for the node.

@@ -19,11 +19,11 @@ pub enum Exit {
     Unreachable = 5,
     /// The cluster or node is not ready: no leader, no quorum, no space.
     NotReady = 6,
-    /// A change was sent and nobody knows whether it was made. It is never repeated by itself.
+    /// A change was sent and its outcome is unknown. It is never retried automatically.
     OutcomeUnknown = 7,
     /// A file is not what it should be: cut off, damaged, of another kind; or a certificate expires.
     Invalid = 8,
-    /// What was named is not there.
+    /// The named object does not exist.
     NotFound = 9,
     /// Another run holds the lock.
     Locked = 10,

@@ -11,7 +11,7 @@ use rq_client::Host;
 
 use crate::failure::{Exit, Failure};
 
-/// Finds the password that is kept for all of these hosts. Where there is no keyring there is none.
+/// Finds the password stored for all of these hosts; `None` also if there is no keyring.
 pub(crate) fn find(hosts: &[Host], user: &str) -> Option<String> {
     let mut found = hosts.iter().map(|host| call(&["lookup"], host, user, "").ok().flatten());
     let first = found.next()??;
@@ -47,7 +47,7 @@ fn call(words: &[&str], host: &Host, user: &str, input: &str) -> Result<Option<S
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
-        // If it ends before it reads, its own words say why.
+        // If the child exits before reading, its own error explains why.
         drop(child.stdin.take().expect("it is piped").write_all(input.as_bytes()));
         child.wait_with_output()
     };

@@ -18,7 +18,7 @@ use crate::{
 /// The name of each file.
 const FILE: &str = "config.toml";
 
-/// What a file holds, or all of them.
+/// The profiles of one file, or of all files merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Profiles {
@@ -30,7 +30,7 @@ pub struct Profiles {
 }
 
 impl Profiles {
-    /// Reads all files; any may be missing. Of profiles with the same name the user's own counts.
+    /// Reads all files; any may be missing. The user's profile overrides a system-wide one with the same name.
     ///
     /// # Errors
     /// A file cannot be read, or is not what it should be.
@@ -90,7 +90,7 @@ impl Profiles {
     /// Gives the settings of a profile, which know its name.
     ///
     /// # Errors
-    /// There is none.
+    /// No profile has this name.
     pub fn settings(&self, name: &str) -> Result<Settings, Failure> {
         Settings { profile: Some(name.to_owned()), ..self.get(name)?.clone() }.spelled_out()
     }
@@ -98,7 +98,7 @@ impl Profiles {
     /// Gives the profile of a name.
     ///
     /// # Errors
-    /// There is none.
+    /// No profile has this name.
     pub fn get(&self, name: &str) -> Result<&Settings, Failure> {
         self.profiles.get(name).ok_or_else(|| {
             let known: Vec<_> = self.profiles.keys().map(String::as_str).collect();
@@ -128,7 +128,7 @@ pub fn of_environment(flags: &Settings) -> Result<Option<String>, Failure> {
     Ok(flags.hosts.iter().all(is_known).then_some(name))
 }
 
-/// Gives the folder of what people set: `$XDG_CONFIG_HOME/rq`, or in `~/.config`.
+/// Returns the user's configuration folder: `$XDG_CONFIG_HOME/rq` or `~/.config/rq`.
 pub fn folder() -> Option<PathBuf> {
     let folder = |name| env::var_os(name).filter(|folder| !folder.is_empty()).map(PathBuf::from);
     let config = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
@@ -139,7 +139,7 @@ fn path() -> Option<PathBuf> {
     Some(folder()?.join(FILE))
 }
 
-/// The folders of what is set for all users, the one that counts first.
+/// The system-wide configuration folders, highest precedence first.
 fn shared_folders() -> Vec<PathBuf> {
     let folders = env::var_os("XDG_CONFIG_DIRS").filter(|folders| !folders.is_empty());
     let folders = folders.unwrap_or_else(|| "/etc/xdg".into());

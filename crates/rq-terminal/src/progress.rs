@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::terminal;
 
-/// The time between two lines for people where there is no terminal.
+/// The interval between progress lines when there is no terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The time between two lines for programs.
@@ -112,7 +112,7 @@ impl Drop for Progress {
     }
 }
 
-/// What is waited for: one line that changes on a terminal, a line for each change elsewhere.
+/// Shows what a command waits for: one updating line on a terminal, otherwise a line per change.
 #[derive(Debug)]
 pub struct Waiting {
     bar: ProgressBar,
@@ -152,7 +152,7 @@ impl Drop for Waiting {
 
 /// A reader whose progress is shown.
 pub struct Watched<R> {
-    /// What is read.
+    /// The underlying reader.
     pub reader: R,
     /// How far that is.
     pub progress: Progress,

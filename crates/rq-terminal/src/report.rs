@@ -1,4 +1,4 @@
-//! What a command found out, in the form that was asked for.
+//! Prints a command's result in the requested format.
 
 use std::fmt::Write as _;
 
@@ -41,7 +41,7 @@ pub fn versioned(data: Value) -> Value {
     }
 }
 
-/// What a command found out.
+/// A command's result.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// For programs.
@@ -119,7 +119,7 @@ impl Report {
     }
 }
 
-/// Finds what stands in an entry under names with points between; `None` in what is null.
+/// Looks up a dotted path in an entry; `None` if the path leads through a null.
 ///
 /// # Errors
 /// The names there are.

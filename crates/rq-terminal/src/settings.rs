@@ -1,4 +1,4 @@
-//! How to reach a cluster: flags, environment and profiles give the same settings, and one goes before the other.
+//! Merges the connection settings from flags, environment and profiles.
 
 use std::{
     env,
@@ -248,7 +248,7 @@ impl Settings {
     /// Reads the name of a host, with the scheme that `--tls` asks for.
     ///
     /// # Errors
-    /// It is no address, or has the other scheme.
+    /// The address is invalid, or its scheme contradicts `--tls`.
     pub fn address(&self, name: &str) -> Result<(Host, Option<Credentials>), Failure> {
         let Some(tls) = self.tls else { return Ok(Host::parse(name)?) };
         let scheme = if tls == Tls::Off { "http" } else { "https" };
@@ -260,7 +260,7 @@ impl Settings {
         Ok((host, credentials))
     }
 
-    /// The flag by which any server is believed, if one is given and `--tls=verify-full` is not.
+    /// The flag that disables certificate verification, unless `--tls=verify-full` overrides it.
     pub fn unchecked_by(&self) -> Option<&'static str> {
         match self.tls {
             Some(Tls::VerifyFull) => None,
@@ -269,10 +269,10 @@ impl Settings {
         }
     }
 
-    /// Gives the hosts, and the first credentials that stand in their URLs.
+    /// Returns the hosts, and the first credentials found in their URLs.
     ///
     /// # Errors
-    /// One is no address.
+    /// An address is invalid.
     pub fn addresses(&self) -> Result<(Vec<Host>, Option<Credentials>), Failure> {
         let mut hosts = Vec::new();
         let mut credentials = None;
@@ -361,7 +361,7 @@ fn read_password(path: &Path) -> Result<String, Failure> {
     let text = text.map_err(|error| {
         Failure::new(Exit::Usage, format!("the password in {}: {error}", path.display()))
     })?;
-    // Editors on Windows begin files with a mark.
+    // Windows editors write a byte-order mark.
     Ok(text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default().to_owned())
 }
 
@@ -386,7 +386,7 @@ fn ask_command(command: &str) -> Result<String, Failure> {
 /// Reads a length of time that is greater than zero.
 ///
 /// # Errors
-/// It is none.
+/// The text is not a duration.
 pub fn duration(text: &str) -> Result<Duration, String> {
     if let Some(days) = text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
         return duration(&format!("{}h", u64::from(days) * 24));

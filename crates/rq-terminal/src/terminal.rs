@@ -1,4 +1,4 @@
-//! What the tool says and asks: data on standard output, everything else on standard error.
+//! Prints output and prompts: data to standard output, everything else to standard error.
 
 use std::{
     borrow::Cow,
@@ -37,12 +37,12 @@ impl Consent {
     /// Asks whether a change is to be made, unless that was answered in advance.
     ///
     /// # Errors
-    /// It is not to be made, or there is nobody to ask.
+    /// The user declines, or there is no terminal to ask on.
     pub fn ask(&self, change: &str, danger: &Danger) -> Result<(), Failure> {
         let refused = |reason: String| Failure::new(Exit::Refused, reason);
         let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
         match danger {
-            // Whoever has typed a name has thought about it.
+            // `--confirm NAME` implies `--yes`.
             Danger::Moderate if self.yes || self.confirm.is_some() => Ok(()),
             Danger::Moderate if !can_ask => {
                 Err(refused(format!("{change}: not done without --yes")))
@@ -72,7 +72,7 @@ impl Consent {
 
 fn question(text: &str) -> Result<String, Failure> {
     let terminal = Term::stderr();
-    // Key by key, so that Ctrl-C is an answer also where it does not end the program.
+    // Read key by key, so that Ctrl-C cancels the prompt even where the signal is caught.
     let answer = terminal.write_str(&printable(text)).and_then(|()| terminal.read_line());
     answer.map(|answer| answer.trim().to_owned()).map_err(|error| {
         let message = match error.kind() {
@@ -86,7 +86,7 @@ fn question(text: &str) -> Result<String, Failure> {
 /// Asks for a password without showing it.
 ///
 /// # Errors
-/// There is nobody to ask.
+/// There is no terminal to ask on.
 pub fn ask_password(user: &str) -> Result<String, Failure> {
     let no_answer = || {
         let text = format!("there is no password for {user}: give --password-file or RQ_PASSWORD");
@@ -100,7 +100,7 @@ pub fn ask_password(user: &str) -> Result<String, Failure> {
     terminal.read_secure_line().map_err(|_| no_answer())
 }
 
-/// What the environment says of colours. `NO_COLOR` goes before `FORCE_COLOR`.
+/// Reads the colour choice from the environment. `NO_COLOR` overrides `FORCE_COLOR`.
 pub fn colours() -> ColorChoice {
     let value = |name| std::env::var_os(name).filter(|value| !value.is_empty());
     match (value("NO_COLOR"), value("FORCE_COLOR")) {
@@ -115,7 +115,7 @@ pub fn say_all_as_json() {
     SAYS_JSON.store(true, Ordering::Relaxed);
 }
 
-/// Says something that is no data.
+/// Prints a message to standard error.
 pub fn say(text: &str) {
     if SAYS_JSON.load(Ordering::Relaxed) {
         say_json(&json!({ "message": text }));
@@ -130,7 +130,7 @@ pub fn say_json(value: &Value) {
 }
 
 fn say_line(text: &str) {
-    // Nobody is left to tell if standard error is closed.
+    // A closed stream leaves nowhere to report the error.
     drop(writeln!(io::stderr(), "{}", printable(text)));
 }
 
@@ -142,7 +142,7 @@ pub fn warn(text: &str) {
 /// Empties the screen, for what is shown again and again.
 ///
 /// # Errors
-/// Standard output is no terminal.
+/// Standard output is not a terminal.
 pub fn clear() -> Result<(), Failure> {
     let screen = Term::stdout();
     if !screen.is_term() {
@@ -155,7 +155,7 @@ pub fn clear() -> Result<(), Failure> {
 /// Writes data to standard output.
 ///
 /// # Errors
-/// It cannot be written. A reader that has seen enough is no error.
+/// The write fails. A broken pipe is not an error.
 pub fn print(data: &[u8]) -> Result<(), Failure> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(data).and_then(|()| stdout.flush()) {
@@ -179,7 +179,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     let mut escaped = String::with_capacity(text.len() + 8);
     for c in text.chars() {
         if commands(c) {
-            // Also what JSON calls it.
+            // This is also a valid JSON escape.
             escaped.push_str(&format!("\\u{:04x}", u32::from(c)));
         } else {
             escaped.push(c);

@@ -32,7 +32,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The place of what follows this text.
+    /// The position just after this text.
     pub fn behind(text: &[u8]) -> Self {
         let line = text.split(|&byte| byte == b'\n');
         let last = text.rsplit(|&byte| byte == b'\n').next().unwrap_or_default();
@@ -64,7 +64,7 @@ pub fn decode(bytes: &[u8]) -> Result<&str, NotUtf8> {
     })
 }
 
-/// Passes over the byte-order mark of UTF-8. For what need not be UTF-8 behind it.
+/// Strips a UTF-8 byte-order mark. The remaining bytes need not be UTF-8.
 pub fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)
 }

@@ -13,7 +13,7 @@ use rq_terminal::{
 
 use crate::{Context, cli, command_line};
 
-/// What bodies are. Loads look at how they begin instead.
+/// The content type of all request bodies. Loads ignore it and detect the format from the first bytes.
 const JSON: &str = "application/json";
 
 /// `api`.

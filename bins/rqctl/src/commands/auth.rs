@@ -37,7 +37,7 @@ async fn permissions(client: &Client) -> Result<Vec<(&'static str, bool)>, Failu
             401 => false,
             405 => true,
             _ => {
-                // Says what it is, if that is no node.
+                // Prefer the response's own error, which is more specific.
                 answer.accept().await?;
                 let message = format!("{path} answers as no node does; permissions cannot be told");
                 return Err(Failure::new(Exit::Incompatible, message));
@@ -82,7 +82,7 @@ pub(super) async fn login(context: &Context) -> Result<(), Failure> {
     let options = settings.options(context.limits())?;
     let credentials = options.credentials.clone().ok_or_else(no_user)?;
     let (client, user) = (Client::new(options.clone())?, &credentials.user);
-    // What is granted to everybody is granted with a wrong password too.
+    // A wrong password still gets the anonymous permissions, so compare with those.
     let open = permissions(&Client::new(Options { credentials: None, ..options })?).await?;
     if permissions(&client).await? == open {
         let message = format!(

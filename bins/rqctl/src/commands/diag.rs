@@ -16,16 +16,16 @@ use crate::{
     target::Target,
 };
 
-/// What is asked of each member. None of it tells data of users.
+/// The paths requested from each member. None returns user data.
 const PATHS: [&str; 5] = ["/status", "/nodes?nonvoters&ver=2", "/readyz", "/leader", "/debug/vars"];
 
 /// How long each answer may take.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 
-/// What stands in the place of a secret.
+/// The placeholder for a redacted secret.
 const REMOVED: &str = "[removed]";
 
-/// Parts of the names of what is a secret.
+/// A value is redacted if its name contains one of these.
 const SECRETS: [&str; 6] = ["password", "passwd", "secret", "token", "credential", "access_key"];
 
 /// `diag bundle`.
@@ -92,7 +92,7 @@ async fn collect(client: &Client, member: &Member) -> Vec<Result<Value, String>>
     join_all(PATHS.iter().map(|path| ask(&client, path))).await
 }
 
-/// Asks for one thing. What is no JSON is kept as text, and a refusal says something as well.
+/// Requests one path. Keeps a non-JSON body as text, and keeps error responses too.
 async fn ask(client: &Client, path: &str) -> Result<Value, String> {
     let asking = async {
         let mut answer = client.send(Request::get(path)).await?;
@@ -118,7 +118,7 @@ fn clean(value: Value) -> Value {
             let entry = |(name, value): (String, Value)| {
                 let lower = name.to_lowercase();
                 let is_secret = SECRETS.iter().any(|secret| lower.contains(secret));
-                // Whether there is one may be known.
+                // Booleans and nulls only reveal whether a secret is set.
                 let may_stay = matches!(value, Value::Bool(_) | Value::Null);
                 let value = if is_secret && !may_stay { REMOVED.into() } else { clean(value) };
                 (name, value)

@@ -59,7 +59,7 @@ pub(super) async fn run(context: &Context, args: &cli::Health) -> Result<(), Fai
     Err(Failure::new(Exit::NotReady, format!("not ready: {}", unready.join(", "))))
 }
 
-/// Who leads and why it refuses writes, if it does: a node says that it is ready as soon as it serves reads.
+/// Returns the leader and its reason if it refuses writes. Readiness does not show this: it only covers reads.
 async fn refusal(client: &Client) -> Option<(String, String)> {
     let cluster = Cluster::list(client).await.ok()?;
     let leader = cluster.leader()?;
@@ -76,7 +76,7 @@ async fn ask(client: &Client, params: &Params, limit: Duration) -> Readiness {
     }
 }
 
-/// What a node checked last: if it is not ready, this failed.
+/// The node's last readiness check, which is the failed one if the node is not ready.
 fn last(answer: &Readiness) -> &str {
     answer.checks.last().map_or("it does not say why", String::as_str)
 }

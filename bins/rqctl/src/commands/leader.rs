@@ -1,4 +1,4 @@
-//! `leader`: who leads, and handing leadership over.
+//! `leader`: shows the leader and transfers leadership.
 
 use std::time::Instant;
 
@@ -93,7 +93,7 @@ fn request(target: Option<&str>) -> String {
     format!("POST {}?wait{target}", paths::LEADER)
 }
 
-/// What is sent before something is done to a member that must not lead then.
+/// The requests that move leadership away from a member before it is changed; empty if it is not the leader.
 pub(super) fn requests_to_leave(member: &Member) -> Vec<String> {
     member.is_leader().then(|| request(None)).into_iter().collect()
 }

@@ -1,6 +1,6 @@
 //! `manual`: the pages of `man/`, one a topic. `bins/rqctl/man` is a link to them, so that they are packaged, too.
 
-/// The pages, by the names one asks for. Their commands are tested as they stand.
+/// The pages by name. Tests run their commands verbatim.
 pub const PAGES: [(&str, &str); 18] = [
     ("clusters", include_str!("../../man/clusters.md")),
     ("recovery", include_str!("../../man/recovery.md")),

@@ -22,7 +22,7 @@ use crate::{
     cluster::{Cluster, Member, Votes},
 };
 
-/// How often a state that is waited for is looked at.
+/// The polling interval while waiting for a state.
 pub(super) const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a node may take to reach a state, unless a flag says otherwise.
@@ -39,7 +39,7 @@ pub(super) async fn run(context: &Context, command: &Node) -> Result<(), Failure
     let client = context.client()?;
     match command {
         Node::List => {
-            // What fits into the table, the cluster knows.
+            // The list of nodes has all the table's columns; only other formats need each member's status.
             let is_brief = matches!(context.common.output, Format::Table | Format::Name)
                 && context.common.fields.is_empty();
             let cluster = if is_brief {
@@ -148,7 +148,7 @@ async fn remove(
         context.say(&format!("node {leader} leads now"));
     }
     client.remove(name).await?;
-    // Who is removed may never hear of it.
+    // Ask the other nodes: the removed one may never learn of its removal.
     let others = cluster.others(name, client);
     if let Err(failure) = wait(context, &others, name, &[Wanted::Gone], REMOVAL_MAX).await {
         let message =
@@ -191,7 +191,7 @@ pub(super) async fn wait(
                 }
                 Err(failure) => missing = failure.message,
             }
-            // In a log the end is enough.
+            // Logs get only the final result.
             waiting.show("", &format!("waiting for node {name}: {missing}"));
             sleep(LOOK_INTERVAL).await;
         }
@@ -204,7 +204,7 @@ pub(super) async fn wait(
     Err(Failure::new(Exit::TimedOut, message))
 }
 
-/// What a member lacks to be in all of these states; `None` if it is.
+/// Says why a member is not yet in all of these states; `None` if it is.
 async fn lack(client: &Client, name: &str, states: &[Wanted]) -> Result<Option<String>, Failure> {
     let is_wanted = |state| states.contains(&state);
     let cluster = Cluster::list(client).await?;
@@ -224,7 +224,7 @@ async fn lack(client: &Client, name: &str, states: &[Wanted]) -> Result<Option<S
     if states == [Wanted::Replica] {
         return Ok(None);
     }
-    // Under the name of a voter there may be a newcomer that takes its place. It says itself when it is ready.
+    // Ask the node itself: a replacement under a voter's name may not be ready yet.
     let params = Params { sync: is_wanted(Wanted::CaughtUp), ..Params::default() };
     let answer = client.ready(&params).await?;
     let last = answer.checks.last().map_or("it does not say why", String::as_str);

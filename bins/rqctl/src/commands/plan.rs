@@ -29,7 +29,7 @@ use crate::{
 /// The rows of a table in the copy and in the cluster; `None` where it is missing, and within that where they cannot be counted.
 type Both = (Option<Option<u64>>, Option<Option<u64>>);
 
-/// What the copy and the cluster define; `None` where it is missing.
+/// An object's definition in the backup and in the cluster; `None` where it is missing.
 type Sides = (Option<String>, Option<String>);
 
 /// Definitions by type and name.
@@ -156,7 +156,7 @@ fn differing(copy: Vec<Definition>, cluster: Vec<Definition>) -> Definitions {
     all
 }
 
-/// Shows what becomes of a definition. That tables come and go is said with their rows.
+/// Describes the change to a definition. Added and removed tables are listed with their row counts instead.
 fn changed(((kind, name), (copy, cluster)): (&(String, String), &Sides)) -> Option<Vec<String>> {
     let effect = match (copy, cluster) {
         (Some(_), Some(_)) => "another one",

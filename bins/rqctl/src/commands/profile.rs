@@ -16,7 +16,7 @@ use crate::{Context, cli::Profile, command_line};
 /// `profile`.
 pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
     let known = Profiles::load()?;
-    // Those for all users are changed by whoever keeps the machine.
+    // Edit only the user's own profiles: system-wide ones belong to the administrator.
     let old = Profiles::own()?;
     let mut own = old.clone();
     let (name, change, done) = match command {
@@ -93,7 +93,7 @@ fn undo(old: &Profiles, new: &Profiles, name: &str) -> String {
     let (before, after) = (old.profiles.get(name), new.profiles.get(name));
     let mut lines = Vec::new();
     if before != after {
-        // Setting it again would keep what was added.
+        // Remove it first: `set` alone would keep the added settings.
         lines.extend(after.map(|_| line("remove", name)));
         lines.extend(
             before.map(|settings| {

@@ -93,7 +93,7 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
     let name = |directory: &DataDirectory| directory.path.display().to_string();
     context.print(&Report {
         data: data.collect(),
-        // For scripts: the one to go on with.
+        // For scripts: the directory to recover from.
         names: best.iter().map(|best| name(best)).collect(),
         text,
     })?;
@@ -104,7 +104,7 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
 fn majority(best: &DataDirectory, directories: &[DataDirectory]) -> Option<(usize, usize)> {
     let own = best.held.as_ref().ok()?;
     let voters: Vec<_> = own.members.iter().filter(|member| member.is_voter).collect();
-    // A directory that its node had before this one may lack what the node has acknowledged since.
+    // Match the incarnation too: a node's earlier directory may lack writes it has acknowledged since.
     let is_of = |held: &Held, member: &Listed| {
         held.cluster == own.cluster
             && held.node == member.id
@@ -148,7 +148,7 @@ fn row(directory: &DataDirectory, is_best: bool) -> Vec<String> {
 /// The directory that holds most, by term and index as in an election; among equals a voter's.
 ///
 /// # Errors
-/// There is none, they are not of one cluster, or the node of one still runs: it may hold more.
+/// No directory is usable, they belong to different clusters, or one is in use and may hold newer data.
 fn best(directories: &[DataDirectory]) -> Result<&DataDirectory, Failure> {
     let in_use = |directory: &DataDirectory| directory.held.as_ref().ok()?.in_use.clone();
     if let Some(in_use) = directories.iter().find_map(in_use) {
@@ -176,7 +176,7 @@ fn best(directories: &[DataDirectory]) -> Result<&DataDirectory, Failure> {
         return Err(Failure::new(Exit::Refused, message));
     }
     let votes = |held: &Held| held.own().is_some_and(|own| own.is_voter);
-    // Among equals the first.
+    // On a tie, choose the first.
     let best = usable().rev().max_by_key(|(_, held)| (held.last, votes(held)));
     best.map(|(directory, _)| directory).ok_or_else(|| {
         Failure::new(Exit::NotFound, "no cluster can be recovered from what was named")
@@ -279,7 +279,7 @@ fn warning(held: &Held, others: &[&Listed]) -> String {
     )
 }
 
-/// What is to be typed next.
+/// The commands that the operator should run next.
 fn next_steps(directory: &Path, own: &Listed, others: &[&Listed]) -> Vec<String> {
     let http = |member: &Listed| {
         let (_, address) = member.api_url.split_once("://").unwrap_or_default();

@@ -49,7 +49,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     run_text(context, &client, source, None).await
 }
 
-/// Refuses `--to` for a source that is no archive.
+/// Refuses `--to` for a source that is not an archive.
 pub(super) fn refuse_file(from: &RestoreFrom) -> Result<(), Failure> {
     let message =
         || format!("--to needs an archive, and there is none at {}", from.source.display());
@@ -182,7 +182,7 @@ async fn run_text(
     let received = unless_stopped(running, rest).await?;
     for result in received.results {
         if let StatementResult::Error { message, .. } = result {
-            // Who names the line has undone the rest.
+            // An error with a line number means that the server rolled back.
             let stands = if message.starts_with("line ") {
                 "Nothing was changed"
             } else {

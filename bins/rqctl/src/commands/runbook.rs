@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::Context;
 
-/// The texts, by the names one asks for. They are tested as they stand.
+/// The runbooks by name. Tests run them verbatim.
 pub const RUNBOOKS: [(&str, &str); 13] = [
     ("lost-node", include_str!("../../runbooks/lost-node.md")),
     ("lost-quorum", include_str!("../../runbooks/lost-quorum.md")),

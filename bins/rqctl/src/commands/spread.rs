@@ -1,4 +1,4 @@
-//! Whether each node has what was just changed.
+//! Checks whether each node has applied a change.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::{
 /// How long the members may take to have it, once the leader has it.
 const SPREAD_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// How often it is looked whether they have it.
+/// How often the nodes are polled.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Who has it, and who does not say.
+/// The nodes that have applied a change, and those that do not answer.
 pub(super) struct Spread {
     /// `None` if the user may not ask.
     pub(super) have: Option<Vec<String>>,

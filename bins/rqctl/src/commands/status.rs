@@ -31,7 +31,7 @@ pub(super) async fn run(context: &Context, args: &Status) -> Result<(), Failure>
         return show(context, &client).await;
     }
     loop {
-        // Drawn at once, so that the screen is not empty while the members are asked.
+        // Fetch before clearing, so that the screen is not blank while the members answer.
         let (looked, now) = (look(&client).await, Timestamp::now());
         terminal::clear()?;
         context.say(&format!("{now:.0}, every {} s; Ctrl-C ends it\n", WATCH_INTERVAL.as_secs()));
@@ -52,7 +52,7 @@ async fn look(client: &Client) -> Result<(Cluster, Vec<Problem>), Failure> {
     Ok((cluster, problems))
 }
 
-/// Shows it once. Fails if nobody leads, after it has said what is known.
+/// Prints the status once, then fails if there is no leader.
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     let (cluster, problems) = look(client).await?;
     if cluster.leader().is_none()
@@ -67,7 +67,7 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     }
 }
 
-/// What a node says that was removed from its cluster, if the one that answers was. It knows nothing of the others.
+/// Returns an error if the answering node was removed from its cluster, as it cannot report on the others.
 async fn removal(client: &Client) -> Option<Failure> {
     let impairments = client.status("store.impairments").await.ok()?;
     let mut said = impairments.as_array()?.iter().filter_map(Value::as_str);
@@ -112,7 +112,7 @@ fn report(cluster: &Cluster, problems: &[Problem]) -> Report {
 }
 
 fn archive_line(archive: &ArchiveState) -> String {
-    // Under load something is always on its way.
+    // Ignore a short lag, which is normal under load.
     let behind =
         archive.behind_since.filter(|since| Timestamp::now().duration_since(*since).as_secs() >= 2);
     let state =
@@ -181,7 +181,7 @@ fn row(cluster: &Cluster, member: &Member) -> Vec<String> {
     row
 }
 
-/// Gives a time like `1h2m3.4s` without the part of a second, which nobody wants to know.
+/// Drops the fractional seconds from a duration like `1h2m3.4s`.
 fn whole_seconds(time: &str) -> String {
     match time.split_once('.') {
         _ if time.ends_with("ms") || time.ends_with("µs") => "0s".to_owned(),

@@ -17,12 +17,12 @@ use crate::{
     problems::Problem,
 };
 
-/// What to do about a certificate that ends.
+/// The advice for an expiring certificate.
 const RENEWAL: &str = "put a new one in its place: rqctl runbook certificates";
 
 const SECONDS_OF_DAY: i64 = 24 * 60 * 60;
 
-/// What one host shows.
+/// The result of inspecting one host's certificate.
 struct Shown {
     /// The name of its node, if that is known.
     node: String,
@@ -33,8 +33,8 @@ struct Shown {
     trouble: Option<String>,
 }
 
-/// `tls show`. Members are asked one by one; if nobody can be asked for them, the hosts that were named are looked at: an
-/// expired certificate is a reason for that.
+/// `tls show`. Inspects each member. If the members cannot be listed, for example because a certificate has expired,
+/// inspects the configured hosts.
 pub(super) async fn show(context: &Context, min_days: u32) -> Result<(), Failure> {
     let client = context.client()?;
     let mut hosts: Vec<(String, Result<Host, String>)> = Vec::new();
@@ -66,7 +66,7 @@ pub(super) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem>
     let shown = join_all(shown).await.into_iter().flatten();
     let now = Timestamp::now().as_second();
     let ending = shown.filter_map(|shown| ending(std::slice::from_ref(&shown), now, EXPIRY_DAYS));
-    // This client never sees the one for other nodes.
+    // This client never sees the internode certificate, so take its expiry from the status.
     let internode = cluster.members.iter().filter_map(|member| {
         let until = member.state.as_ref().ok()?.internode_until?;
         let when = when(days_until(until.as_second(), now), EXPIRY_DAYS)?;
@@ -186,7 +186,7 @@ fn ending(shown: &[Shown], now: i64, min_days: u32) -> Option<String> {
 /// Whether all is as it should be.
 ///
 /// # Errors
-/// A certificate has expired or ends soon, or is not believed; or there is none.
+/// A certificate has expired, expires soon or is not trusted, or no host presents one.
 fn judge(shown: &[Shown], now: i64, min_days: u32) -> Result<(), Failure> {
     if first_to_end(shown).is_none() {
         let message = "no certificate was shown: name hosts with https://";

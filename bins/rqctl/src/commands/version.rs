@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::Context;
 
-/// `version`. That no node answers is no failure.
+/// `version`. Succeeds even if no node answers.
 pub(super) async fn show(context: &Context) -> Result<(), Failure> {
     let own = env!("CARGO_PKG_VERSION");
     let client = context.client()?.with_silence_limit(context.common.connect_timeout);

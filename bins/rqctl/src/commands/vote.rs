@@ -1,4 +1,4 @@
-//! `node promote` and `node demote`: who votes.
+//! `node promote` and `node demote`: change whether a member votes.
 
 use std::time::Duration;
 
@@ -74,7 +74,7 @@ pub(super) async fn demote(context: &Context, client: &Client, name: &str) -> Re
     set(context, client, name, false).await
 }
 
-/// What changes it.
+/// The request that promotes or demotes a member.
 fn request(name: &str, votes: bool) -> String {
     let path = if votes { paths::PROMOTE } else { paths::DEMOTE };
     format!("POST {path} {}", json!({ "id": name }))

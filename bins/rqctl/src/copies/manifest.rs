@@ -9,10 +9,10 @@ use crate::cli::CopyFormat;
 /// The latest version that this program reads.
 const VERSION: u64 = 2;
 
-/// What a checked copy is. Later versions may add keys.
+/// Describes a verified backup. Later versions may add keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Manifest {
-    /// What must be known to read it: 1, or 2 if the copy is packed with zstd.
+    /// The format version: 1, or 2 if the backup is compressed with zstd.
     pub(crate) version: u64,
     /// When copying began.
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
@@ -25,7 +25,7 @@ pub(crate) struct Manifest {
     pub(crate) bytes: u64,
     /// The SHA-256 of the file in hexadecimal.
     pub(crate) sha256: String,
-    /// What it is, once it is unpacked.
+    /// Its format after decompression.
     pub(crate) form: CopyFormat,
     /// How it is packed.
     pub(crate) compression: Compression,
@@ -54,7 +54,7 @@ impl Compression {
             .unwrap_or(Self::None)
     }
 
-    /// What names of such files end in.
+    /// The file name suffix.
     pub(crate) fn ending(self) -> &'static str {
         match self {
             Self::None => "",

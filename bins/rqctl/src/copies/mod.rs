@@ -20,7 +20,7 @@ pub(crate) use self::{
     place::{File, Folder, is_folder, replace, unreadable},
 };
 
-/// What the name of a manifest has behind that of its copy.
+/// Appended to a backup's name to name its manifest.
 const ENDING: &str = ".manifest.json";
 
 /// How the names of copies without a manifest end, before what says how they are packed.
@@ -29,7 +29,7 @@ const KNOWN_ENDINGS: &[&str] = &[".sqlite", ".sqlite3", ".db", ".sql"];
 /// Manifests that are read at once.
 pub(crate) const READS_AT_ONCE: usize = 16;
 
-/// What is known of a copy.
+/// A backup and its metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct Copy {
     /// Its name with that of its folder, as other commands take it.
@@ -38,7 +38,7 @@ pub(crate) struct Copy {
     pub(crate) bytes: u64,
     /// When the file was written.
     pub(crate) modified: Timestamp,
-    /// What its manifest says, or why there is nothing to rely on.
+    /// Its manifest, or why it has no reliable one.
     pub(crate) manifest: Result<Manifest, Doubt>,
 }
 
@@ -71,7 +71,7 @@ impl Copy {
 
     /// When the database was as it is in there, as far as that is known.
     pub(crate) fn time(&self) -> Timestamp {
-        // Whoever copies a file gives it another date, but seldom another name.
+        // Prefer the time in the name: copying a file changes its modification time.
         let unsaid = || time_in_name(&self.path).unwrap_or(self.modified);
         self.manifest.as_ref().map_or_else(|_| unsaid(), |manifest| manifest.time)
     }
@@ -89,7 +89,7 @@ impl Copy {
         }
     }
 
-    /// What is known of it, for programs.
+    /// Its details as JSON.
     pub(crate) fn data(&self) -> Value {
         json!({
             "path": self.path,
@@ -132,14 +132,14 @@ pub(crate) async fn remove_manifest(path: &Path) -> Result<(), Failure> {
     File::of(path)?.beside(ENDING)?.remove().await
 }
 
-/// Removes a copy, then its manifest: a copy without one would be taken for somebody else's.
+/// Removes a backup, then its manifest. A backup left without one would look as if another tool had made it.
 ///
 /// # Errors
 /// It is there still.
 pub(crate) async fn remove(copy: &Copy) -> Result<(), Failure> {
     let path = Path::new(&copy.path);
     File::of(path)?.remove().await?;
-    // A note that stays says nothing without the manifest.
+    // Ignore errors: a leftover verification record has no effect without the manifest.
     drop(copy.set_verified(false).await);
     remove_manifest(path).await
 }
@@ -189,7 +189,7 @@ fn is_named_as_copy(name: &str) -> bool {
 /// Gives the copy that a path stands for: itself, or the newest in a folder, one with all tables if there is any.
 ///
 /// # Errors
-/// There is none in the folder.
+/// The folder has no backup.
 pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
     resolve_at(path, None).await
 }
@@ -197,7 +197,7 @@ pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
 /// As [`resolve`], with the newest copy that is not younger than `at`.
 ///
 /// # Errors
-/// There is none, or no folder was named to choose from.
+/// No backup matches, or `at` is given and the path is not a folder.
 pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, Failure> {
     let at = match at.unwrap_or_default() {
         At::Latest => None,

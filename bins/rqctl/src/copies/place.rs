@@ -1,4 +1,4 @@
-//! Files and folders of this machine or of a cloud, as far as copies need them.
+//! The file operations that backups need, locally or in a cloud.
 
 use std::{
     fmt, fs,
@@ -34,7 +34,7 @@ impl File {
         })
     }
 
-    /// The file whose name has something behind this one's.
+    /// The file with `ending` appended to this one's name.
     ///
     /// # Errors
     /// None can be named so.
@@ -144,7 +144,7 @@ impl fmt::Display for File {
     }
 }
 
-/// Takes a small file, and refuses what is none.
+/// Buffers a small file, and fails if it is too large.
 struct Small(Vec<u8>);
 
 impl Write for Small {
@@ -252,7 +252,7 @@ fn entries(folder: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        // Ours have names of text. A file may be gone before it is looked at.
+        // Skip names that are not UTF-8, and files deleted since the listing.
         let (Ok(name), Ok(data)) = (entry.file_name().into_string(), fs::metadata(entry.path()))
         else {
             continue;
@@ -264,7 +264,7 @@ fn entries(folder: &Path) -> io::Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// A time that cannot be told is long ago.
+/// Converts a file time; an unknown one becomes the Unix epoch.
 fn timestamp(time: io::Result<SystemTime>) -> Timestamp {
     time.ok().and_then(|time| time.try_into().ok()).unwrap_or(Timestamp::UNIX_EPOCH)
 }

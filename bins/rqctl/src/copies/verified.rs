@@ -9,7 +9,7 @@ use rq_terminal::failure::Failure;
 
 use super::{Copy, File, now, whole_seconds};
 
-/// What the name of the file has behind that of its copy.
+/// Appended to a backup's name to name this file.
 pub(super) const ENDING: &str = ".verified";
 
 impl Copy {
@@ -24,7 +24,7 @@ impl Copy {
         String::from_utf8_lossy(&line).strip_prefix(sha256)?.trim().parse().ok()
     }
 
-    /// Records that it is sound now, or forgets that it was. Nothing is put beside somebody else's copy.
+    /// Records or clears a successful verification. Does nothing for a backup without a valid manifest.
     ///
     /// # Errors
     /// The place cannot be written.

@@ -1,7 +1,6 @@
 //! Parses addresses of the form `host:port` by Go's rules.
 //!
-//! Names are not resolved here: an advertised address is resolved by whoever dials it, at each
-//! dial, and an address to bind when it is bound.
+//! Names are not resolved here: an advertised address is resolved at each dial, and a listen address when it is bound.
 
 use std::{
     fmt,
@@ -68,8 +67,7 @@ impl HostPort {
             || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
     }
 
-    /// Says whether the host is the address that stands for every interface, which nobody can
-    /// dial. The empty host is not meant.
+    /// Whether the host is a wildcard address like `0.0.0.0`, which cannot be dialled. False for an empty host.
     pub(crate) fn is_unspecified(&self) -> bool {
         self.host.parse::<IpAddr>().is_ok_and(|ip| {
             [IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::UNSPECIFIED)]

@@ -7,7 +7,7 @@ use rq_archive::{Archive, At, Settings};
 use super::{Problem, length_or_never};
 use crate::cli::Cli;
 
-/// What this node has to do with archives.
+/// The node's archive settings.
 #[derive(Clone, Debug)]
 pub struct ArchiveConfig {
     /// The one it writes while it leads.

@@ -38,7 +38,7 @@ pub enum Forming {
     },
     /// As [`Self::Together`], with nodes that are looked up.
     Discovered {
-        /// Whom to ask.
+        /// The discovery mechanism.
         mode: Mode,
         /// The prefix of the key in a store.
         key: String,
@@ -54,13 +54,13 @@ pub enum Forming {
 /// In whose name this node joins and leaves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinAs {
-    /// A user of the credentials file; `None` is nobody.
+    /// A user of the credentials file; `None` is anonymous.
     pub username: Option<String>,
     /// The file that holds the user's password; needed if the credentials file holds only its hash.
     pub password_file: Option<PathBuf>,
 }
 
-/// What this node is to its cluster.
+/// The node's cluster settings.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct ClusterConfig {
@@ -175,7 +175,7 @@ fn forming(cli: &Cli) -> Result<Forming, Problem> {
             key: flags.disco_key.clone(),
             config: flags.disco_config.clone(),
             expect: match usize::try_from(flags.bootstrap_expect) {
-                // Who writes the key first founds the cluster alone.
+                // The first node to write the key bootstraps the cluster alone.
                 _ if is_store => usize::from(!flags.raft_non_voter.0),
                 expect => expect.unwrap_or_default(),
             },

@@ -17,8 +17,7 @@ const SHARE_MIN: u64 = 1 << 20;
 /// The least memory for values: less would also count what SQLite holds besides them.
 const VALUES_MIN: u64 = 64 << 20;
 
-/// How much the node takes on. `None` is no limit; what happens beyond each limit stands in the
-/// help of its flag.
+/// The node's resource limits; `None` means unlimited. Each flag's help says what happens at its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The most bytes of a request's line and headers; at least 8192.

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-/// A limit of this much and more is none: version 1 of control groups says so with a number near the largest.
+/// Limits from this value up mean "unlimited", which cgroups v1 reports as a number near the maximum.
 const UNLIMITED: u64 = 1 << 60;
 
 /// Finds out the bytes of memory there are for this process; `None` where the system does not tell.
@@ -14,7 +14,7 @@ pub(crate) fn available() -> Option<u64> {
     groups.chain(machine).min()
 }
 
-/// What a machine has, by `/proc/meminfo`.
+/// Parses the machine's total memory from `/proc/meminfo`.
 fn total(text: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;

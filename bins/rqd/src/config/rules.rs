@@ -102,7 +102,7 @@ pub(crate) fn addresses(cli: &Cli) -> Result<Addresses, Problem> {
     Ok(Addresses { http_bind, http_advertised, raft_bind, raft_advertised })
 }
 
-/// What contradicts itself about bootstrapping and joining.
+/// Rejects contradictory bootstrap and join flags.
 pub(crate) fn cluster_formation(cli: &Cli, addresses: &Addresses) -> Result<(), Problem> {
     let flags = &cli.cluster;
     if flags.bootstrap_expect > 0 && flags.raft_non_voter.0 {
@@ -139,7 +139,7 @@ pub(crate) fn change_capture(cli: &Cli) -> Result<(), Problem> {
     Ok(())
 }
 
-/// What contradicts itself about the collector of metrics.
+/// Rejects contradictory OTLP flags.
 pub(crate) fn otlp(cli: &Cli) -> Result<(), Problem> {
     let flags = &cli.otlp;
     let tls_options = flags.otlp_no_verify.0

@@ -9,7 +9,7 @@ use crate::{cli::RaftFlags, config::Problem, goflag::GoDuration};
 
 const MILLISECOND: i64 = 1_000_000;
 
-/// What a zero on the command line stands for.
+/// The defaults that apply when a flag is zero.
 const HEARTBEAT: GoDuration = GoDuration::from_nanoseconds(1_000 * MILLISECOND);
 const ELECTION: GoDuration = GoDuration::from_nanoseconds(1_000 * MILLISECOND);
 const LEASE: GoDuration = GoDuration::from_nanoseconds(500 * MILLISECOND);
@@ -23,7 +23,7 @@ const COMMIT_MIN: GoDuration = GoDuration::from_nanoseconds(MILLISECOND);
 /// Timeouts that keep a leader in office, as the operator stated them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaftTiming {
-    /// How long a follower waits for a word of the leader.
+    /// How long a follower waits for a message from the leader.
     pub heartbeat_timeout: Duration,
     /// How long a candidate waits for votes; not shorter than the heartbeat timeout.
     pub election_timeout: Duration,

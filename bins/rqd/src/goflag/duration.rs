@@ -80,7 +80,7 @@ fn part(text: &str) -> Result<(i128, &str), &'static str> {
     };
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| SYNTAX)? };
     let mut nanoseconds = i128::from(whole) * i128::from(unit);
-    // Digits behind the fifteenth are below a nanosecond in every unit.
+    // Digits after the fifteenth are below a nanosecond in every unit.
     let fraction = &fraction[..fraction.len().min(15)];
     if !fraction.is_empty() {
         let numerator: i128 = fraction.parse().map_err(|_| SYNTAX)?;

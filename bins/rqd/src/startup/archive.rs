@@ -83,7 +83,7 @@ impl Database for Source {
     }
 
     fn wait_archived(&self, index: u64, patience: Duration) -> bool {
-        // As a task, which simply ends with the runtime: a timer that outlives that panics.
+        // Spawn a task, which ends with the runtime: a timer that outlives the runtime panics.
         let node = self.node.clone();
         let waiting = self.runtime.spawn(async move { node.wait_archived(index, patience).await });
         self.runtime.block_on(waiting).unwrap_or(false)

@@ -87,7 +87,7 @@ impl Database for Source {
 
     async fn copy(&self, path: &Path, vacuum: bool) -> Result<(), Box<dyn Error + Send + Sync>> {
         let form = if vacuum { CopyForm::Vacuumed } else { CopyForm::Wal };
-        // What is applied here is enough: so is the last change.
+        // A local copy is enough: the index of the last change is local too.
         let copy = self.0.copy_database(form, true, Duration::ZERO).await?;
         Ok(fs::rename(copy.path(), path)?)
     }

@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 
 use crate::config::Config;
 
-/// How often it is looked who leads, and whether the node stops.
+/// How often to check for a change of leader or a shutdown.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// How long the leader may take to say what it has delivered.
@@ -112,7 +112,7 @@ fn show(slot: &NodeSlot, sender: &Arc<Sender>, node: &Node, waiting: &Arc<Atomic
     });
 }
 
-/// What the thread works with.
+/// The state of the sending thread.
 struct Push {
     node: Node,
     sender: Arc<Sender>,

@@ -29,7 +29,7 @@ const LEAVE_INTERVAL: Duration = Duration::from_millis(250);
 const LEAVE_TIME: Duration = Duration::from_secs(5);
 /// How long leaving may take altogether; what stopping may take beyond its usual time.
 pub(crate) const LEAVING_TIME: Duration = Duration::from_secs(9);
-/// How long a node may take to answer before its address is looked at for HTTP.
+/// How long to wait for a node before probing its address for HTTP.
 const ANSWER_TIME: Duration = Duration::from_secs(1);
 /// The largest password file that is read, in bytes.
 const PASSWORD_BYTES_MAX: usize = 64 * 1024;
@@ -42,7 +42,7 @@ pub(crate) struct Internode {
     pub(crate) tls: Option<Arc<ServerTls>>,
 }
 
-/// Opens the internode port. Who calls before the store is open is told to come back.
+/// Opens the internode port. Until the store is open, callers are told to retry.
 ///
 /// # Errors
 /// A sentence that says what of files and address is wrong.
@@ -109,7 +109,7 @@ fn open_tls(files: &InternodeTls) -> Result<TcpTls, String> {
     Ok(TcpTls { server: Arc::new(server), client: Arc::new(client) })
 }
 
-/// Has the node come to its cluster, while the API answers already. `source` knows the others if they are looked up.
+/// Joins or forms the cluster while the API is already serving. `source` discovers the peers, if configured.
 ///
 /// # Errors
 /// A sentence for the operator; also if a signal came first.
@@ -129,14 +129,14 @@ pub(crate) async fn form(
             Finder::new(source, config, node, expect)
         };
         node.form(&formation(forming_as, credentials, finder)).await?;
-        // Whether or not: a node that waits for its peers is available for what needs no leader.
+        // Go on after a timeout too: the node can serve requests that need no leader.
         drop(timeout(FIRST_LEADER_PATIENCE, node.leader_known()).await);
         Ok(())
     };
     let formed = tokio::select! {
         formed = forming => formed,
         () = signals.first() => match forming_as {
-            // It waits for nothing.
+            // A removed node has no cluster to wait for.
             _ if node.removed_at_ms().is_some() => return Ok(()),
             Forming::Alone => return Ok(()),
             // A member waits for the others, as it does without these flags.
@@ -198,7 +198,7 @@ fn formation(
     }
 }
 
-/// Gives what the node presents to the others in its own name. A user nobody knows is nobody, as upstream has it.
+/// Returns the credentials that this node presents to others. An unknown user means anonymous, as in rqlite.
 ///
 /// # Errors
 /// The password cannot be known, or not be read.

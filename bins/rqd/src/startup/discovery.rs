@@ -100,7 +100,7 @@ impl Finder {
         Self { source, own, node: NodeInside(node.clone()), expect, warning: Once::new() }
     }
 
-    /// How many found a cluster together. Who has claimed the key founds one alone.
+    /// How many nodes bootstrap a cluster together. A node that has claimed the key does so alone.
     pub(super) fn expect(&self) -> usize {
         if matches!(*self.source, Source::Key(_)) { 0 } else { self.expect }
     }

@@ -31,7 +31,7 @@ pub(super) fn load(config: &Config) -> Result<(), String> {
         gather(path, &directory)?;
     }
     let names = rq_node::use_extensions(&directory, &kept).map_err(|error| {
-        // Such a program can use the system's C library only if that is of the version it has inside.
+        // A static binary can load the system's C library only if it matches the linked version.
         let advice = if cfg!(target_feature = "crt-static") {
             ". This rqd has a C library inside, with which many extensions cannot work: build one on this system, without \
              +crt-static"
@@ -46,7 +46,7 @@ pub(super) fn load(config: &Config) -> Result<(), String> {
     Ok(())
 }
 
-/// Copies what is in a directory, an archive, or a file. Of two files of the same name the last one stays.
+/// Copies the files of a directory or an archive, or a single file. A later file replaces one with the same name.
 fn gather(path: &Path, directory: &Path) -> Result<(), String> {
     let failed = |error: io::Error| format!("{}: {error}", path.display());
     if path.is_dir() {

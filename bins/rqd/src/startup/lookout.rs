@@ -11,7 +11,7 @@ use std::{io, thread, time::Duration};
 
 use tokio::runtime::Handle;
 
-/// How often the threads are looked at, and with that the longest time nobody listens.
+/// How often the threads are checked. This bounds how long sockets and timers go unpolled.
 const INTERVAL: Duration = Duration::from_millis(10);
 
 /// Begins to look at the threads of a runtime, for as long as the process lives.
@@ -36,7 +36,7 @@ fn is_held_up(runtime: &Handle, seen: &mut [u64]) -> bool {
     let metrics = runtime.metrics();
     let mut held_up = false;
     for (worker, before) in seen.iter_mut().enumerate() {
-        // Grows by one when a thread pauses, and by one when it goes on: even while it is at work.
+        // The count goes up on each park and unpark, so an even number means that the thread is running.
         let now = metrics.worker_park_unpark_count(worker);
         held_up |= now == *before && now.is_multiple_of(2);
         *before = now;

@@ -22,7 +22,7 @@ pub(super) struct Running {
 }
 
 impl Running {
-    /// Starts it, if the operator wants it. Nobody waits for the collector.
+    /// Starts the exporter if it is configured. Does not wait for the collector.
     ///
     /// # Errors
     /// A sentence that says what is wrong with the certificates.

@@ -14,7 +14,7 @@ pub(super) const API_VERSION: &str = "v10.2.7";
 
 /// The most bytes of one write: its entry must stay below what the log takes.
 const WRITE_BYTES_MAX: usize = 512 << 20;
-/// What a write may have however small bodies must be.
+/// The lower bound of the write size limit, however small the body limit is.
 const WRITE_BYTES_LEAST: usize = 16 << 20;
 /// Members call each other several times a second; a connection that failed is tried again within a third of one.
 const LISTEN_BEFORE_FOUNDING: Duration = Duration::from_millis(600);
@@ -122,7 +122,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
             parameters_max: rq_http::Limits::default().parameters_max,
             request_bytes_max: match saturated(limits.body_bytes) {
                 0 => WRITE_BYTES_MAX,
-                // Decoded, short values take more than in a body.
+                // Short values take more space decoded than in the body.
                 bytes => bytes.saturating_mul(2).clamp(WRITE_BYTES_LEAST, WRITE_BYTES_MAX),
             },
             result_rows_max: limits.result_rows.unwrap_or(u64::MAX),

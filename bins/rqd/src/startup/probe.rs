@@ -21,7 +21,7 @@ const PROBE_TIME: Duration = Duration::from_secs(2);
 /// How every answer of HTTP/1 begins, whatever it says.
 const ANSWER_BEGINS: &[u8] = b"HTTP/";
 
-/// Finds the first of the addresses at which HTTP or HTTPS is answered; all are looked at at the same time.
+/// Finds the first address that answers HTTP or HTTPS. Probes all of them concurrently.
 pub(crate) async fn find_http(addresses: &[String]) -> Option<&str> {
     let looks = addresses.iter().map(|address| async move {
         (answers_http(address).await || answers_https(address).await).then_some(address.as_str())
@@ -35,7 +35,7 @@ async fn answers_http(address: &str) -> bool {
 }
 
 async fn answers_https(address: &str) -> bool {
-    // Whoever it is, nothing is sent that would need a proof of who.
+    // Skip certificate verification: the probe sends nothing confidential.
     let options = ClientTlsOptions { pair: None, servers: ServerCertificates::Unverified };
     let Ok(tls) = ClientTls::open(options) else { return false };
     let Some(parts) = HostPort::parse(address) else { return false };

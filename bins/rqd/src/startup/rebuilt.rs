@@ -14,7 +14,7 @@ use std::{
 
 use crate::config::Forming;
 
-/// What of the data directory is set aside. As long as the last part stands in its old place, this is not finished.
+/// The parts of the data directory to move aside. The move is unfinished while the last one is still in place.
 const PARTS: [&str; 5] = ["db.sqlite-shm", "db.sqlite-wal", "db.sqlite", "raft", IDENTITY];
 const IDENTITY: &str = "node.json";
 /// The time between two attempts to join, for a node that would found a cluster together with others otherwise.
@@ -54,10 +54,10 @@ impl SetAside {
         File::open(&self.directory)?.sync_all()
     }
 
-    /// How the node comes to its cluster: as told, but it founds none while there is data that was set aside.
+    /// How the node finds its cluster: as configured, except that it never bootstraps one while set-aside data exists.
     ///
     /// # Errors
-    /// It was not told where other members are.
+    /// The configuration names no other members.
     pub(super) fn forming(&self, told: &Forming) -> Result<Forming, String> {
         if !self.exists() {
             return Ok(told.clone());

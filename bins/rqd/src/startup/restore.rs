@@ -94,7 +94,7 @@ pub(super) async fn from_archive(
 /// Downloads the backup, unless something was made in the database of this node.
 ///
 /// # Errors
-/// It cannot be had, or is no database.
+/// The backup cannot be fetched or is not a database.
 pub(super) async fn fetch(
     config: Option<RestoreConfig>,
     node: &Node,
@@ -143,7 +143,7 @@ impl Restore {
             Ok(true) => {
                 tracing::info!("auto-restore: the backup is in place");
                 if let Some(catalog) = self.continues {
-                    // This fails if the former cluster still writes. The archive says then whose it is, and what to do.
+                    // This fails if the former cluster still writes. The archive then reports its owner and what to do.
                     drop(tokio::task::spawn_blocking(move || catalog.release()).await);
                 }
             }

@@ -1,7 +1,7 @@
 //! Handles the signals that stop the node, and guarantees that it does stop.
 //!
-//! SIGHUP has two meanings. When a terminal closes, it ends the node, as any program. A node without a terminal is told
-//! by it to read its files again, which it does by itself anyway.
+//! SIGHUP stops a node whose terminal closes. Without a terminal it means "reload files", which the node does
+//! automatically anyway.
 //!
 //! Signals are handled on a separate thread: reads run on the threads of the runtime, and reads that SQLite cannot
 //! interrupt may occupy all of them. Nothing on this thread may wait for the node, for a request, or without limit for
@@ -21,19 +21,18 @@ use tokio::{
     time::timeout,
 };
 
-/// How long a node may usually take to stop once it is told to. Beyond: the process ends as it is. What was
-/// acknowledged is on the disk by then, as it is at any moment.
+/// The usual time limit for a graceful stop, after which the process exits. Acknowledged writes are always on disk, so
+/// none is lost.
 pub(crate) const STOP_TIME: Duration = Duration::from_millis(4800);
 /// How long a log line may take whose reader has stopped reading. Beyond: it goes unheard.
 const LINE_TIME: Duration = Duration::from_millis(100);
 
-/// Exit code of a process that was told to end, and did.
+/// The exit code after a requested stop.
 const STOPPED_CODE: i32 = 0;
-/// Exit code of a process that was told twice.
+/// The exit code after a second signal.
 const ABANDONED_CODE: i32 = 1;
 
-/// What the node learns of signals: that the first one came. The deadline for stopping, and the end at the
-/// second one, need nobody's help.
+/// Notifies the node of the first signal. The stop deadline and the exit on a second signal work without the node.
 pub(crate) struct Signals {
     is_told: watch::Receiver<bool>,
 }
@@ -83,7 +82,7 @@ fn end_when_told(
     stop_time: Duration,
 ) -> ! {
     let first = runtime.block_on(caught.next());
-    // Said before the node is told, because what the node says follows from it.
+    // Log before notifying the node, so that this line precedes its shutdown messages.
     within_line_time(move || tracing::info!("received signal {first:?}"));
     told.send_replace(true);
     let second = runtime.block_on(async { timeout(stop_time, caught.next()).await });
@@ -106,12 +105,12 @@ fn end_when_told(
     std::process::exit(code);
 }
 
-/// Says something, but waits no longer than [`LINE_TIME`] until it is said.
+/// Logs a line, but waits at most [`LINE_TIME`] for the write.
 fn within_line_time(say: impl FnOnce() + Send + 'static) {
     let (done, is_done) = mpsc::channel();
     let speaker = thread::Builder::new().name("last-words".to_owned()).spawn(move || {
         say();
-        // Whoever waited may have given up.
+        // The receiver may have timed out.
         let _nobody = done.send(());
     });
     if speaker.is_ok() {

@@ -1,6 +1,6 @@
 //! Tells the supervisor how the node is, by systemd's protocol: datagrams to the socket that `NOTIFY_SOCKET` names.
 //!
-//! Without that variable nobody wants to know. A supervisor that doesn't listen holds the node up for a moment only.
+//! Without that variable nothing is sent. An unresponsive supervisor delays the node only briefly.
 
 use std::{
     env,
@@ -14,14 +14,14 @@ use std::{
 
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-/// How long the supervisor waits for a node that waits for others. Beyond, the node counts as started: whoever starts
-/// nodes one after the other would never get to the next one.
+/// After waiting this long for its peers, a node reports that it has started. Otherwise a script that starts nodes in
+/// sequence would block on the first.
 const FORMING_TIME: Duration = Duration::from_secs(10);
 
 /// How long a message may wait until the supervisor has read others. Beyond, it goes unheard.
 const LISTENING_TIME: Duration = Duration::from_millis(500);
 
-/// Who started the process and wants to know how it is; perhaps nobody.
+/// The socket to the supervisor, if there is one.
 pub(crate) struct Supervisor(Option<Arc<UnixDatagram>>);
 
 impl Supervisor {

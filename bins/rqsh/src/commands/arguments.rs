@@ -1,4 +1,4 @@
-//! The words behind a dot command. Quotes hold words together; a path may also stand as it is, spaces included.
+//! Parses a dot command's arguments. Quotes group words; a path may contain unquoted spaces.
 
 use rq_terminal::failure::Failure;
 
@@ -80,7 +80,7 @@ impl<'a> Arguments<'a> {
     /// Gives a path, which may have spaces in it without quotes.
     ///
     /// # Errors
-    /// There is none.
+    /// No path was given.
     pub(super) fn path(&self) -> Result<&str, Failure> {
         match self.words.as_slice() {
             [] => Err(self.wrong("the name of a file is missing")),

@@ -21,7 +21,7 @@ use serde_json::Value;
 use super::arguments::Arguments;
 use crate::shell::Shell;
 
-/// Runs a command of `rqctl`, with further arguments behind its words.
+/// Runs an `rqctl` command with the user's arguments appended.
 pub(super) fn run(
     shell: &mut Shell,
     words: &[&str],
@@ -42,7 +42,7 @@ pub(super) fn run(
         yes: cli.common.yes || shell.consent.yes,
         confirm: cli.common.confirm.or_else(|| shell.consent.confirm.clone()),
         quiet: cli.common.quiet || shell.is_quiet,
-        // For the command that undoes a change.
+        // Needed to print the command that undoes a change.
         settings: Settings { level: None, production: false, ..shell.access.settings.clone() },
         ..cli.common
     };
@@ -63,7 +63,7 @@ pub(super) fn run(
         },
         _ => failure,
     })?;
-    // The tables may be others now.
+    // The command may have changed the schema.
     shell.refresh_schema();
     Ok(())
 }
@@ -100,7 +100,7 @@ pub(super) fn snapshot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     shell.connection.wait(text(shell.connection.client(), request)).map(drop)
 }
 
-/// `.dump`. As in rqlite's shell, tables stand behind the file. Without a file the text goes where results go.
+/// `.dump`. As in rqlite's shell, table names follow the file name. Without a file, writes to the current output.
 pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     if arguments.words.is_empty() {
         return print_dump(shell);
@@ -123,7 +123,7 @@ fn print_dump(shell: &mut Shell) -> Result<(), Failure> {
         // Whole lines, since a piece may end within a character.
         let end = text.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         if shell.target.write_all(&text[..end]).is_err() {
-            // Whoever leaves the pager early has seen enough.
+            // A write fails if the user quits the pager early, which is not an error.
             break;
         }
         text.drain(..end);
@@ -166,7 +166,7 @@ impl Shell {
             let known = known.collect::<Vec<_>>().join(", ");
             Failure::new(Exit::NotFound, format!("there is no part {key:?}; there are: {known}"))
         })?;
-        // Whoever leaves the pager early has seen enough.
+        // A write fails if the user quits the pager early, which is not an error.
         drop(self.target.write_all(format!("{found:#}\n").as_bytes()));
         self.target.finish()
     }

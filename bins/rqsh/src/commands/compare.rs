@@ -1,4 +1,4 @@
-//! `.diff`: one read on every node, each of its own data, or at every level, to see who is behind or differs.
+//! `.diff`: runs a read locally on every node, or at every level, to show which results lag or differ.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub(super) struct Rows(BTreeMap<String, usize>);
 /// The levels that are compared. What the first one gives is right.
 const LEVELS: [Level; 4] = [Level::Strong, Level::Linearizable, Level::Weak, Level::None];
 
-/// Who was asked, and what came back.
+/// The result for each node or level.
 type Answers = Vec<(String, Result<Rows, Failure>)>;
 
 /// `.diff`. Fails if there are differences.

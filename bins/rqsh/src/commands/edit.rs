@@ -37,7 +37,7 @@ pub(crate) fn edited(text: &str) -> Result<Option<String>, Failure> {
         tempfile::Builder::new().suffix(".sql").tempfile().map_err(|error| failed(&error))?;
     draft.write_all(text.as_bytes()).map_err(|error| failed(&error))?;
     open_editor(draft.path())?;
-    // By its path, since many editors write another file in its place.
+    // Reopen by path: many editors replace the file.
     let edited = fs::read_to_string(draft.path()).map_err(|error| failed(&error))?;
     Ok(Some(edited).filter(|edited| edited.trim() != text.trim()))
 }
@@ -49,7 +49,7 @@ fn open_editor(path: &Path) -> Result<(), Failure> {
     let named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| env::var(name).ok());
     let editor = named.into_iter().find(|editor| !editor.is_empty());
     let editor = editor.unwrap_or_else(|| "vi".to_owned());
-    // It may have arguments of its own.
+    // Run through `sh`: the editor setting may include arguments.
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(path);
     let status = command.status().map_err(|error| failed(&error))?;

@@ -13,10 +13,10 @@ use crate::{access::Server, input::complete::is_keyword, shell::Shell};
 
 /// Where in a line the explanations begin.
 const USAGE_WIDTH: usize = 24;
-/// Columns of what is said about a command, so that all fits on a terminal with 80.
+/// The width of a command's description, so that the help fits in 80 columns.
 const HELP_WIDTH: usize = 53;
 
-/// What is written above some commands: the headings of those that follow.
+/// Section headings, each printed above the first command of its section.
 const HEADINGS: [(&str, &str); 6] = [
     ("tables", "What is in the database"),
     ("read", "Running SQL"),
@@ -26,7 +26,7 @@ const HEADINGS: [(&str, &str); 6] = [
     ("import", "Data in and out"),
 ];
 
-/// What stands above the commands.
+/// The text above the list of commands.
 const BEFORE: &str = "\
 SQL may go over several lines and ends with a semicolon. Ctrl-C stops a statement, Ctrl-D leaves.
 
@@ -62,7 +62,7 @@ pub(crate) fn list(server: Option<Server>) -> String {
     text
 }
 
-/// Breaks what is said about a command into lines.
+/// Wraps a command's description.
 fn wrap(help: &str) -> String {
     let (mut text, mut column) = (String::new(), 0);
     for word in help.split(' ') {
@@ -102,7 +102,7 @@ failure
 }
 
 fn print(shell: &mut Shell, text: &str) -> Result<(), Failure> {
-    // Whoever leaves the pager early has seen enough.
+    // A write fails if the user quits the pager early, which is not an error.
     drop(shell.target.write_all(text.as_bytes()));
     shell.target.finish()
 }

@@ -23,7 +23,7 @@ pub(super) fn history(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
         .ok_or_else(|| unfit("there is no place for a history: set HOME or XDG_STATE_HOME"))?;
     let mut entries = read(&path)
         .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", path.display())))?;
-    // A search would always find itself.
+    // Skip `.history` commands, or a search would always find itself.
     entries.retain(|entry| {
         !entry.text.starts_with(".history") && entry.text.to_lowercase().contains(&wanted)
     });

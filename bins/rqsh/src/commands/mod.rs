@@ -49,7 +49,7 @@ const HABITS: [(&str, &str); 11] = [
 /// There is no such command, its arguments are wrong, or what it does fails.
 pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
     let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-    // That of psql prints a text; `.echo` is the switch of sqlite3.
+    // `\echo` prints text, as in psql; `.echo` is a switch, as in sqlite3.
     let is_print = name == "\\echo" && !matches!(rest.trim(), "on" | "off");
     let command = find(if is_print { "print" } else { name })?;
     if shell.is_rqlite
@@ -73,14 +73,14 @@ pub(crate) fn means(typed: &str, name: &str) -> bool {
     find(typed).is_ok_and(|command| command.name == name)
 }
 
-/// Whether a statement stands behind a command, which ends with `;` like any other.
+/// Whether a command takes an SQL statement, terminated by `;`, as its argument.
 pub(crate) fn takes_sql(name: &str) -> bool {
     find(name).is_ok_and(|command| command.takes == Takes::Sql)
 }
 
 /// Finds a command by its name or another name of it, with or without the dot.
 fn find(name: &str) -> Result<&'static Command, Failure> {
-    // psql has a longer form of some, with a + behind.
+    // Accept psql's `+` suffix.
     let name = name.trim_start_matches(['.', '\\']).trim_end_matches('+').to_ascii_lowercase();
     let found = COMMANDS
         .iter()

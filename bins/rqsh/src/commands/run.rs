@@ -36,7 +36,7 @@ pub(super) fn exit(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
 
 /// `.print`.
 pub(super) fn print_text(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    // Whoever leaves the pager early has seen enough.
+    // A write fails if the user quits the pager early, which is not an error.
     drop(writeln!(shell.target, "{}", arguments.words.join(" ")));
     shell.target.finish()
 }
@@ -56,7 +56,7 @@ pub(super) fn shell(_shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 pub(super) fn read(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let path = arguments.path()?;
     let Some(command) = path.strip_prefix('|') else { return shell.run_file(Path::new(path)) };
-    // Through a file: half a script of a program that fails may end in a DELETE without its WHERE.
+    // Buffer in a file: the partial output of a failed program could end in a DELETE without its WHERE.
     let script = || {
         let mut file = tempfile::tempfile()?;
         let status = Command::new("sh").args(["-c", command]).stdout(file.try_clone()?).status()?;
@@ -155,7 +155,7 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
             let mut changed = Vec::new();
             for piece in split::statements(&text).filter(|piece| !piece.is_empty) {
                 let text = piece.text.trim();
-                // Those that stay keep their values, and were asked about when they were typed.
+                // Unchanged statements keep their bound values and need no new confirmation.
                 if let Some(earlier) =
                     before.iter().find(|earlier| bare(&earlier.sql) == bare(text))
                 {
@@ -172,7 +172,7 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
     }
 }
 
-/// Gives statements with a `;` behind each.
+/// Joins statements, with a `;` after each.
 fn lines(statements: &[Statement]) -> String {
     statements.iter().map(|statement| format!("{};\n", bare(&statement.sql))).collect()
 }
@@ -232,7 +232,7 @@ pub(super) fn conninfo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     let production = if shell.access.settings.production { ", production" } else { "" };
     let tls = if shell.connection.client().preferred_host().is_https() { "yes" } else { "no" };
     let level = shell.options.level.name();
-    // Who may not see the status sees the rest.
+    // Without the status permission, leave out the index and show the rest.
     let applied = shell.connection.client().status("store.raft.applied_index");
     let applied = shell.connection.wait(applied).ok().filter(Value::is_number);
     let applied = applied.map_or_else(String::new, |index| format!("applied index: {index}\n"));

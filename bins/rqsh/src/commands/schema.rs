@@ -30,7 +30,7 @@ fn read(shell: &mut Shell, sql: &str, values: &[&str]) -> Result<Rows, Failure> 
 
 /// Prints where results go.
 pub(super) fn print(shell: &mut Shell, text: &str) -> Result<(), Failure> {
-    // Whoever leaves the pager early has seen enough.
+    // A write fails if the user quits the pager early, which is not an error.
     drop(shell.target.write_all(text.as_bytes()));
     shell.target.finish()
 }
@@ -68,7 +68,7 @@ fn print_of(shell: &mut Shell, table: Option<&str>, rows: &Rows) -> Result<(), F
     print_names(shell, rows)
 }
 
-/// Prints names. A person is told if there are none.
+/// Prints names. In interactive mode, says so if there are none.
 fn print_names(shell: &mut Shell, rows: &Rows) -> Result<(), Failure> {
     if rows.is_empty() && shell.is_interactive {
         shell.say("there are none");
@@ -232,7 +232,7 @@ fn sizes(shell: &mut Shell, name: &str) -> String {
          FROM sqlite_schema m WHERE m.tbl_name = ?1 COLLATE NOCASE AND m.rootpage > 0 ORDER BY m.type DESC",
         PAGES_MAX + 1
     );
-    // Not every server has such numbers, nor a view.
+    // Sizes are unavailable for views and on some servers.
     let rows = read(shell, &sql, &[name]).unwrap_or_default();
     let size = |kind: &str| {
         let of_kind = rows.iter().filter_map(|row| match row.as_slice() {

@@ -264,7 +264,7 @@ pub(super) fn tee(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     }
 }
 
-/// `.expanded`. Without a word it changes over, as in psql.
+/// `.expanded`. Toggles if there is no argument, as in psql.
 pub(super) fn expanded(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     let look = &mut shell.options.look;
     let is_wanted = arguments.switch()?.unwrap_or(look.mode != Mode::Line);
@@ -277,7 +277,7 @@ pub(super) fn expanded(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     Ok(())
 }
 
-/// `.once`. A statement behind the name would become part of it.
+/// `.once`. A statement after the file name would be read as part of the name.
 pub(super) fn once(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     if !arguments.rest.starts_with('|') {
         arguments.at_most(1)?;
@@ -309,7 +309,7 @@ pub(super) fn last(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
         }
         layout.end(&mut shell.target)
     };
-    // Whoever leaves the pager early has seen enough.
+    // A write fails if the user quits the pager early, which is not an error.
     drop(write());
     shell.target.finish()?;
     if kept.is_cut_off {

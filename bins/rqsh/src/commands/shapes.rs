@@ -83,7 +83,7 @@ pub(super) fn chart(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
         chart.push_str(format!("{label}{pad} {shown:>number_width$} {bar}").trim_end());
         chart.push('\n');
     }
-    // Whoever leaves the pager early has seen enough.
+    // A write fails if the user quits the pager early, which is not an error.
     drop(shell.target.write_all(chart.as_bytes()));
     shell.target.finish()
 }

@@ -15,7 +15,7 @@ pub(crate) struct Command {
     pub(crate) name: &'static str,
     /// Other names it listens to.
     pub(crate) other_names: &'static [&'static str],
-    /// What stands behind it.
+    /// The synopsis of its arguments.
     pub(crate) arguments: &'static str,
     /// What it does, in a line.
     pub(crate) help: &'static str,
@@ -36,7 +36,7 @@ pub(crate) enum Takes {
     Mode,
     /// A file.
     File,
-    /// A file, and a table behind it.
+    /// A file, then a table.
     FileAndTable,
     /// A table.
     Table,
@@ -54,12 +54,12 @@ pub(crate) enum Takes {
     Text,
 }
 
-/// Who does a command.
+/// How a command is executed.
 #[derive(Clone, Copy)]
 pub(super) enum Run {
     /// This shell.
     Here(fn(&mut Shell, &Arguments<'_>) -> Result<(), Failure>),
-    /// A command of `rqctl`, with the arguments behind these words.
+    /// An `rqctl` command; the arguments are appended to these words.
     Operator(&'static [&'static str]),
 }
 
@@ -70,7 +70,7 @@ impl std::fmt::Debug for Run {
 }
 
 impl Command {
-    /// Whether what stands behind it is a text and not words.
+    /// Whether its argument is raw text instead of a list of words.
     pub(super) fn takes_text(&self) -> bool {
         matches!(self.takes, Takes::Sql | Takes::Text)
     }
@@ -81,7 +81,7 @@ const SWITCH: Takes = Takes::Words(&["on", "off"]);
 /// The names of read levels.
 pub(crate) const LEVELS: &[&str] = &["none", "weak", "linearizable", "strong", "auto"];
 
-/// Makes the table: names, arguments, what those are, who does it, help.
+/// Builds the table: names, argument synopsis, argument kind, handler, help.
 macro_rules! commands {
     ($($name:literal $(or $other:literal)* ($arguments:literal) $takes:expr, $run:expr, $help:literal;)*) => {
         /// All commands, in the order of the help.

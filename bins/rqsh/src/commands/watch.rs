@@ -15,13 +15,13 @@ use crate::{
     sql::{self, Way},
 };
 
-/// How often it looks unless it is told.
+/// The default polling interval.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often it looks at most, so that it is no load.
+/// The shortest polling interval, which limits the load on the server.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// What stands before the statement.
+/// The options before the statement.
 struct Wanted {
     interval: Duration,
     /// How often it looks.
@@ -43,11 +43,11 @@ pub(super) fn watch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
     let watched = look_often(shell, &wanted, &statement);
     shell.target.repaint(false);
     shell.target.use_pager(shell.options.pager.clone());
-    // That is how it usually ends.
+    // Ctrl-C is the normal way to stop watching.
     watched.or_else(|ended| if ended.exit == Exit::Interrupted { Ok(()) } else { Err(ended) })
 }
 
-/// Reads what stands before the statement, and gives the statement.
+/// Parses the leading options, and returns them with the statement.
 fn read<'a>(arguments: &Arguments<'a>) -> Result<(Wanted, &'a str), Failure> {
     let mut text = arguments.text("the statement")?;
     let mut wanted =
@@ -81,7 +81,7 @@ fn look_often(shell: &mut Shell, wanted: &Wanted, statement: &Statement) -> Resu
         let is_empty = if wanted.shows_changes {
             let now = Rows::of(&shell.rows(statement.clone(), shell.options.level)?);
             let changes = now.only(&before, "+", usize::MAX) + &before.only(&now, "-", usize::MAX);
-            // Whoever leaves early has seen enough.
+            // A write fails if the user quits the pager early, which is not an error.
             drop(shell.target.write_all(printable(&changes).as_bytes()));
             shell.target.finish()?;
             before = now;

@@ -1,4 +1,4 @@
-//! What may follow: commands behind a dot, tables where a table belongs, columns of the tables that are named.
+//! Completes commands after a dot, tables where one is expected, and columns of the tables named in the statement.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use crate::{
     schema::Schema,
 };
 
-/// How many proposals are made. Beyond it nobody reads them.
+/// The maximum number of completions offered.
 const PROPOSALS_MAX: usize = 200;
 
 /// Words of SQL that are worth completing.
@@ -53,25 +53,25 @@ pub(crate) fn functions() -> impl Iterator<Item = &'static str> {
     FUNCTIONS.split_ascii_whitespace()
 }
 
-/// Whether a word is one of SQL's.
+/// Whether a word is an SQL keyword.
 pub(crate) fn is_keyword(word: &str) -> bool {
-    // This is asked for each name of the schema.
+    // Cached: this runs for every name in the schema.
     static ALL: LazyLock<Vec<&str>> = LazyLock::new(|| keywords().collect());
     ALL.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
 }
 
-/// What is typed, and where in it.
+/// The input and the cursor position.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Typed<'a> {
     /// The earlier lines of the statement.
     pub(super) before: &'a str,
     /// The line up to the cursor.
     pub(super) line: &'a str,
-    /// The line behind the cursor.
+    /// The rest of the line after the cursor.
     pub(super) after: &'a str,
 }
 
-/// Proposes what can stand at the cursor. Gives where in the line the word begins that the proposals replace.
+/// Returns the start of the word at the cursor, and the completions that may replace it.
 pub(super) fn complete(schema: &Schema, nodes: &[String], typed: Typed<'_>) -> (usize, Vec<Pair>) {
     if typed.before.is_empty() && typed.line.starts_with(['.', '\\']) {
         return command(schema, nodes, typed.line);
@@ -134,7 +134,7 @@ fn files(line: &str, begin: usize) -> (usize, Vec<Pair>) {
     let typed = format!("'{}", line[begin..].trim_start_matches('\''));
     let found = FilenameCompleter::new().complete_path(&typed, typed.len()).unwrap_or_default().1;
     let quoted = |Pair { display, replacement }| {
-        // In a folder one goes on typing.
+        // Leave the quote open after a folder, so that the user can go on typing.
         let end = if replacement.ends_with('/') { "" } else { "'" };
         let needs_quotes = is_open || replacement.contains(char::is_whitespace);
         let quoted = if needs_quotes { format!("'{replacement}{end}") } else { replacement };
@@ -153,14 +153,14 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
         {
             last.text
         }
-        // No names are proposed inside of a text.
+        // Do not complete inside a string.
         Some(last) if last.kind == TokenKind::Illegal => return (line.len(), Vec::new()),
         _ => "",
     };
     if !word.is_empty() {
         statement.pop();
     }
-    // The tables are often named behind the columns.
+    // Include the text after the cursor: tables are often named after the columns.
     let whole = format!("{text}{after}");
     let proposals = candidates(schema, &statement, &last_statement(&whole), word);
     (line.len().saturating_sub(word.len()), matching(word, proposals.into_iter()))
@@ -173,7 +173,7 @@ fn last_statement(text: &str) -> Vec<Token<'_>> {
     all[end.map_or(0, |end| end + 1)..].to_vec()
 }
 
-/// Lists what belongs behind the words of a statement, the likeliest first.
+/// Lists the words that may come next in a statement, the likeliest first.
 fn candidates(
     schema: &Schema,
     statement: &[Token<'_>],
@@ -213,7 +213,7 @@ fn candidates(
     columns.chain(tables).chain(keywords).chain(functions).collect()
 }
 
-/// Gives keywords in the letters in which a word was begun.
+/// Returns keywords in the same case as the word typed so far.
 fn cased(keywords: &'static str, word: &str) -> impl Iterator<Item = String> {
     let is_lower = word.chars().any(char::is_lowercase);
     keywords

@@ -40,7 +40,7 @@ pub(super) fn colour(before: &str, line: &str, position: usize) -> String {
             TokenKind::String | TokenKind::Blob => STRING,
             TokenKind::Number | TokenKind::Variable => NUMBER,
             TokenKind::Comment => COMMENT,
-            // What is being typed is not wrong yet.
+            // An unclosed quote is probably still being typed, so do not mark it as an error.
             TokenKind::Illegal if token.text.starts_with(['\'', '"', '`', '[']) => STRING,
             TokenKind::Illegal => WRONG,
             _ => {

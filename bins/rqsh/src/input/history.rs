@@ -1,4 +1,4 @@
-//! What was typed before: whole statements, in a file that only its owner may read and that all shells share.
+//! Keeps the history of whole statements in a file that all shells share and only its owner can read.
 //!
 //! An entry is a line: its time, a tab, and its text with `\n` and `\\` escaped. Files that the line editor wrote have no times.
 
@@ -18,10 +18,10 @@ use super::Lines;
 /// How many entries are kept.
 pub(super) const ENTRIES_MAX: usize = 10_000;
 
-/// How many more there may be before the file is shortened, so that not every start writes it anew.
+/// How many extra entries are allowed before the file is trimmed, so that not every start rewrites it.
 const SURPLUS_MAX: usize = 1000;
 
-/// Statements longer than this are scripts, and stand in a file already.
+/// Longer statements are not recorded; they usually come from scripts.
 const ENTRY_BYTES_MAX: usize = 64 << 10;
 
 /// Gives the path of the file, if there is a place for it. Each profile has its own.
@@ -35,7 +35,7 @@ fn file_name(profile: Option<&str>) -> String {
     let Some(profile) = profile else { return "history".to_owned() };
     let mut name = "history-".to_owned();
     for c in profile.chars() {
-        // No name leads to another folder, and no two to the same file.
+        // Escape other characters, to prevent path traversal and name collisions.
         if c.is_alphanumeric() || matches!(c, '-' | '_') {
             name.push(c);
         } else {
@@ -68,7 +68,7 @@ fn open(path: &Path) -> io::Result<File> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     }
     let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
-    // Who wants no history links it to /dev/null.
+    // The file may be a link to `/dev/null`, to turn history off.
     if file.metadata()?.is_file() {
         file.set_permissions(Permissions::from_mode(0o600))?;
         file.lock()?;

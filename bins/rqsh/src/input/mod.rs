@@ -49,7 +49,7 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
     let mut history = None;
     let mut script = Script::new(shell.is_rqlite);
     let mut typed = String::new();
-    // What the next line begins with.
+    // The initial text of the next line.
     let mut begun = String::new();
     // How often Ctrl-C was pressed with nothing else between.
     let mut interrupts = 0;
@@ -65,7 +65,7 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                     shell.say(".exit or Ctrl-D leaves");
                 }
                 if !typed.is_empty() {
-                    // So that it can be mended.
+                    // Keep it in the history, so that the user can correct it.
                     history::add(&mut editor, history.as_deref(), typed.trim_end());
                 }
                 typed.clear();
@@ -87,13 +87,13 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             continue;
         }
         if let Some(command) = script.misplaced_command(&line) {
-            // Who wants to leave means no statement.
+            // An exit command works even inside an unfinished statement.
             if commands::means(command, "exit") {
                 shell.say("the statement that was begun is forgotten");
                 break;
             }
             if commands::means(command, "edit") {
-                // It goes on in the editor.
+                // Move the unfinished statement to the external editor.
                 typed.trim_end().clone_into(&mut shell.last_text);
                 typed.clear();
                 script = Script::new(shell.is_rqlite);
@@ -115,7 +115,7 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         }
         run_items(shell, &items);
     }
-    // A transaction that is open ends with the session, and that is said.
+    // Report a transaction that is still open at the end of the session.
     if let Err(failure) = shell.end_of_input() {
         report(&failure);
     }
@@ -133,7 +133,7 @@ fn prepare(editor: &mut Lines, shell: &Shell, typed: &str) {
     editor.set_edit_mode(keys);
 }
 
-/// Has a text edited. It comes back to the prompt, where it can be looked at before it runs.
+/// Opens a text in the editor. The result returns to the prompt for review before it runs.
 fn in_editor(text: String) -> String {
     match edited(&text) {
         Ok(changed) => changed.map_or(text, |changed| changed.trim_end().to_owned()),
@@ -216,7 +216,7 @@ fn run_items(shell: &mut Shell, items: &[Item]) {
             break;
         }
         if done.is_err() || shell.connection.is_interrupted() {
-            // What was typed behind it was meant for when it works.
+            // Skip the rest of the line: it may depend on the item that failed.
             if index + 1 < items.len() {
                 shell.say("what follows on the same line was not run");
             }
@@ -235,7 +235,7 @@ fn prompt(shell: &Shell, script: &Script) -> String {
     format!("{:>width$}", format!("{}> ", script.waits_for()))
 }
 
-/// Helps whoever types.
+/// Provides completion, hints and highlighting to the line editor.
 struct Assistant {
     schema: SharedSchema,
     /// The names of the members.
@@ -271,7 +271,7 @@ impl Hinter for Assistant {
     type Hint = String;
 
     fn hint(&self, line: &str, position: usize, context: &Context<'_>) -> Option<String> {
-        // Of a statement with several lines the rest of this one is enough.
+        // For a multi-line statement, hint only the rest of the current line.
         let hint = self.hinter.hint(line, position, context)?;
         hint.lines().next().filter(|hint| !hint.is_empty()).map(str::to_owned)
     }

@@ -5,7 +5,7 @@ use crate::shell::Shell;
 /// The prompt of those who choose none.
 pub(crate) const USUAL: &str = "{profile} {host} {state}>";
 
-/// What can stand in braces.
+/// The field names allowed in braces.
 const FIELDS: &str =
     "{profile}, {user}, {host}, {node}, {role}, {level}, {read-only}, {tx} and {state}";
 

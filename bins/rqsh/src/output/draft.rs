@@ -14,7 +14,7 @@ use tempfile::{Builder, TempPath};
 /// How the names of unfinished files begin.
 const PREFIX: &str = ".rqsh-";
 
-/// What a new file permits, less what the user's mask takes away.
+/// The mode of a new file, before the umask.
 const NEW_FILE: u32 = 0o666;
 
 /// The file. Dropped, it is removed.
@@ -31,11 +31,11 @@ impl Draft {
     /// # Errors
     /// Nothing can be written there.
     pub(super) fn begin(path: &Path) -> io::Result<Self> {
-        // A link stays, and what it leads to is replaced.
+        // Replace a symbolic link's target, not the link.
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let folder = folder.unwrap_or(Path::new("."));
-        // The error of the file below would name that one.
+        // Check the folder first, or the error would name the temporary file.
         folder.metadata()?;
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         let (file, name) = match open(folder, flags, Mode::from_raw_mode(NEW_FILE)) {
@@ -63,7 +63,7 @@ impl Draft {
         let name = match self.name {
             Some(name) => name,
             None => {
-                // A link replaces no file, but a file with a name does.
+                // `linkat` cannot replace a file, so link to a temporary name and then rename.
                 let unnamed = format!("/proc/self/fd/{}", file.as_raw_fd());
                 let link =
                     |name: &Path| Ok(linkat(CWD, &unnamed, CWD, name, AtFlags::SYMLINK_FOLLOW)?);

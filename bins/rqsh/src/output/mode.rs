@@ -79,11 +79,11 @@ impl Mode {
 pub(crate) struct Look {
     /// The form.
     pub(crate) mode: Mode,
-    /// What stands for NULL; without it each form has its own.
+    /// The text printed for NULL; `None` uses the format's default.
     pub(crate) null: Option<String>,
     /// Whether the names of columns are printed, in forms where they can be missing.
     pub(crate) has_header: bool,
-    /// What stands between values in `list`.
+    /// The value separator in `list` mode.
     pub(crate) separator: String,
     /// The table that `insert` names.
     pub(crate) table: String,

@@ -1,4 +1,4 @@
-//! From results as they arrive to text where it should go, and what there is to say of them.
+//! Formats results as they arrive, writes them to the target, and collects their summary.
 
 use std::{io, ops::ControlFlow, time::Duration};
 
@@ -27,18 +27,18 @@ pub(crate) struct Kept {
     pub(crate) columns: Vec<Column>,
     /// Its rows, or the first of them.
     pub(crate) rows: Vec<Vec<Cell>>,
-    /// Whether there were more, or may have been: somebody did not want to see the rest, or it was lost.
+    /// Whether rows may be missing, because the user stopped the output or the rest was lost.
     pub(crate) is_cut_off: bool,
 }
 
-/// What one statement gave.
+/// The result of one statement.
 #[derive(Clone, Debug)]
 pub(crate) struct Ended {
     /// How it ended.
     pub(crate) end: ResultEnd,
     /// The rows it gave.
     pub(crate) rows: u64,
-    /// What the server worked on it, if that was asked for.
+    /// The execution time on the server, if requested.
     pub(crate) elapsed: Option<Duration>,
 }
 
@@ -46,21 +46,21 @@ pub(crate) struct Ended {
 pub(crate) struct Presenter<'a> {
     look: &'a Look,
     target: &'a mut Target,
-    /// Whether somebody does not want to see more.
+    /// Whether the user has stopped the output.
     is_stopped: &'a dyn Fn() -> bool,
     current: Option<Box<dyn Layout>>,
     rows: u64,
     /// How many bytes of texts and BLOBs are kept.
     kept_bytes: usize,
-    /// What each statement gave.
+    /// The result of each statement.
     pub(crate) ended: Vec<Ended>,
     /// The last result with columns.
     pub(crate) kept: Kept,
     /// Whether something was left out to fit the terminal.
     pub(crate) is_cut: bool,
-    /// Whether a text has characters that stand for bytes that are none.
+    /// Whether a text contains replacement characters for invalid UTF-8.
     pub(crate) has_replacements: bool,
-    /// A column in whose NDJSON nobody can tell BLOBs from texts.
+    /// A column whose BLOBs look like texts in NDJSON.
     pub(crate) ambiguous: Option<String>,
     /// Why nothing more can be written.
     pub(crate) error: Option<io::Error>,
@@ -114,7 +114,7 @@ impl Receiver for Presenter<'_> {
         let columns = names.into_iter().zip(types);
         let columns: Vec<_> =
             columns.map(|(name, type_name)| Column::new(name, &type_name)).collect();
-        // Until its end has come.
+        // The result counts as cut off until its end arrives.
         self.kept = Kept { columns: columns.clone(), rows: Vec::new(), is_cut_off: true };
         self.kept_bytes = 0;
         let mut current = layout(self.look, columns, self.target.room());

@@ -30,7 +30,7 @@ const HELD_BYTES_MAX: usize = 8 << 20;
 /// How narrow a column may become before a line for each value is easier to read.
 const WIDTH_MIN: usize = 8;
 
-/// What stands around and between the values of a row, and in a rule.
+/// The borders and separators of rows and horizontal rules.
 struct Frame {
     left: &'static str,
     between: &'static str,
@@ -170,7 +170,7 @@ impl Table {
         self.write(out, &cells.collect::<Vec<_>>(), widths)
     }
 
-    /// Writes the lines of a row. Numbers stand to the right.
+    /// Writes the lines of a row. Numbers are right-aligned.
     fn write(
         &mut self,
         out: &mut dyn Write,

@@ -20,13 +20,13 @@ use super::{draft::Draft, mode::Mode, width};
 /// How much is gathered before it is written.
 pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
-/// How much of what is held back stays in memory.
+/// How many bytes of withheld output stay in memory.
 const HELD_IN_MEMORY: usize = 16 << 20;
 
-/// What stands between the values of a box.
+/// The column separator in box mode.
 const BORDER: char = '│';
 
-/// What stands for standard output in the place of a file.
+/// The file name that means standard output.
 const STDOUT: &str = "-";
 
 /// The status of a shell that did not find a program.
@@ -40,9 +40,9 @@ pub(crate) struct Target {
     once: Option<Place>,
     /// A file that gets everything too, or standard output; and what it was called.
     copy: Option<(Place, String)>,
-    /// What must not be seen before it is certain.
+    /// Output withheld until it is known to be final.
     held: Option<SpooledTempFile>,
-    /// Whether nobody reads standard output any more.
+    /// Whether the reader of standard output has closed it.
     is_abandoned: bool,
 }
 
@@ -57,18 +57,18 @@ enum Place {
 }
 
 impl Target {
-    /// Writes to standard output, with a pager for a person who is there.
+    /// Writes to standard output, through a pager if that is a terminal.
     pub(crate) fn stdout(pager: Option<String>) -> Self {
         let lasting = Place::stdout(pager);
         Self { lasting, once: None, copy: None, held: None, is_abandoned: false }
     }
 
-    /// Sends further results elsewhere: to a file, to a program behind `|`, or to standard output, which is `-`.
+    /// Redirects further results to a file, to `|PROGRAM`, or to standard output for `-`.
     ///
     /// # Errors
     /// There is no way there. Results go where they went.
     pub(crate) fn redirect(&mut self, to: &str, once: bool) -> Result<(), Failure> {
-        // What is no ordinary file, like a pipe, cannot be replaced.
+        // A special file, such as a pipe, cannot be replaced by renaming.
         let is_special = Path::new(to).metadata().is_ok_and(|data| !data.is_file());
         if once && !is_special && !to.starts_with('|') && to != STDOUT {
             let draft = Draft::begin(Path::new(to)).map_err(|error| cannot(to, &error))?;
@@ -97,7 +97,7 @@ impl Target {
         held.rewind()?;
         let mut held = BufReader::with_capacity(BUFFER_BYTES, held);
         let mut line = Vec::new();
-        // In other pieces a terminal would get parts of characters.
+        // Write whole lines, so that multi-byte characters are not split.
         while held.read_until(b'\n', &mut line)? > 0 {
             self.write_all(&line)?;
             line.clear();
@@ -192,7 +192,7 @@ impl Target {
         }
     }
 
-    /// Whether nobody reads standard output any more.
+    /// Whether the reader of standard output has closed it.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.is_abandoned
     }
@@ -244,14 +244,14 @@ impl Write for Place {
         }
     }
 
-    /// What is still held goes out with [`Place::finish`].
+    /// Does nothing: [`Place::finish`] writes the buffered output.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
 }
 
 impl Place {
-    /// Standard output, with a pager for a person who is there.
+    /// Writes to standard output, through a pager if that is a terminal.
     fn stdout(pager: Option<String>) -> Self {
         if Term::stdout().is_term() {
             Self::Screen(Screen { pager, ..Screen::default() })
@@ -304,10 +304,10 @@ impl Place {
 #[derive(Default)]
 struct Screen {
     pager: Option<String>,
-    /// What still fits.
+    /// Output buffered while it still fits on the screen.
     held: String,
     running: Option<Child>,
-    /// What stands at the top, if each result takes the place of the one before.
+    /// The heading, if each result replaces the previous one on the screen.
     frame: Option<String>,
 }
 
@@ -337,7 +337,7 @@ impl Screen {
 
     fn is_full(&self) -> bool {
         let (height, columns) = Term::stdout().size();
-        // The prompt and what is said of the result take some lines too.
+        // Reserve lines for the prompt and the result's summary.
         let lines_max = usize::from(height).saturating_sub(3);
         self.held.lines().count() > lines_max
             || self
@@ -366,13 +366,13 @@ impl Screen {
     }
 }
 
-/// Gives what puts a text in the place of another at the top of a terminal. Values that are not as they were stand out.
+/// Returns the output that redraws the top of the terminal with `now`, highlighting changed values.
 fn repaint(before: &str, now: &str, height: usize, columns: usize) -> String {
-    // What stood on the terminal at first can still be scrolled to.
+    // Push the terminal's earlier contents into the scrollback.
     let mut text = if before.is_empty() { "\n".repeat(height) } else { String::new() };
     text.push_str("\x1b[H");
     let mut lines_before = before.lines();
-    // What is said of the result takes some lines too.
+    // Reserve lines for the result's summary.
     let mut room = height.saturating_sub(4);
     for line in now.lines() {
         let lines = width(line).max(1).div_ceil(columns.max(1));
@@ -405,7 +405,7 @@ fn input(child: &mut Child) -> &mut impl Write {
     child.stdin.as_mut().expect("it was started with a pipe")
 }
 
-/// A reader that has seen enough is no error.
+/// Converts a write error to a failure, but ignores a broken pipe.
 fn quiet(what: &str, written: io::Result<()>) -> Result<(), Failure> {
     match written {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(cannot(what, &error)),

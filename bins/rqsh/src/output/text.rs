@@ -18,7 +18,7 @@ use super::{
 pub(crate) struct Text {
     look: Look,
     columns: Vec<Column>,
-    /// What stands before each value: its name, as the form writes it.
+    /// The formatted column name that precedes each value.
     keys: Vec<String>,
     rows: u64,
     /// The room of the last row, for the next one.
@@ -75,7 +75,7 @@ impl Text {
         }
     }
 
-    /// Adds a field of a tab-separated line, in which no tab or line break can stand.
+    /// Adds a TSV field, with tabs and line breaks escaped.
     fn tsv(&self, line: &mut Vec<u8>, cell: &Cell) {
         match cell {
             Cell::Null => line.extend_from_slice(self.null("\\N").as_bytes()),
@@ -99,7 +99,7 @@ impl Text {
         for (column, cell) in self.columns.iter().zip(row) {
             let pad = " ".repeat(width - super::width(&column.name));
             let value = display(cell, self.null("NULL"));
-            // Further lines of a value stand below its first.
+            // Align a value's continuation lines with its first.
             let value = value.replace('\n', &format!("\n{}", " ".repeat(width + 3)));
             text.push_str(&format!("{pad}{} = {value}\n", column.name));
         }
@@ -177,7 +177,7 @@ impl Layout for Text {
             Mode::Csv | Mode::Tsv | Mode::List if self.look.has_header => {
                 let names = self.columns.iter().map(|column| Cell::Text(column.name.clone()));
                 let names: Vec<_> = names.collect();
-                // No name is taken for NULL, and in a list none needs quotes.
+                // Column names cannot be mistaken for NULL, and need no quotes in list mode.
                 let null = Some(String::new()).filter(|_| self.look.mode == Mode::List);
                 let header = Self::new(Look { null, ..self.look.clone() }, self.columns.clone());
                 let mut line = Vec::new();
@@ -208,7 +208,7 @@ impl Layout for Text {
     }
 }
 
-/// Gives the names of columns as JSON. Of equal ones each further gets a number, so that no value is lost.
+/// Returns the column names as JSON. Duplicates get a number, so that no value is lost.
 fn keys(columns: &[Column]) -> Vec<String> {
     let mut taken: HashSet<String> = columns.iter().map(|column| column.name.clone()).collect();
     let mut seen = HashSet::new();

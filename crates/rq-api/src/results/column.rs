@@ -86,7 +86,7 @@ impl Columns {
         };
         self.order.extend(0..columns.len());
         self.order.sort_by(|a, b| name(a).cmp(name(b)));
-        // Of equal names, which stand in their original order, the last one counts.
+        // Keep the last of duplicate names, which are still in their original order.
         self.order.reverse();
         self.order.dedup_by(|a, b| name(a).eq(name(b)));
         self.order.reverse();

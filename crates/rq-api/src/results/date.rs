@@ -48,7 +48,7 @@ pub(super) fn write_integer(out: &mut Vec<u8>, integer: i64) -> Result<(), DateE
     Ok(())
 }
 
-/// Writes a text as a JSON string with its date; `0001-01-01T00:00:00Z` if it is none.
+/// Writes a date text as a JSON string; `0001-01-01T00:00:00Z` if the text is not a date.
 pub(super) fn write_text(out: &mut Vec<u8>, text: &[u8]) -> Result<(), DateError> {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
     out.push(b'"');

@@ -10,7 +10,7 @@ use serde::{
 /// An answer, in the form with rows as arrays.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Received {
-    /// What each statement gave.
+    /// The result of each statement.
     pub results: Vec<StatementResult>,
     /// The error of the request as a whole.
     pub error: Option<String>,
@@ -22,7 +22,7 @@ pub struct Received {
     pub raft_index: Option<u64>,
 }
 
-/// What one statement gave.
+/// The result of one statement.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StatementResult {
     /// Columns and rows.
@@ -36,7 +36,7 @@ pub enum StatementResult {
     },
     /// It failed.
     Error {
-        /// What the server says.
+        /// The server's error message.
         message: String,
         /// The stable name of the kind of failure, if the server gives one.
         code: Option<String>,

@@ -54,7 +54,7 @@ impl Default for Limits {
     }
 }
 
-/// What stands around the results.
+/// The fields of a response around its results.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Envelope<'a> {
     /// The error of the request as a whole.
@@ -159,7 +159,7 @@ impl Results {
         }
     }
 
-    /// The same, but the answer's memory counts against a common limit. When that is reached, results fail.
+    /// Counts the answer's memory against a shared limit. When that is reached, results fail.
     #[must_use]
     pub fn within(self, room: Arc<Room>) -> Self {
         Self { share: Some(Share::new(room)), ..self }

@@ -45,8 +45,8 @@ impl<'a> Source<'a> {
         read.map(|read| read > 0)
     }
 
-    /// Reads until there is twice as much as is left; false if there is no more. So a long row is looked through a few times,
-    /// not once for each piece of it.
+    /// Reads until the unconsumed input has doubled; false at the end of input. This way a long row is scanned a few
+    /// times, not once per chunk.
     fn double(&mut self) -> io::Result<bool> {
         let wanted = 2 * (self.buffer.len() - self.used);
         let mut has_more = false;

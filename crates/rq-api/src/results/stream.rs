@@ -40,14 +40,14 @@ pub enum ResultEnd {
     },
     /// It failed.
     Error {
-        /// What the server says.
+        /// The server's error message.
         message: String,
         /// The stable name of the kind of failure, if the server gives one.
         code: Option<String>,
     },
 }
 
-/// What an answer says besides its results.
+/// The fields of the response other than its results.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tail {
     /// The error of the request as a whole.
@@ -58,7 +58,7 @@ pub struct Tail {
     pub raft_index: Option<u64>,
 }
 
-/// Reads an answer to its end, and hands over its results. Gives `None` if the receiver wanted no more.
+/// Reads an answer to its end and passes its results to the receiver. Returns `None` if the receiver stopped early.
 ///
 /// # Errors
 /// It cannot be read, or is no such answer.
@@ -76,7 +76,7 @@ pub fn read(
     }
 }
 
-/// The receiver, and whether it wants no more.
+/// The receiver, and whether it has asked to stop.
 struct Reader<'a> {
     source: &'a RefCell<Source<'a>>,
     receiver: &'a mut dyn Receiver,

@@ -75,8 +75,8 @@ impl From<Malformed> for DecodeError {
 /// Decodes a JSON body. Statements equal to the empty string are dropped unless they are to be kept, so the list can
 /// be empty.
 ///
-/// A byte-order mark is passed over. What follows the closing bracket of the list is ignored, as
-/// long as it is UTF-8. Of equal keys in one object the last counts, in the place of the first.
+/// Skips a byte-order mark. Ignores text after the list's closing bracket, if it is valid UTF-8. A duplicate key in an
+/// object keeps its first position and its last value.
 ///
 /// # Errors
 /// The first thing that is wrong, from left to right.

@@ -13,7 +13,7 @@ const NESTING_MAX: usize = 10_000;
 pub(super) struct Malformed {
     expected: &'static str,
     place: Place,
-    /// What is added where nothing follows.
+    /// A suffix of the message if the input ended here.
     ending: &'static str,
 }
 

@@ -31,7 +31,7 @@ const FRAME: [u8; 7] = [0x04, 0x22, 0x4d, 0x18, 0x64, 0x40, 0xa7];
 /// Set in the length of a frame's block that is not compressed.
 const STORED: u32 = 1 << 31;
 
-/// What a file says of itself.
+/// The header of an LTX file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) page_size: u32,

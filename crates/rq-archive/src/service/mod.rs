@@ -40,7 +40,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from
 /// How an archive is written.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The least time between two points, unless somebody waits for one.
+    /// The minimum time between two points, unless a client waits for one.
     pub interval: Duration,
     /// The time between two files of level 2, of level 3, and between two snapshots.
     pub levels: Tiers,
@@ -64,7 +64,7 @@ pub struct Leadership {
 /// Gives the database as it is at each call.
 pub type Moments = Box<dyn FnMut() -> Result<Moment, Error> + Send>;
 
-/// What the archive needs of a node or a plain file.
+/// The archive's interface to a node or a plain file.
 pub trait Database: Send + Sync + 'static {
     /// Whether this process is the one to write the archive now.
     fn leadership(&self) -> Option<Leadership>;
@@ -82,7 +82,7 @@ pub trait Database: Send + Sync + 'static {
     fn track(&self, gently: bool) -> Result<Moments, Error>;
     /// Whether the disk has room for so many more bytes.
     fn has_room(&self, bytes: u64) -> bool;
-    /// The highest index for which somebody waits.
+    /// The highest index that a client waits for.
     fn awaited(&self) -> u64;
     /// Hears that everything up to an index is archived.
     fn note_archived(&self, index: u64);
@@ -139,7 +139,7 @@ impl Service {
         lock(&self.shared.status).clone()
     }
 
-    /// Whether it has given up for good: the archive of a plain file belongs to somebody else.
+    /// Whether it has stopped permanently, because another process owns the plain file's archive.
     pub fn has_ended(&self) -> bool {
         self.recorder.is_finished()
     }

@@ -23,11 +23,11 @@ use super::{
 };
 use crate::{Error, Head, archive::SNAPSHOTS, lock};
 
-/// The least time between two points while somebody waits for one.
+/// The minimum time between two points while a client waits for one.
 const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
 /// Checksums are stored again when the next leader would have to fetch this many files after them.
 const SUMS_AFTER_FILES: u64 = 300;
-/// The same in bytes, but at least eight times as many as the checksums have.
+/// Checksums are also stored again after this many bytes, or eight times their own size if that is more.
 const SUMS_AFTER_BYTES: u64 = 64 << 20;
 
 /// Records whenever this process leads, until the service is stopped.
@@ -250,7 +250,7 @@ impl<'a> Recorder<'a> {
         if waiting == 0 {
             self.shared.report_writing(Some(&no_room(draft.bytes())));
         }
-        // A first snapshot may be larger than the limit. That is no fault.
+        // A first snapshot may exceed the limit; do not count that as a gap.
         if self.gap.is_none() && self.uploads.stored() > 0 {
             lock(status).gaps += 1;
             tracing::warn!(

@@ -1,4 +1,4 @@
-//! How an archive does, as `/status` shows it.
+//! The archive's status, as `/status` shows it.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -26,7 +26,7 @@ pub struct Status {
     pub bytes: u64,
     /// The snapshots among them.
     pub snapshots: u64,
-    /// How often points were left out because no more could wait on disk.
+    /// How often points were skipped because the spool on disk was full.
     pub gaps: u64,
     /// Attempts that failed.
     pub failures: u64,

@@ -80,7 +80,7 @@ impl Folder {
         &self.name
     }
 
-    /// What the last backup holds, unless somebody has removed it.
+    /// The origin of the last backup, unless it was deleted.
     pub(crate) async fn last_origin(&self) -> Result<Option<Origin>, Error> {
         let path = self.folder.join(METADATA);
         let last = blocking(move || {
@@ -143,7 +143,7 @@ impl Folder {
         let list = blocking(move || {
             let mut names = Vec::new();
             for entry in fs::read_dir(folder)? {
-                // Other names are none of ours.
+                // Skip names that are not UTF-8: they are not backups.
                 names.extend(entry?.file_name().into_string());
             }
             Ok(names)

@@ -17,7 +17,7 @@ use crate::{
     stop::{Stop, unless_stopped},
 };
 
-/// What a backup holds.
+/// Identifies the database state in a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     /// The index of the last change in it.
@@ -73,7 +73,7 @@ impl Store {
         }
     }
 
-    /// What the last backup holds, if there is one that says so.
+    /// The origin of the last backup, if it records one.
     pub(crate) async fn last_origin(&self, timestamp: bool) -> Result<Option<Origin>, Error> {
         match self {
             Self::Folder(folder) => folder.last_origin().await,

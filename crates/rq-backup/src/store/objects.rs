@@ -146,7 +146,7 @@ impl Objects {
         self.path.as_ref()
     }
 
-    /// What an object says that it holds; `None` if there is none, or it does not say.
+    /// The origin in an object's metadata; `None` if the object or the metadata is missing.
     pub(crate) async fn origin(&self, name: &str) -> Result<Option<Origin>, Error> {
         let head = GetOptions::new().with_head(true);
         match self.store.get_opts(&Path::from(name), head).await {

@@ -135,7 +135,7 @@ fn temporary(path: &Path) -> io::Result<NamedTempFile> {
     tempfile::Builder::new().prefix(".upload-").tempfile_in(folder_of(path))
 }
 
-/// The same, with durable content.
+/// Creates a temporary file with this content, and syncs it.
 fn written(path: &Path, content: &[u8]) -> io::Result<NamedTempFile> {
     let mut file = temporary(path)?;
     file.write_all(content)?;

@@ -56,7 +56,7 @@ impl dyn Tree {
     /// Reads a path, or a URL with `file://`, `s3://`, `gs://` or `az://`. Nothing is asked or created yet.
     ///
     /// # Errors
-    /// It is none of these, or what the environment says of the cloud cannot be used.
+    /// The URL has none of these forms, or the cloud settings in the environment are invalid.
     pub fn open(url: &str) -> Result<Arc<Self>, ConfigError> {
         if let Some(folder) = BucketFolder::of(url) {
             return Ok(Arc::new(cloud::Cloud(folder?)));

@@ -47,7 +47,7 @@ pub(crate) struct Consul {
     user: Option<User>,
 }
 
-/// What Consul says of a key.
+/// A key's entry in Consul's response.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Pair {

@@ -40,7 +40,7 @@ pub(crate) struct Etcd {
     key: String,
     username: String,
     password: String,
-    /// What it gave for the password; it expires.
+    /// The token obtained with the password; it expires.
     token: Mutex<String>,
 }
 

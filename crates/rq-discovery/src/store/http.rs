@@ -1,4 +1,4 @@
-//! What both stores need of HTTP: a client with the operator's certificates, and answers of limited time and size.
+//! The HTTP client for both stores, with the operator's certificates and limits on response time and size.
 
 use std::{fs, io, time::Duration};
 

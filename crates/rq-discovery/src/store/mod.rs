@@ -62,7 +62,7 @@ impl Store {
         etcd::Etcd::new(keys, format!("/{prefix}/leader")).map(Self::Etcd)
     }
 
-    /// What `-disco-mode` says.
+    /// Its name in `-disco-mode`.
     pub(crate) fn mode(&self) -> &'static str {
         match self {
             Self::Consul(_) => "consul-kv",

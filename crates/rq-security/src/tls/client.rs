@@ -1,4 +1,4 @@
-//! Client-side TLS that can be operated, for dialling other nodes: the mirror image of [`ServerTls`].
+//! Reloadable client-side TLS for dialling other nodes; the counterpart of [`ServerTls`].
 //!
 //! [`ServerTls`]: super::ServerTls
 
@@ -32,12 +32,12 @@ use crate::{
     watch::{CHECK_INTERVAL, Watch},
 };
 
-/// What is shown to servers, and what is asked of them.
+/// The client's certificate, and how it verifies servers.
 #[derive(Clone, Debug)]
 pub struct ClientTlsOptions {
     /// The certificate to show to servers that ask for one.
     pub pair: Option<PairFiles>,
-    /// Which servers are believed.
+    /// Which server certificates the client trusts.
     pub servers: ServerCertificates,
 }
 
@@ -50,23 +50,21 @@ pub struct PairFiles {
     pub key: PathBuf,
 }
 
-/// Which servers a TLS client believes.
+/// Which server certificates the client trusts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerCertificates {
-    /// Any that has the key of the certificate it shows, whatever that is. Who sits between the two can read and
-    /// change everything.
+    /// Any certificate whose key the server holds. A man in the middle can read and change everything.
     Unverified,
     /// Those whose certificate verifies and names them.
     Verified {
-        /// The PEM file of the authorities that may vouch for servers; without it those the operating
-        /// system trusts.
+        /// A PEM file of trusted CAs; the system's if `None`.
         authority: Option<PathBuf>,
         /// The name the certificate must be for; without it the host that is dialled.
         name: Option<String>,
     },
 }
 
-/// The TLS side of whoever dials.
+/// The TLS configuration for outgoing connections.
 ///
 /// - Sessions are not resumed: each handshake verifies with what is valid then.
 /// - What is handed out is complete, as with [`ServerTls`](super::ServerTls).
@@ -81,7 +79,7 @@ pub struct ClientTls {
     reloads: Reloads,
 }
 
-/// What is in use now.
+/// The configuration currently in use.
 struct Current {
     pair: Option<Pair>,
     verifier: Arc<dyn ServerCertVerifier>,
@@ -199,7 +197,7 @@ impl ServerCertificates {
         };
         match (ServerName::try_from(name), self) {
             (Ok(name), _) => Ok(name.to_owned()),
-            // Nobody looks at it, and an address is not sent along.
+            // Use a dummy address: the name is not verified, and IP addresses are not sent in SNI.
             (Err(_), Self::Unverified) => {
                 Ok(ServerName::IpAddress(IpAddr::from([0, 0, 0, 0]).into()))
             }
@@ -228,7 +226,7 @@ fn load_verifier(
         }
         ServerCertificates::Verified { authority: None, .. } => {
             Ok(reload::server_verifier(None, provider).unwrap_or_else(|error| {
-                // Whoever never dials is not kept from starting.
+                // Only warn, so that a node that never dials can still start.
                 tracing::warn!(component = "tls", "no other node can be dialled: {error}");
                 Arc::new(RefuseAll::new(error.to_string(), algorithms))
             }))

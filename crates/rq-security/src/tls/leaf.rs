@@ -1,4 +1,4 @@
-//! What is read from a leaf certificate beyond what rustls tells: names and the end of its life.
+//! Reads the fields of a leaf certificate that rustls does not expose: names and expiry.
 //!
 //! The certificate may come from a stranger. What cannot be read is absent, never an error.
 
@@ -18,7 +18,7 @@ use x509_cert::{
 /// The characters up to which a subject is shown in messages; the rest is left out.
 const SUBJECT_CHARS_MAX: usize = 256;
 
-/// What a certificate says of itself.
+/// The descriptive fields of a certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CertificateFacts {
     /// Whose it is.

@@ -1,9 +1,8 @@
 //! TLS that can be operated: certificates, keys and authorities are replaced as files, without
 //! a restart and without a connection that fails.
 //!
-//! [`ServerTls`] hands out a configuration per accepted connection, [`ClientTls`] one per
-//! connection that is dialled. Whoever accepts or dials asks for it each time; that question is
-//! what notices new files.
+//! [`ServerTls`] returns a configuration for each accepted connection, [`ClientTls`] for each outgoing one. These calls
+//! also detect changed files.
 //!
 //! - TLS 1.2 and 1.3 only, through rustls with its ring provider; no process-wide default is
 //!   used or installed.
@@ -71,8 +70,7 @@ pub enum ClientCertificates {
     NotAsked,
     /// A certificate that verifies; a client without one does not get through the handshake.
     Required {
-        /// The PEM file of the authorities that may vouch for clients; without it those the
-        /// operating system trusts.
+        /// A PEM file of trusted CAs; the system's if `None`.
         authority: Option<PathBuf>,
         /// The common name the client's own certificate must carry, to the letter.
         common_name: Option<String>,
@@ -107,7 +105,7 @@ pub struct ServerTls {
     reloads: Reloads,
 }
 
-/// What is in use now.
+/// The configuration currently in use.
 struct Current {
     pair: Pair,
     verifier: Option<Arc<dyn ClientCertVerifier>>,

@@ -35,7 +35,7 @@ use crate::{
 
 /// The size up to which a PEM file is read; a larger one is an error.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
-/// What the PEM text of a key says that is encrypted, in either form.
+/// Marks an encrypted key in both PEM forms.
 const ENCRYPTED: &[u8] = b"ENCRYPTED";
 /// The name of the curve P-521 within a key.
 const P_521: &[u8] = b"\x06\x05\x2b\x81\x04\x00\x23";
@@ -114,11 +114,11 @@ pub(crate) fn load_living_pair(
     Ok(pair)
 }
 
-/// Builds what believes servers: those that a file of authorities vouches for or lists, or else those the operating system
-/// trusts.
+/// Builds the verifier of server certificates. It trusts those that the CA file lists or that its CAs signed; without a
+/// file it uses the system's CAs.
 ///
 /// # Errors
-/// The file cannot be used, or the system trusts nobody.
+/// The file cannot be used, or the system has no trusted CAs.
 pub fn server_verifier(
     authority: Option<&Path>,
     provider: &Arc<CryptoProvider>,
@@ -175,7 +175,7 @@ pub(crate) fn load_pair(
     Ok(Pair { certified_key: Arc::new(certified_key), expires_at })
 }
 
-/// Builds the verifier of client certificates; `None` if there is none to be asked for.
+/// Builds the verifier of client certificates; `None` if clients need none.
 pub(crate) fn load_verifier(
     clients: &ClientCertificates,
     provider: &Arc<CryptoProvider>,

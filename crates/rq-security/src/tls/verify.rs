@@ -105,8 +105,8 @@ impl ClientCertVerifier for Verifier {
     }
 }
 
-/// The certificates of a file of authorities. One that signed itself and stands there is believed as such, too, as browsers
-/// do it: it is the simplest way to equip a node.
+/// The certificates of a CA file. A self-signed one listed there is also trusted directly, as in browsers: that is the
+/// simplest setup for a node.
 #[derive(Debug, Default)]
 pub(crate) struct Listed(Vec<CertificateDer<'static>>);
 
@@ -183,7 +183,7 @@ impl ServerCertVerifier for ServerVerifier {
     }
 }
 
-/// The certificate verified but names somebody else.
+/// The certificate is valid but has the wrong common name.
 #[derive(Debug)]
 struct WrongCommonName(String);
 

@@ -34,7 +34,7 @@ pub(crate) struct Chosen {
     plan: Plan,
 }
 
-/// Finds the point, if the source is an archive. What names a copy, or a folder with copies, is none.
+/// Finds the point to restore if the source is an archive; `None` for a backup or a folder of backups.
 pub(crate) async fn choose(source: &Path, at: Option<At>) -> Result<Option<Chosen>, Failure> {
     let Some(url) = source.to_str().filter(|url| url.contains("://") || source.is_dir()) else {
         return Ok(None);
@@ -53,7 +53,7 @@ pub(crate) async fn choose(source: &Path, at: Option<At>) -> Result<Option<Chose
 }
 
 impl Chosen {
-    /// What to call it.
+    /// Its name in messages.
     pub(crate) fn name(&self) -> String {
         format!("tx{} in {}", self.plan.point.txid, self.catalog.archive)
     }
@@ -143,7 +143,7 @@ impl Chosen {
                 format!("--to needs the name of a file on this machine, not {name}"),
             ));
         }
-        // SQLite would apply what stands beside a file to it.
+        // SQLite would apply a leftover WAL or journal to the restored file.
         let names = ["", "-wal", "-journal"].map(|ending| format!("{name}{ending}"));
         if let Some(taken) = names.iter().find(|name| Path::new(name).exists()) {
             return Err(Failure::new(

@@ -89,7 +89,7 @@ pub(super) async fn points(
     let listing = with(&catalog, move |catalog| {
         let (last, mut txids) = (catalog.last_up_to(at)?, catalog.txids());
         if last == 0 {
-            // This says why there is none.
+            // Called for its error, which explains why no point matches.
             catalog.plan(at)?;
         }
         txids.retain(|txid| *txid <= last);

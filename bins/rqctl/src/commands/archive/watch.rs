@@ -20,7 +20,7 @@ use crate::{Context, cli::ArchiveWatch, signals::stopped};
 
 /// The most bytes that wait on disk while the store is away.
 const SPOOL_BYTES: u64 = 1 << 30;
-/// How long the last changes may take when the program is told to end.
+/// The time limit for archiving the last changes at shutdown.
 const LAST_PATIENCE: Duration = Duration::from_secs(30);
 const GLANCE: Duration = Duration::from_millis(100);
 
@@ -32,7 +32,7 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<(), 
     let folder = path.with_added_extension("rq-archive");
     let file = PlainFile::open(&path, &folder)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{name}: {error}")))?;
-    // A wrong bucket or key is told at once. Later the store may be away.
+    // Fail at once on a wrong bucket or key. Later outages of the store are tolerated.
     blocking(&archive, rq_archive::Archive::proof).await?;
     if !context.agree(&format!("This archives {name} in {archive}"), None, &[])? {
         return Ok(());
@@ -130,7 +130,7 @@ impl Scratch {
                 "another rqctl archive watch runs for this file",
             ));
         }
-        // A run that was killed has left its files.
+        // Remove the files that a killed run left.
         for left in fs::read_dir(path).map_err(failed)?.flatten().map(|entry| entry.path()) {
             fs::remove_file(&left).or_else(|_| fs::remove_dir_all(&left)).map_err(failed)?;
         }

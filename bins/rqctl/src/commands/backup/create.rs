@@ -55,7 +55,7 @@ pub(super) async fn create(context: &Context, args: &BackupCreate) -> Result<(),
     cron::follow_up(args, ended).await
 }
 
-/// Who writes `USER@HOST:FILE` believes that the copy leaves this machine.
+/// Warns that `USER@HOST:FILE` names a local file, not a remote one as with `scp`.
 fn warn_if_like_scp(destination: &Path) {
     let name = destination.to_string_lossy();
     if name.split_once(':').is_some_and(|(before, _)| before.contains('@') && !before.contains('/'))
@@ -134,7 +134,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     if let Some(name) = &args.node {
         Cluster::list(&client).await?.member(name)?;
     }
-    // That it can be written shows when it is begun.
+    // Open and abandon the target to check that it is writable.
     let begun = Target::open(&path, args.force).await?;
     begun.abandon().await.map_err(|rest| Failure::new(Exit::Failed, rest))?;
     let of =
@@ -144,7 +144,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     context.agree(&change, None, &[request.trim_end_matches('?').to_owned()]).map(drop)
 }
 
-/// Says how to have a copy all the same where nobody leads, if a node answers.
+/// Adds advice on how to back up without a leader, if any node answers.
 async fn with_advice(client: &Client, failure: Failure) -> Failure {
     let Ok(cluster) = Cluster::list(client).await else { return failure };
     let there = cluster.members.iter().find(|member| member.is_reachable());
@@ -228,7 +228,7 @@ async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failure> 
     let received = client.query(&[Statement::new(LIST_TABLES)], &Params::default()).await;
     let first = received.ok().and_then(|received| received.results.into_iter().next());
     let Some(StatementResult::Rows(table)) = first else {
-        // The copy will say what is wrong.
+        // Let the backup request report the error.
         return Ok(());
     };
     let names = table.rows.into_iter().filter_map(|row| match row.into_iter().next() {
@@ -266,7 +266,7 @@ async fn finish(
     copies::write_manifest(path, manifest).await?;
     let finished = target.finish().await;
     if finished.is_err() {
-        // What went wrong before says more.
+        // Ignore this error: the earlier one is more useful.
         drop(copies::remove_manifest(path).await);
     }
     finished
@@ -287,7 +287,7 @@ fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBuf, Failure>
     Ok(named.join(copies::name_by_time(time, &format!("{form}{packed}"))))
 }
 
-/// How the copy is to be packed: as it is said, or else as its name says.
+/// The compression: from the flags, or else from the file name.
 fn compression(args: &BackupCreate) -> Compression {
     let of_name = Compression::of_name(&args.destination.to_string_lossy());
     match args.compress {
@@ -310,7 +310,7 @@ fn check(inspector: Inspector, kind: Kind, told: Option<&str>) -> Result<Finding
     Ok(finding)
 }
 
-/// What the server says of a copy.
+/// The metadata that the server sends with a backup.
 struct Told {
     sha256: Option<String>,
     index: Option<u64>,

@@ -1,4 +1,4 @@
-//! What `backup create` has for cron: one run at a time, none too many, and a file for those who watch.
+//! Supports `backup create` under cron: prevents concurrent and needless runs, and writes a metrics file.
 
 use std::{
     fmt::Write as _,
@@ -92,7 +92,7 @@ pub(super) async fn follow_up(
     let mut shell = Command::new("sh");
     match (&ended, &args.on_success, &args.on_failure) {
         (Ok(copy), Some(command), _) => shell.args(["-c", command]).env("RQ_BACKUP", &copy.path),
-        // Who presses Ctrl-C knows of it.
+        // Skip the failure command after Ctrl-C: the user already knows.
         (Err(Failure { exit, message }), _, Some(command)) if *exit != Exit::Interrupted => shell
             .args(["-c", command])
             .env("RQ_ERROR", message)
@@ -123,7 +123,7 @@ pub(super) struct Run {
     began: Instant,
 }
 
-/// Names and meanings of what is written, for the copy and for the run.
+/// Names and help texts of the metrics about the backup and the run.
 const METRICS: [(&str, &str); 5] = [
     ("rq_backup_success", "Whether the last run left a copy that is young enough."),
     ("rq_backup_last_run_timestamp_seconds", "When the last run ended."),
@@ -147,7 +147,7 @@ impl Run {
         let (time, bytes) = match ended {
             Ok(copy) => (Some(copy.time.as_second().to_string()), Some(copy.bytes.to_string())),
             Err(_) => {
-                // Without a file, or with one that is none, nothing is known.
+                // A missing or invalid file means no previous values.
                 let before = fs::read_to_string(file).unwrap_or_default();
                 let value = |name: &str| {
                     let start = format!("{name}{label} ");
@@ -169,7 +169,7 @@ impl Run {
             write!(text, "# HELP {name} {help}\n# TYPE {name} gauge\n{name}{label} {value}\n")
                 .expect("a String takes everything");
         }
-        // Who collects it is another user.
+        // World-readable: the collector runs as another user.
         copies::replace(file, text.as_bytes(), 0o644)
     }
 }

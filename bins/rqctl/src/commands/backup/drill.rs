@@ -173,7 +173,7 @@ fn report(
     let count = failed.len();
     let mut message = format!("{count} of {} checks failed on {path}", checks.len());
     if context.common.quiet {
-        // They stand nowhere else then.
+        // The failures are not printed elsewhere in this case.
         message = format!("{message}: {}", failed.join("; "));
     }
     Err(Failure::new(Exit::Invalid, message))

@@ -107,7 +107,7 @@ fn ago(time: Option<Timestamp>) -> String {
     time.map_or_else(|| "-".to_owned(), |time| format!("{} ago", copies::age(time, copies::now())))
 }
 
-/// What a copy is, and how it is packed, in words.
+/// Describes a backup's format and compression.
 fn form(manifest: &copies::Manifest) -> String {
     let form = match manifest.form {
         crate::cli::CopyFormat::Sqlite => "sqlite",

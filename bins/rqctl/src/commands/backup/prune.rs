@@ -36,13 +36,13 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     };
     let is_for_people = context.common.output == Format::Table;
     if is_for_people && !context.common.quiet {
-        // To be read before the question.
+        // Show the list before asking for confirmation.
         terminal::print(terminal::printable(&report(&judged, false).text).as_bytes())?;
     }
     if !context.common.dry_run && !old.is_empty() {
         let change = format!("This removes {count} ({bytes}) from {place} for good");
         context.consent.ask(&change, &Danger::Moderate)?;
-        // One copy under an object lock must not keep all later ones.
+        // Go on after an error, so that one locked object does not block the rest.
         let mut refusals = Vec::new();
         for judged in &old {
             refusals.extend(copies::remove(&judged.copy).await.err());
@@ -83,7 +83,7 @@ fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
         daily: args.keep_daily.unwrap_or_default(),
         weekly: args.keep_weekly.unwrap_or_default(),
     };
-    // A copy of some tables takes the place of none that has more.
+    // Group by set of tables, so that a partial backup never displaces a fuller one.
     let mut sets = BTreeMap::<Vec<String>, Vec<&mut Judged>>::new();
     for judged in judged.iter_mut().rev() {
         if let Ok(manifest) = &judged.copy.manifest {

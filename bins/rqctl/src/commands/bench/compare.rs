@@ -20,12 +20,12 @@ impl Baseline {
     /// Reads what `-o json` or `-o ndjson` printed.
     ///
     /// # Errors
-    /// It is no result, or lacks the figure.
+    /// The file is not a benchmark result, or lacks the figure.
     pub(super) fn read(path: &Path, figure: Figure, tolerance: f64) -> Result<Self, Failure> {
         let text = fs::read_to_string(path).map_err(|error| {
             Failure::new(Exit::NotFound, format!("{}: {error}", path.display()))
         })?;
-        // The last line of the other form is the result.
+        // In line-oriented output, the result is the last line.
         let last = || serde_json::from_str(text.trim_end().lines().next_back()?).ok();
         let data: Option<Value> = serde_json::from_str(&text).ok().or_else(last);
         let data = data.filter(|data| figure.find(data).is_some_and(|figure| figure > 0.0));
@@ -56,7 +56,7 @@ impl Baseline {
         (then > 0.0).then(|| (now / then - 1.0) * 100.0)
     }
 
-    /// What became of the chosen figure, for programs.
+    /// The change of the chosen figure, as JSON.
     pub(super) fn verdict(&self, data: &Value) -> Value {
         let growth = self.growth(self.figure, data).unwrap_or_default();
         json!({

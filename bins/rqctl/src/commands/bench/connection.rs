@@ -31,7 +31,7 @@ const HEADERS_MAX: usize = 64;
 /// The bytes that are read at once.
 const READ_BYTES: usize = 16 << 10;
 
-/// After how long without a request it is looked whether the server has closed a connection meanwhile.
+/// After this idle time, check whether the server has closed the connection.
 const IDLE: Duration = Duration::from_secs(1);
 
 /// A connection. It is opened by its first request, and again after a failure.
@@ -221,7 +221,7 @@ async fn more(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads a body in chunks, and what may stand behind the last one.
+/// Reads a chunked body and its trailers.
 async fn chunks(
     stream: &mut TcpStream,
     buffer: &mut Vec<u8>,
@@ -237,7 +237,7 @@ async fn chunks(
         };
         let size = usize::try_from(size).map_err(io::Error::other)?;
         if size == 0 {
-            // The line of the size ends like that before further headers, if there are any.
+            // Search from the size line's CRLF, so that the end is found with or without trailers.
             let last = position + start - 2;
             while !buffer[last..].windows(4).any(|end| end == b"\r\n\r\n") {
                 more(stream, buffer).await?;
@@ -246,7 +246,7 @@ async fn chunks(
         }
         position += start;
         let end = position.saturating_add(size);
-        // A line ends behind it.
+        // A CRLF follows the chunk.
         while buffer.len() < end.saturating_add(2) {
             more(stream, buffer).await?;
         }

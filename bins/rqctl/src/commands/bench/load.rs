@@ -41,7 +41,7 @@ pub(super) struct Load {
     /// Requests that begin earlier do not count.
     measured_from: Instant,
     extent: Extent,
-    /// What each thread counted since somebody looked, one for each script.
+    /// Each thread's counts since they were last collected, one tally per script.
     tallies: Vec<Mutex<Vec<Tally>>>,
     first_failure: OnceLock<Failure>,
 }
@@ -89,7 +89,7 @@ pub(super) struct Extent {
     pub(super) patience: Duration,
 }
 
-/// What becomes of a load that has begun.
+/// A handle to a running load.
 pub(super) struct Running {
     pub(super) load: Arc<Load>,
     /// The processor time of each thread that has ended.
@@ -130,7 +130,7 @@ impl Load {
             let (load, sender) = (Arc::clone(&load), sender.clone());
             let numbers = (thread..extent.connections).step_by(threads as usize);
             thread::spawn(move || {
-                // Nobody waits for it if the load was given up.
+                // The receiver is gone if the load was cancelled.
                 let _given_up = sender.send(load.run(thread as usize, &clients, numbers));
             });
         }
@@ -232,7 +232,7 @@ impl Load {
     pub(super) fn take(&self) -> Vec<Tally> {
         let mut sum = nothing(self.scripts.len());
         for tallies in &self.tallies {
-            // Made before the lock is taken, for which requests would wait.
+            // Allocate before locking, because requests wait for the lock.
             let empty = nothing(self.scripts.len());
             let taken = mem::replace(&mut *lock(tallies), empty);
             for (sum, taken) in sum.iter_mut().zip(&taken) {
@@ -275,7 +275,7 @@ fn nothing(scripts: usize) -> Vec<Tally> {
     (0..scripts).map(|_| Tally::new()).collect()
 }
 
-/// Nobody panics while one of these locks is held.
+/// Locks a mutex and ignores poisoning: no code panics while it holds one of these.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -33,7 +33,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// How often something is shown.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What came of a load.
+/// The results of a run.
 pub(super) struct Measured {
     /// For each script its name, its weight and what was counted.
     pub(super) scripts: Vec<(String, u32, Tally)>,
@@ -135,7 +135,7 @@ async fn watch(
             show(context, number, &sum(&taken), shown_at.elapsed());
         }
         shown_at = Instant::now();
-        // Without a single success these do not mend themselves.
+        // SQL and authorization errors will persist if no request has succeeded yet.
         let is_hopeless = sum(tallies).count(Outcome::Done) == 0
             && load
                 .first_failure()
@@ -152,14 +152,14 @@ fn sum(tallies: &[Tally]) -> Tally {
     sum
 }
 
-/// Shows a second: as data where a line is an entry, else to whoever sits at the terminal.
+/// Prints one second's figures: as data in line-oriented formats, otherwise as text if there is a terminal.
 fn show(context: &Context, number: u64, tally: &Tally, elapsed: Duration) {
     let mut data = Map::new();
     data.insert("second".to_owned(), json!(number));
     data.extend(tally.data(elapsed));
     let data = versioned(Value::Object(data));
     if context.common.output == Format::Ndjson {
-        // Whoever has closed the stream gets no result either, and that is said then.
+        // A closed stream is reported later, when the result is printed.
         drop(terminal::print(format!("{data}\n").as_bytes()));
     } else if stderr().is_terminal() {
         let figures = [Figure::PerSecond, Figure::P50, Figure::P99, Figure::Longest];

@@ -1,4 +1,4 @@
-//! What became of a request. Only what was surely done counts as done.
+//! Classifies the outcome of a request. Only confirmed success counts as done.
 
 use rq_api::{
     error::Outcome as Known,
@@ -7,7 +7,7 @@ use rq_api::{
 use rq_client::Error;
 use rq_terminal::failure::{Exit, Failure, of_code};
 
-/// What became of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     /// All its statements were run without an error.
@@ -38,7 +38,7 @@ impl Outcome {
         }
     }
 
-    /// How it is called in a sentence, behind a number.
+    /// Its label after a count.
     pub(super) fn words(self) -> &'static str {
         match self {
             Self::Done => "done",
@@ -55,7 +55,7 @@ impl Outcome {
 pub(super) struct Trouble {
     /// Never [`Outcome::Done`].
     pub(super) outcome: Outcome,
-    /// What to say if nothing else was achieved.
+    /// The error to report if no request succeeds.
     pub(super) failure: Failure,
 }
 
@@ -74,17 +74,16 @@ impl From<Error> for Trouble {
     }
 }
 
-/// Looks for an error in the body of an answer with status 200. `refusal` makes an error of what the body says.
+/// Looks for an error in the body of a response with status 200. `refusal` converts the body's message to an error.
 ///
 /// # Errors
-/// There is one, or the body is no answer to statements.
+/// The body reports an error, or is not a valid response.
 pub(super) fn judge(
     body: &[u8],
     refusal: impl FnOnce(String) -> Error,
     not_understood: impl FnOnce(String) -> Error,
 ) -> Result<(), Trouble> {
-    // Decoding costs more than everything else here, and hardly ever finds something. Within a value the quotes would
-    // have backslashes.
+    // Fast path: decoding is costly and errors are rare. A value cannot match, because its quotes are escaped.
     let is_plain = body.starts_with(br#"{"results":[{"#)
         && std::str::from_utf8(body).is_ok_and(|text| !text.contains(r#""error":"#));
     if is_plain {
@@ -105,7 +104,7 @@ pub(super) fn judge(
     });
     let Some(message) = failed else { return Ok(()) };
     Err(match refusal(message) {
-        // rqlite names no codes. What it says of a statement comes from SQLite.
+        // rqlite sends no error codes; its statement errors come from SQLite.
         error @ Error::Refused { code: None, .. } => Trouble {
             outcome: Outcome::SqlError,
             failure: Failure::new(Exit::Sql, error.to_string()),

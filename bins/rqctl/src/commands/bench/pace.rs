@@ -1,4 +1,4 @@
-//! When requests begin.
+//! Schedules the start of requests.
 //!
 //! In a closed loop a connection begins its next request when the last one has ended, so a server that stalls is sent less, and
 //! hardly any request sees the stall. In an open loop each request is due at a time that does not depend on the server. A
@@ -70,8 +70,8 @@ impl Pace {
     }
 }
 
-/// Waits for a moment to some microseconds. The timers of the runtime count whole milliseconds, which would stand in every time
-/// that counts from when a request was due.
+/// A timer with microsecond precision. The runtime's timers round to milliseconds, which would distort latencies
+/// measured from a request's due time.
 #[derive(Debug, Default)]
 pub(super) struct Alarm {
     #[cfg(target_os = "linux")]

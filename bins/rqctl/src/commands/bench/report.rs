@@ -1,4 +1,4 @@
-//! What is printed of a measurement, and what a later one is compared with.
+//! Formats the report of a measurement, which is also the baseline for later comparisons.
 
 use std::{collections::BTreeSet, thread};
 

@@ -1,4 +1,4 @@
-//! What requests say: a text of SQL with variables, made into bodies of JSON as fast as they are sent.
+//! Parses SQL scripts with variables, and generates JSON request bodies from them.
 //!
 //! A line that begins with a backslash is a command: `\set` makes a variable, `\level` sets the read level. All else is SQL, and a
 //! request has all of it. A variable is bound as a parameter of its name and has another value in each request.
@@ -24,7 +24,7 @@ const TEXT_MAX: i64 = 1 << 20;
 /// A script, ready to be sent.
 #[derive(Clone, Debug)]
 pub(super) struct Script {
-    /// What to call it.
+    /// Its name in messages.
     pub(super) name: String,
     /// How often it is sent, in proportion to others.
     pub(super) weight: u32,
@@ -35,7 +35,7 @@ pub(super) struct Script {
     /// Whether the node queues its writes.
     pub(super) is_queued: bool,
     variables: Vec<Variable>,
-    /// The statements as they stand in a body, once.
+    /// One copy of the statements, encoded for a request body.
     parts: Vec<Part>,
     batch: u32,
 }
@@ -63,7 +63,7 @@ enum Part {
     Value(usize),
 }
 
-/// What a statement does, as far as its first word tells.
+/// Whether a statement reads or writes, judged by its first keyword.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     Reads,
@@ -75,7 +75,7 @@ impl Script {
     /// Reads a script.
     ///
     /// # Errors
-    /// Its first mistake, behind the number of its line and a colon.
+    /// The first mistake, as `LINE: message`.
     pub(super) fn parse(
         name: &str,
         weight: u32,
@@ -84,7 +84,7 @@ impl Script {
     ) -> Result<Self, String> {
         let mut variables = Vec::new();
         let mut level = load.level;
-        // The lines of commands stay, empty, so that lines can be counted.
+        // Replace commands with empty lines to preserve line numbers.
         let mut sql = String::new();
         for (index, line) in text.lines().enumerate() {
             match line.trim_start().strip_prefix('\\') {
@@ -197,7 +197,7 @@ fn run(command: &str, variables: &mut Vec<Variable>, level: &mut ReadLevel) -> R
     Ok(())
 }
 
-/// Reads what stands behind `\set`.
+/// Parses the arguments of `\set`.
 fn variable(text: &str) -> Result<Variable, String> {
     let wrong = || r"write \set NAME random(1, 100) or \set NAME text(20)".to_owned();
     let (name, value) = text.split_once(char::is_whitespace).ok_or_else(wrong)?;
@@ -224,7 +224,7 @@ fn variable(text: &str) -> Result<Variable, String> {
     Ok(Variable { name: name.to_owned(), source })
 }
 
-/// Writes a statement as it stands in a body, with its variables as named parameters.
+/// Encodes a statement for a request body, with its variables as named parameters.
 fn encode(statement: &str, variables: &[Variable]) -> Result<Vec<Part>, String> {
     if matches!(
         kind(statement),
@@ -266,7 +266,7 @@ fn encode(statement: &str, variables: &[Variable]) -> Result<Vec<Part>, String> 
     Ok(parts)
 }
 
-/// Finds out what a statement does. Who takes both is asked for the rest.
+/// Classifies a statement by its first keyword. Ambiguous ones go to the endpoint that accepts reads and writes.
 fn way(statement: &str) -> Way {
     let first = first_keyword(statement).unwrap_or_default().to_ascii_lowercase();
     match first.as_str() {

@@ -1,4 +1,4 @@
-//! How many requests were done, and in which time.
+//! Counts requests and records their latencies.
 //!
 //! Times are those of requests that were done, and of those that timed out: these count with the whole time they were waited
 //! for, so that a server does not look faster for leaving requests unanswered. Quick refusals would make it look faster, too,
@@ -15,7 +15,7 @@ use crate::cli::Figure;
 /// The resolution of times, in nanoseconds. Longer ones are kept to one part in a thousand.
 const RESOLUTION: u64 = 1_000;
 
-/// The longest time that is told from longer ones, in nanoseconds.
+/// The largest latency that is recorded as such, in nanoseconds.
 const TIME_MAX: u64 = 3_600_000_000_000;
 
 /// The figures of times.
@@ -105,7 +105,7 @@ impl Tally {
         (nanoseconds / 1000) as f64 / 1000.0
     }
 
-    /// What is known, for programs.
+    /// The figures as JSON.
     pub(super) fn data(&self, elapsed: Duration) -> Map<String, Value> {
         let per_second = self.count(Outcome::Done) as f64 / elapsed.as_secs_f64();
         let mut data = Map::new();

@@ -1,4 +1,4 @@
-//! What is sent: the user's scripts, or those of a workload of ours, with a table of its own.
+//! Chooses the workload: the user's scripts, or built-in ones with their own table.
 
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ use crate::{
 /// How many rows there are to read.
 const ROWS: u32 = 10_000;
 
-/// A table for one run, under a name that nobody else has.
+/// A uniquely named table for one run.
 #[derive(Debug)]
 pub(super) struct Table<'a> {
     name: String,

@@ -1,5 +1,5 @@
-//! Reads a file before any of it is sent: whether all rows can be read, what stands before fractions, and what types the
-//! columns of a new table need.
+//! Scans a file before sending it: validates all rows, detects the decimal separator, and infers the column types of a
+//! new table.
 
 use std::fs::File;
 
@@ -22,15 +22,15 @@ const SHOWN_MAX: usize = 5;
 /// The most digits of a number that a new table keeps as one. Longer ones are those of cards and accounts.
 const DIGITS_MAX: usize = 18;
 
-/// How often it is looked whether somebody still waits.
+/// How often to check for cancellation.
 const LOOK_INTERVAL: u64 = 4096;
 
-/// What a file holds.
+/// The result of checking a file.
 #[derive(Clone, Debug)]
 pub(super) struct Checked {
     /// The table, with the columns of the file if it is missing.
     pub(super) table: Table,
-    /// What stands before fractions.
+    /// The decimal separator.
     pub(super) mark: Mark,
     /// How many rows can be read.
     pub(super) rows: u64,
@@ -69,7 +69,7 @@ pub(super) fn check(
             {
                 continue;
             }
-            // What stands before fractions shows later, but for JSON, where it is a point.
+            // The decimal separator is not known yet, so try both. In JSON it is always a point.
             let other = if is_typed { Mark::Point } else { Mark::Comma };
             let read = |mark| column.value(value.clone(), mark, job.rows.mixed);
             if let (Err(reason), Err(_)) = (read(Mark::Point), read(other)) {
@@ -102,13 +102,13 @@ struct Seen {
     reading: Reading,
 }
 
-/// What a column of a file holds.
+/// The kinds of values found in a column of the file.
 #[derive(Clone, Debug, Default)]
 struct Found {
-    /// Something that is no number, or would not be the same as one.
+    /// Whether a value is not a number, or would change if stored as one.
     has_text: bool,
     has_integer: bool,
-    /// Whether there is a fraction, if a point or a comma stands before it.
+    /// Whether a value has a fraction, with a point and with a comma as the decimal separator.
     has_fraction: [bool; 2],
     /// The first number that is one with a point alone, with a comma alone, with either.
     point: Option<Seen>,
@@ -129,12 +129,12 @@ impl Found {
     }
 
     fn note_text(&mut self, text: &[u8], line: usize) {
-        // Where all values have quotes, this is an empty one. Among numbers it becomes NULL.
+        // An empty value in a file that quotes everything. It becomes NULL in a numeric column.
         if text.trim_ascii().is_empty() {
             return;
         }
         let digits = text.strip_prefix(b"-").unwrap_or(text);
-        // 007 and +49 are no amounts.
+        // 007 and +49 are codes, not numbers.
         let is_code = digits.first() == Some(&b'0')
             && digits.get(1).is_some_and(u8::is_ascii_digit)
             || digits.first() == Some(&b'+')
@@ -178,7 +178,7 @@ impl Found {
     }
 }
 
-/// Finds out what stands before fractions, from all numbers in columns for numbers.
+/// Detects the decimal separator from the values of all numeric columns.
 fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
     let pairs = || {
         table.columns.iter().zip(columns).filter(|(column, found)| {
@@ -213,7 +213,7 @@ fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
         (None, Some(_)) => Ok(Mark::Comma),
         (Some(_), None) => Ok(Mark::Point),
         (None, None) => match first(|found| &found.either) {
-            // Where commas separate values, or nothing speaks for them, a point is what it is in SQL.
+            // Assume a decimal point unless the file suggests decimal commas.
             Some((_, seen)) if job.form.separator != b';' && !seen.text.contains(',') => {
                 Ok(Mark::Point)
             }

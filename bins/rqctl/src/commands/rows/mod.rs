@@ -30,7 +30,7 @@ use self::{check::Checked, rejects::Rejects, send::Sender, table::Table};
 use super::spread::everywhere;
 use crate::{Context, cli, signals::stopped, spool};
 
-/// How much of a file is looked at to find out how it is written.
+/// How many bytes are read to detect a file's format.
 const HEAD_BYTES: u64 = 64 << 10;
 
 /// The endings of files that hold rows.
@@ -39,7 +39,7 @@ const ENDINGS: [&str; 5] = ["csv", "tsv", "tab", "ndjson", "jsonl"];
 /// A file of rows and what was said of it.
 #[derive(Clone, Debug)]
 pub(super) struct Job {
-    /// What to call the file.
+    /// The file's name in messages.
     name: String,
     form: Form,
     rows: cli::Rows,
@@ -91,7 +91,7 @@ pub(super) async fn load(
     let (done, refused) = (sender.done, sender.refused);
     let mut text = format!("{} inserted into table {name}", counted(done, "row"));
     let mut data = json!({ "table": name, "rows": done, "refused": refused, "empty": blank, "created": is_new });
-    // A shell goes on as after an INSERT.
+    // In the shell, do not wait for all nodes, just as an INSERT does not.
     if !context.is_of_program() {
         let spread = everywhere(&client).await.map_err(|failure| {
             let message = format!("{text}; {}", failure.message);

@@ -1,4 +1,4 @@
-//! The file of refused rows: as they stood in their file, with the reason in front, so that they can be mended and loaded.
+//! Writes rejected rows to a file, unchanged and preceded by the reason, so that they can be fixed and loaded.
 
 use std::{
     fs::{self, File},
@@ -60,7 +60,7 @@ impl Rejects {
         let file = if let Some(file) = &mut self.file {
             file
         } else {
-            // Some spreadsheets know UTF-8 by this alone.
+            // Some spreadsheets recognize UTF-8 only by its byte-order mark.
             if form.has_mark {
                 row.write_all("\u{feff}".as_bytes())?;
             }
@@ -82,7 +82,7 @@ impl Rejects {
             },
         }?;
         if let Err(error) = file.write_all(&row) {
-            // Half a row could not be loaded.
+            // Remove the partial row, so that the file stays loadable.
             drop(file.set_len(self.length));
             return Err(error);
         }

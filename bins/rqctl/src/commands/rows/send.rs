@@ -1,4 +1,4 @@
-//! Inserts the rows of a file: batches of bounded size, each done or not, and nothing between what is known of them.
+//! Inserts the rows of a file in batches of bounded size, and tracks which were applied.
 
 use std::{
     fs::File,
@@ -46,14 +46,14 @@ const END_MAX: Duration = Duration::from_secs(10);
 /// How many refusals are said; the file has all.
 const EXPLAINED_MAX: u64 = 10;
 
-/// What ends a load early.
+/// A future that completes when the load must stop early.
 pub(super) type Stop<'a> = Pin<&'a mut (dyn Future<Output = Failure> + Send)>;
 
 /// Rows that travel together.
 #[derive(Default)]
 struct Batch {
     rows: Vec<Outgoing>,
-    /// What inserts them, but for those that are refused already.
+    /// The statements that insert the rows, except those already rejected.
     statements: Vec<Statement>,
     bytes: usize,
 }
@@ -61,7 +61,7 @@ struct Batch {
 /// A row on its way.
 struct Outgoing {
     line: usize,
-    /// How it stands in the file.
+    /// Its original text in the file.
     text: String,
     /// Why it cannot be inserted, if that is known.
     refusal: Option<String>,
@@ -206,7 +206,7 @@ impl<'a> Sender<'a> {
             if self.refused <= EXPLAINED_MAX && !self.job.is_quiet {
                 terminal::say(&format!("{place}: {reason}"));
             }
-            // What the server has made of the rest of the batch counts all the same.
+            // Go on after a write error: the results for the rest of the batch must still be counted.
             if unwritten.is_none() {
                 unwritten = rejects.add(&self.job.form, &self.header, &text, &reason).err();
             }
@@ -219,7 +219,7 @@ impl<'a> Sender<'a> {
         unwritten.map_or(Ok(()), |failure| Err(self.ended(failure.exit, &failure.message)))
     }
 
-    /// Sends statements, again if nobody took them. A batch that is under way when the load is to end is waited for.
+    /// Sends statements, and retries if no node accepted them. A stop waits for the batch in flight.
     async fn execute(
         &mut self,
         statements: &[Statement],
@@ -300,7 +300,7 @@ fn read(job: &Job, file: &File, checked: &Checked, batches: &mpsc::Sender<Result
         };
         batch.rows.push(Outgoing { line, text, refusal });
         if batch.rows.len() >= job.rows.batch as usize || batch.bytes >= BATCH_BYTES_MAX {
-            // Whoever takes no more has a reason, and says it.
+            // The receiver has stopped and reports its own error.
             if batches.blocking_send(Ok(std::mem::take(&mut batch))).is_err() {
                 return;
             }

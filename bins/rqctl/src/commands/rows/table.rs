@@ -12,14 +12,14 @@ use rq_terminal::failure::{Exit, Failure};
 /// The column of a file that says why its rows were refused. It goes into no table.
 pub(super) const REASON: &str = "_rejected";
 
-/// What a column makes of its values.
+/// How values are converted for a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// They stay as they are.
     Plain,
     /// Texts that are numbers become numbers.
     Numeric,
-    /// The same, with a fraction.
+    /// Like `Numeric`, but the numbers are floating-point.
     Real,
     /// The words for truth values, as spreadsheets write them, become 1 and 0.
     Truth,
@@ -52,7 +52,7 @@ impl Column {
     pub(super) fn new(name: String, type_name: String) -> Self {
         let upper = type_name.to_uppercase();
         let has = |parts: &[&str]| parts.iter().any(|part| upper.contains(part));
-        // As SQLite reads types, but for those that it takes for numbers though their names say nothing of the kind.
+        // Follows SQLite's affinity rules, except that unknown type names are not numeric.
         let kind = if has(&["INT"]) {
             Kind::Numeric
         } else if has(&["CHAR", "CLOB", "TEXT", "BLOB"]) {
@@ -114,7 +114,7 @@ impl Column {
             {
                 Ok(value)
             }
-            // No number has no digits.
+            // A blank value in a numeric column is NULL.
             None if text.trim().is_empty() => Ok(Value::Null),
             None if is_mixed => Ok(value),
             None => {
@@ -188,7 +188,7 @@ impl Table {
         let mut values = Vec::with_capacity(cells.len());
         for (_, value) in cells {
             let (mark, value) = match value {
-                // As a text it would arrive as a BLOB.
+                // The server would take a text that starts like this for a BLOB literal.
                 Value::Text(text) if text.starts_with(b"x'") || text.starts_with(b"X'") => {
                     ("CAST(? AS TEXT)", Value::Blob(text))
                 }

@@ -12,7 +12,7 @@ use super::{
     unreadable,
 };
 
-/// What `--columns` says of a column that goes into no table.
+/// The name in `--columns` that skips a column.
 const LEFT_OUT: &str = "-";
 
 /// How many rows are searched for a header.
@@ -23,7 +23,7 @@ const SEARCHED_MAX: usize = 20;
 pub(super) struct Record {
     /// The line it begins on.
     pub(super) line: usize,
-    /// How it stands in the file.
+    /// Its original text in the file.
     pub(super) text: String,
     /// Columns of the table and their values.
     pub(super) cells: Vec<(usize, Value)>,
@@ -40,7 +40,7 @@ pub(super) struct Walk {
     is_mixed: bool,
     /// How many rows without any value were passed over.
     pub(super) blank: u64,
-    /// The header as it stands in the file, or one made of the names of columns.
+    /// The file's header line, or one built from the column names.
     pub(super) header: String,
 }
 
@@ -84,7 +84,7 @@ impl Walk {
                 return Err(Wrong::line(line, reason));
             }
             let mut found: Vec<_> = header.values.iter().map(name).collect();
-            // Spreadsheets write separators for columns that were used once.
+            // Drop the trailing empty columns that spreadsheets write.
             found.truncate(
                 found.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1),
             );
@@ -115,11 +115,11 @@ impl Walk {
         Ok(walk)
     }
 
-    /// Gives the row with the names, which stands in this line or in the first behind it that is not empty.
+    /// Returns the header row: the first non-empty one at or after this line.
     fn header_row(&mut self, line: usize) -> Result<Row, Wrong> {
         for row in self.reader.by_ref() {
             match row {
-                // What stands above is no table.
+                // Skip the lines above the table, even malformed ones.
                 Ok(row) if row.line < line => {}
                 Err(wrong) if wrong.line < line && wrong.text.is_some() => {}
                 row => return row,
@@ -176,7 +176,7 @@ impl Walk {
                 values.pop();
             }
             if values.len() > layout.len() {
-                // One name above several columns is a title.
+                // A single name above several columns is probably a title, not the header.
                 let advice = if self.table.is_new && layout.len() == 1 {
                     format!(". If these are the names of the columns: --header {line}")
                 } else {
