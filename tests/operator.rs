@@ -117,7 +117,7 @@ fn rows_are_loaded_onto_each_node_and_who_may_not_see_that_is_told() {
         let words = [words, &["-u", "eve", "--password-file", &password]].concat();
         let (code, _, stderr) = rqctl(&nodes, &words);
         assert_eq!(code, 0, "{stderr}");
-        assert!(stderr.contains("in the cluster; who lacks the permission status"), "{stderr}");
+        assert!(stderr.contains("in the cluster; listing the nodes needs the status"), "{stderr}");
     }
 }
 
@@ -137,7 +137,7 @@ fn without_a_quorum_a_node_lives_and_gives_what_it_has() {
     let copy = place.path().join("copy.sqlite");
     let create = ["backup", "create", copy.to_str().unwrap()];
     let (code, _, stderr) = rqctl(&nodes, &create);
-    assert!(code == 6 && stderr.contains("can be copied: --node 2"), "{code}: {stderr}");
+    assert!(code == 6 && stderr.contains("may be out of date: --node 2"), "{code}: {stderr}");
     data(&nodes, &[&create[..], &["--node", "2"]].concat());
     assert_eq!(data(&nodes, &["backup", "show", create[2]])["manifest"]["node"], "2");
     let copy = rusqlite::Connection::open(copy).unwrap();

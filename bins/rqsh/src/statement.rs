@@ -64,8 +64,8 @@ impl Shell {
             return self.queue(statement);
         }
         if sql::makes_temporary(text) {
-            let message = "what is temporary ends with its request, and this statement would be one of its own: put BEGIN before \
-                           it and COMMIT behind what needs it";
+            let message = "temporary objects last for one request, and this statement would be sent alone: put BEGIN before \
+                           it and COMMIT after the statements that use it";
             return Err(Failure::new(Exit::Usage, message));
         }
         if self.options.explains && sql::has_plan(text) {
@@ -188,7 +188,7 @@ impl Shell {
         }
         if let Some(column) = ambiguous {
             warn(&format!(
-                "{column} has BLOBs and was not declared BLOB: who reads this takes them for texts (base64); csv tells them apart"
+                "{column} has BLOBs and was not declared BLOB: in this format they look like texts (base64); csv tells them apart"
             ));
         }
         let answer = answer.map_err(|mut failure| {

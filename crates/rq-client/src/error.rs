@@ -33,7 +33,7 @@ pub enum Error {
     #[error("the statement was not sent: {0}")]
     Statement(#[from] EncodeError),
     /// The request body could not be read to its end. The server ignores a partial body.
-    #[error("what was to be sent to {host} could not be read: {error}; nothing was changed")]
+    #[error("the data for {host} could not be read: {error}; nothing was changed")]
     Source {
         /// The server that got a part.
         host: String,

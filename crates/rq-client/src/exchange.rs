@@ -176,14 +176,14 @@ fn judge(client: &Client, url: &Url, error: &reqwest::Error, progress: &Progress
     Failure::NotDone(match tls {
         Some(TlsError::InvalidMessage(_)) => "it does not speak TLS; write http://".to_owned(),
         Some(TlsError::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            "nobody who is trusted here vouches for its certificate; name the file of its authority"
+            "its certificate is not signed by a trusted authority; name the file of its authority"
                 .to_owned()
         }
         // A self-signed certificate.
         Some(TlsError::InvalidCertificate(CertificateError::Other(other)))
             if format!("{other:?}").contains("CaUsedAsEndEntity") =>
         {
-            "nobody who is trusted here vouches for its certificate; name the file of its authority, or of the certificate itself"
+            "its certificate is not signed by a trusted authority; name the file of its authority, or of the certificate itself"
                 .to_owned()
         }
         None if last == "tls handshake eof" => {

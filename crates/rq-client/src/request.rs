@@ -184,7 +184,7 @@ impl Progress {
         match &*lock(&self.0) {
             State::Sent(_) => format!("no answer for {}", seconds(patience)),
             State::Sending(_) | State::Reading | State::Failed(_) => {
-                format!("it takes no more of the data for {}", seconds(silence))
+                format!("the upload stalled for {}", seconds(silence))
             }
         }
     }

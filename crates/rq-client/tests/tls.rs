@@ -116,7 +116,7 @@ async fn a_server_that_vouches_for_itself_is_believed_by_name() {
     let files = Files { certificate, key: key.serialize_pem(), ..Files::create() };
     let host = format!("https://{}", files.server(false).address);
     let error = remove(&host, files.trust()).await.unwrap_err();
-    assert!(error.to_string().contains("vouches for its certificate"), "{error}");
+    assert!(error.to_string().contains("not signed by a trusted authority"), "{error}");
 }
 
 #[tokio::test]

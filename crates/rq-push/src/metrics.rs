@@ -162,7 +162,7 @@ impl Collector {
         let value = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
         match value("grpc-status").as_deref() {
             Some("0") => Ok(()),
-            None => Err("the answer is not of gRPC".to_owned()),
+            None => Err("the answer is not a gRPC response".to_owned()),
             Some(status) => {
                 Err(format!("gRPC status {status}: {}", value("grpc-message").unwrap_or_default()))
             }

@@ -26,7 +26,7 @@ pub fn encoding(name: &str) -> Result<Encoding, String> {
 /// Finds the encoding that the beginning of a file shows, and whether a byte-order mark says so.
 pub(crate) fn detect(head: &[u8]) -> Result<(Encoding, bool), &'static str> {
     if head.starts_with(b"\xff\xfe\0\0") || head.starts_with(b"\0\0\xfe\xff") {
-        return Err("this is UTF-32, which nobody else reads either; save it as UTF-8");
+        return Err("this is UTF-32, which is not supported; save it as UTF-8");
     }
     if let Some((encoding, _)) = encoding_rs::Encoding::for_bom(head) {
         return Ok((encoding, true));

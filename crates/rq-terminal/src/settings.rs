@@ -321,7 +321,7 @@ impl Settings {
         };
         if let Some(flag) = self.unchecked_by() {
             terminal::warn(&format!(
-                "{flag}: who sits between here and the servers can read and change everything"
+                "{flag}: certificates are not verified, so a man in the middle can read and change everything"
             ));
         }
         let (authority, server_name) = (self.ca.clone(), self.server_name.clone());

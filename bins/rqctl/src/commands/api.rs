@@ -21,7 +21,7 @@ pub(super) async fn run(context: &Context, args: &cli::Api) -> Result<(), Failur
     let method: Method = args.method.to_uppercase().parse().map_err(|_| {
         Failure::new(
             Exit::Usage,
-            format!("{:?} is no method; use GET, POST or DELETE", args.method),
+            format!("{:?} is not an HTTP method; use GET, POST or DELETE", args.method),
         )
     })?;
     if args.show_curl {

@@ -39,7 +39,8 @@ async fn permissions(client: &Client) -> Result<Vec<(&'static str, bool)>, Failu
             _ => {
                 // Prefer the response's own error, which is more specific.
                 answer.accept().await?;
-                let message = format!("{path} answers as no node does; permissions cannot be told");
+                let message =
+                    format!("{path} gave an unexpected response; cannot determine permissions");
                 return Err(Failure::new(Exit::Incompatible, message));
             }
         };
@@ -86,7 +87,7 @@ pub(super) async fn login(context: &Context) -> Result<(), Failure> {
     let open = permissions(&Client::new(Options { credentials: None, ..options })?).await?;
     if permissions(&client).await? == open {
         let message = format!(
-            "the password of {user} is wrong, or permits no more than none does; it was not kept"
+            "the password of {user} is wrong, or grants nothing beyond anonymous access; it was not kept"
         );
         return Err(Failure::new(Exit::Unauthorized, message));
     }

@@ -119,8 +119,7 @@ async fn remove(
     let cluster = Cluster::survey(client).await?;
     let member = cluster.member(name)?;
     if cluster.leader().is_none() {
-        let message =
-            "the cluster has no leader, and without one nobody is removed; see rqctl status";
+        let message = "the cluster has no leader, so no node can be removed; see rqctl status";
         return Err(Failure::new(Exit::NotReady, message));
     }
     let (before, after) = (cluster.votes(None), cluster.votes(Some(name)));

@@ -65,7 +65,7 @@ pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
             known.get(&name)?;
             if own.profiles.remove(&name).is_none() {
                 let message = format!(
-                    "profile {name} is for all users of this machine; whoever keeps it removes it from \
+                    "profile {name} is for all users of this machine; an administrator can remove it from \
                      rq/config.toml in /etc/xdg or XDG_CONFIG_DIRS"
                 );
                 return Err(Failure::new(Exit::Refused, message));

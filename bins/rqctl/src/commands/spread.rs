@@ -29,8 +29,7 @@ impl Spread {
     pub(super) fn words(&self) -> String {
         let have = match self.have.as_deref() {
             None => {
-                return "in the cluster; who lacks the permission status does not see on which nodes"
-                    .to_owned();
+                return "in the cluster; listing the nodes needs the status permission".to_owned();
             }
             Some([name]) => format!("on node {name}"),
             Some(names) => format!("on nodes {}", names.join(", ")),

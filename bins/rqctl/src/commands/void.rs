@@ -29,7 +29,8 @@ pub(super) fn void(
     }
     let next = held.next.as_ref();
     let entry = named.or(next.map(|(next, _)| *next)).ok_or_else(|| {
-        let message = format!("{path}: all entries are applied, so none of them ends the node");
+        let message =
+            format!("{path}: all entries are applied, so none of them is crashing the node");
         Failure::new(Exit::NotFound, message)
     })?;
     let node = &held.node;

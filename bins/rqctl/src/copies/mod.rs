@@ -212,7 +212,8 @@ pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, F
     };
     if !is_folder(path) {
         if at.is_some() {
-            let message = format!("--at chooses from a folder, and {} is none", path.display());
+            let message =
+                format!("--at chooses from a folder, and {} is not a folder", path.display());
             return Err(Failure::new(Exit::Usage, message));
         }
         return Ok(path.to_owned());

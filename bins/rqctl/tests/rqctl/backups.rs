@@ -223,7 +223,7 @@ fn a_folder_gives_the_copy_of_a_time() {
     }
     for (source, at, code, text) in [
         ("./", "2025-12-31T00:00Z", 9, "the oldest copy in ./ is of 2026-01-01T00:00:00Z"),
-        ("1.sqlite", "2026-01-02T00:00Z", 2, "1.sqlite is none"),
+        ("1.sqlite", "2026-01-02T00:00Z", 2, "1.sqlite is not a folder"),
         ("./", "2026-01-02 00:00", 2, "2026-11-20T10:00Z"),
     ] {
         let ended = restore(source, at);

@@ -127,7 +127,7 @@ fn a_script_with_a_mistake_is_refused_before_anything_is_sent() {
         (&["-c", "0"], 2, "--connections"),
         (&["--rate", "0"], 2, "--rate"),
         (&["check", "-c", "4"], 2, "--connections"),
-        (&["--compare", "good.sql"], 8, "good.sql is no result"),
+        (&["--compare", "good.sql"], 8, "good.sql is not a benchmark result"),
     ] {
         let ended = bench(words);
         assert_eq!(ended.code, Some(code), "{words:?}: {ended:?}");

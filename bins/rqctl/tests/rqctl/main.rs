@@ -182,7 +182,7 @@ fn status_says_who_leads_and_what_is_wrong() {
     let lost = Fake { copy, ..Fake::new(0, &[2, 3]) }.start();
     let ended = run(&home, &["backup", "create", "copy", "--host", &lost.address]);
     assert_eq!(ended.code, Some(6));
-    assert!(ended.stderr.contains("leader not found. What one node has"), "{ended:?}");
+    assert!(ended.stderr.contains("leader not found. You can still copy"), "{ended:?}");
     assert!(ended.stderr.contains("--node 1"), "{ended:?}");
     let words = ["node", "remove", "3", "--force", "--yes", "--host", &lost.address];
     let ended = run(&home, &words);

@@ -74,7 +74,7 @@ impl<'a> Source<'a> {
     /// Takes the next row of a list: what stands before it is `[` at the beginning, then `,`. Gives `None` at the end of the
     /// list.
     pub(super) fn row(&mut self, before: u8) -> Result<Option<Vec<Cell>>, Error> {
-        let wrong = || Error::custom("a list of rows is cut off or is none");
+        let wrong = || Error::custom("a list of rows is truncated or malformed");
         match self.sign().map_err(Error::custom)? {
             Some(byte) if byte == before => {}
             Some(b']') if before == b',' => return Ok(None),

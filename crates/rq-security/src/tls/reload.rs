@@ -146,7 +146,7 @@ pub(crate) fn load_pair(
         return Err(Error::BadKey {
             path: key.to_owned(),
             reason: format!(
-                "it is encrypted with a password, which nobody can type at a start: `openssl pkey -in {} -out …` writes it \
+                "it is encrypted with a password, which is not supported: `openssl pkey -in {} -out …` writes it \
                  without one",
                 key.display()
             ),

@@ -73,8 +73,9 @@ pub(super) async fn unhold(
             format!("there is no hold {name}; rqctl archive show lists them"),
         ));
     };
-    let change =
-        format!("This removes the hold {name}: what only it keeps goes with the next pruning");
+    let change = format!(
+        "This removes the hold {name}: the next pruning deletes the points that only this hold keeps"
+    );
     if !context.agree(&change, Some(&Danger::Moderate), &[])? {
         return Ok(());
     }

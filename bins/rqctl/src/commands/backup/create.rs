@@ -150,7 +150,7 @@ async fn with_advice(client: &Client, failure: Failure) -> Failure {
     let there = cluster.members.iter().find(|member| member.is_reachable());
     let Some(member) = there.filter(|_| cluster.leader().is_none()) else { return failure };
     let message = format!(
-        "{}. What one node has, which may not be all, can be copied: --node {}",
+        "{}. You can still copy one node's data, which may be out of date: --node {}",
         failure.message, member.node.id
     );
     Failure { message, ..failure }

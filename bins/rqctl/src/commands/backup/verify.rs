@@ -26,7 +26,7 @@ pub(super) async fn sample(context: &Context, path: &Path, count: u16) -> Result
     if !copies::is_folder(path) {
         return Err(Failure::new(
             Exit::Usage,
-            format!("--sample needs a folder, and {} is none", path.display()),
+            format!("--sample needs a folder, and {} is not a folder", path.display()),
         ));
     }
     let all = copies::list(&Folder::of(path)?).await?;

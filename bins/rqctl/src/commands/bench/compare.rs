@@ -31,7 +31,7 @@ impl Baseline {
         let data = data.filter(|data| figure.find(data).is_some_and(|figure| figure > 0.0));
         let Some(data) = data else {
             let message = format!(
-                "{} is no result with the figure {}; rqctl bench -o json prints one",
+                "{} is not a benchmark result with the figure {}; rqctl bench -o json prints one",
                 path.display(),
                 figure.name()
             );

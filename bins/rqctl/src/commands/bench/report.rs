@@ -132,7 +132,7 @@ fn text(
     }
     text.push('\n');
     if measured.busy > BUSY_MAX {
-        text.push_str("This program was what limited the load: more --threads send more.\n");
+        text.push_str("This program was the bottleneck: raise --threads to send more.\n");
     }
     text
 }

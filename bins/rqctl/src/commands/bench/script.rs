@@ -235,7 +235,7 @@ fn encode(statement: &str, variables: &[Variable]) -> Result<Vec<Part>, String> 
             | Kind::Savepoint { .. }
             | Kind::Release { .. }
     ) {
-        let advice = "a request is a transaction with --transaction, and none without";
+        let advice = "use --transaction to run each request as a transaction";
         return Err(format!("{} has no place here: {advice}", statement.trim_end_matches(';')));
     }
     let mut used = Vec::new();

@@ -193,8 +193,7 @@ impl<'a> Sender<'a> {
                         continue;
                     }
                     None => {
-                        let reason =
-                            format!("{place}: the server does not say what became of this row");
+                        let reason = format!("{place}: the server returned no result for this row");
                         return Err(self.ended(Exit::OutcomeUnknown, &reason));
                     }
                 },
@@ -230,7 +229,7 @@ impl<'a> Sender<'a> {
         let unknown = |sender: &Self, reason: &str| {
             let message = sender.ended(Exit::OutcomeUnknown, reason).message;
             let advice = format!(
-                "{message}. Whether lines {first} to {last} are there nobody knows: look first"
+                "{message}. Lines {first} to {last} may or may not have been inserted: check before you retry"
             );
             Failure::new(Exit::OutcomeUnknown, advice)
         };
