@@ -32,12 +32,12 @@ pub(crate) struct Member {
     /// Its entry in the cluster's list of nodes.
     pub(crate) node: Node,
     /// The status it reports, or why that is unavailable.
-    pub(crate) state: Result<State, String>,
+    pub(crate) state: Result<MemberStatus, String>,
 }
 
 /// The status that a member reports.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct State {
+pub(crate) struct MemberStatus {
     /// Program and version.
     pub(crate) version: String,
     /// How long it has been running, as it writes it.
@@ -271,10 +271,10 @@ impl Member {
     ///
     /// # Errors
     /// Why that is not known.
-    pub(crate) async fn ask(&self, client: &Client) -> Result<State, String> {
+    pub(crate) async fn ask(&self, client: &Client) -> Result<MemberStatus, String> {
         let client = self.client(client).map_err(|failure| failure.message)?;
         match timeout(MEMBER_TIMEOUT, client.status("")).await {
-            Ok(Ok(status)) => Ok(State::read(&status)),
+            Ok(Ok(status)) => Ok(MemberStatus::read(&status)),
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err(format!("no answer within {} s", MEMBER_TIMEOUT.as_secs())),
         }
@@ -311,7 +311,7 @@ impl Member {
     }
 }
 
-impl State {
+impl MemberStatus {
     /// Whether it can store what it is sent.
     fn stores(&self) -> bool {
         !self.troubles.iter().any(|trouble| trouble == LOG_WAITS)

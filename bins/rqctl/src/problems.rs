@@ -166,7 +166,7 @@ mod tests {
     use rq_api::nodes::Node;
 
     use super::*;
-    use crate::cluster::State;
+    use crate::cluster::MemberStatus;
 
     /// Nodes 1 to 3, each with the error of contacting it. The first one leads if it is told to.
     fn cluster(leads: bool, errors: [&str; 3]) -> Cluster {
@@ -182,7 +182,7 @@ mod tests {
             };
             let (id, address) = ((index + 1).to_string(), format!("db{}:4002", index + 1));
             let node = Node { id, address, is_voter: true, contact, warning: String::new() };
-            Member { node, state: Ok(State { is_ready: true, ..State::default() }) }
+            Member { node, state: Ok(MemberStatus { is_ready: true, ..MemberStatus::default() }) }
         };
         Cluster { members: errors.into_iter().enumerate().map(member).collect() }
     }

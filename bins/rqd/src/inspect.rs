@@ -6,13 +6,13 @@ use jiff::Timestamp;
 use rq_node::{Holding, Member, NextEntry};
 use serde_json::{Value, json};
 
-use crate::{Answer, startup::Chain};
+use crate::{EarlyExit, startup::Chain};
 
 /// Looks at a data directory, and gives what is to be said.
-pub(crate) fn answer(directory: &Path) -> Answer {
+pub(crate) fn answer(directory: &Path) -> EarlyExit {
     match Holding::of(directory) {
-        Ok(holding) => Answer { text: format!("{:#}\n", document(&holding)), code: 0 },
-        Err(error) => Answer { text: format!("{}\n", Chain(&error)), code: 1 },
+        Ok(holding) => EarlyExit { text: format!("{:#}\n", document(&holding)), code: 0 },
+        Err(error) => EarlyExit { text: format!("{}\n", Chain(&error)), code: 1 },
     }
 }
 

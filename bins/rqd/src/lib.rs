@@ -39,7 +39,7 @@ pub struct Invocation {
 
 /// The text to print and the code to exit with instead of running a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct EarlyExit {
     /// The text, including line ends. Goes to standard output if the code is 0, otherwise to standard error.
     pub text: String,
     /// The exit code.
@@ -67,28 +67,28 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// Turns the words into a configuration, or into what is to be said instead.
-pub fn prepare(invocation: &Invocation, sqlite_version: &str) -> Result<Config, Answer> {
+pub fn prepare(invocation: &Invocation, sqlite_version: &str) -> Result<Config, EarlyExit> {
     let program = &invocation.program;
     let words = invocation.words.get(1..).unwrap_or_default();
     if words.is_empty() {
         let text = "failed to parse command-line flags: missing required argument: DataPath";
-        return Err(Answer { text: telemetry::line(program, text), code: 1 });
+        return Err(EarlyExit { text: telemetry::line(program, text), code: 1 });
     }
     let cli = goflag::parse(words.iter().cloned()).map_err(|stop| match stop {
-        Stop::Help => Answer { text: usage::render(program), code: 0 },
+        Stop::Help => EarlyExit { text: usage::render(program), code: 0 },
         Stop::Misuse(text) => {
-            Answer { text: format!("{text}\n{}", usage::render(program)), code: 2 }
+            EarlyExit { text: format!("{text}\n{}", usage::render(program)), code: 2 }
         }
     })?;
     if cli.general.version.0 {
-        return Err(Answer { text: version::line(program, sqlite_version), code: 0 });
+        return Err(EarlyExit { text: version::line(program, sqlite_version), code: 0 });
     }
     let config = Config::check(&cli).map_err(|problem| {
         let text = match &problem {
             Problem::Fatal(_) | Problem::Bare(_) => format!("{problem}\n"),
             Problem::Logged(text) => telemetry::line(program, text),
         };
-        Answer { text, code: 1 }
+        EarlyExit { text, code: 1 }
     })?;
     if cli.own.inspect.0 {
         return Err(inspect::answer(&config.data_directory));

@@ -19,12 +19,12 @@ mod cluster;
 mod discovery;
 mod extensions;
 mod follow;
-mod lookout;
 mod metrics;
 mod options;
 mod probe;
 mod rebuilt;
 mod restore;
+mod runtime_watchdog;
 mod signals;
 mod supervisor;
 
@@ -55,7 +55,7 @@ const NETWORK_GRACE: Duration = Duration::from_millis(200);
 /// Threads of the runtime beyond one for each core.
 ///
 /// Reads run on these threads, and a read cannot yield while SQLite is busy inside one step of a statement. The node
-/// runs fewer reads at a time than there are threads, so that one stays free for everything else (and [`lookout`] wakes
+/// runs fewer reads at a time than there are threads, so that one stays free for everything else (and [`runtime_watchdog`] wakes
 /// it). The additional threads allow as many reads as there are cores nevertheless.
 const THREADS_BEYOND_CORES: usize = 2;
 /// The least threads of the runtime, for the same reason.
@@ -92,7 +92,7 @@ pub(crate) fn run(invocation: &Invocation, config: Config) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if let Err(error) = lookout::keep(runtime.handle().clone()) {
+    if let Err(error) = runtime_watchdog::keep(runtime.handle().clone()) {
         tracing::error!("cannot start threads: {error}");
         return ExitCode::FAILURE;
     }

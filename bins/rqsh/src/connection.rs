@@ -63,7 +63,7 @@ pub(crate) struct Call<'a> {
 
 /// The metadata of a response.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct ResponseInfo {
     /// The API address of the node that did it, if it says so.
     pub(crate) served_by: Option<String>,
     /// The level of the read, if the node says so.
@@ -80,7 +80,7 @@ pub(crate) struct Answer {
     pub(crate) elapsed: Duration,
 }
 
-impl Answer {
+impl ResponseInfo {
     /// Whether the leader answered: only it serves writes, and reads at these levels.
     pub(crate) fn is_from_leader(&self) -> bool {
         // rqlite does not say at which level it read.
@@ -196,7 +196,7 @@ impl Connection {
         &self,
         call: &Call<'_>,
         receiver: &mut dyn Receiver,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<ResponseInfo, Failure> {
         // Ctrl-C came during an earlier call. Stop before sending, so that the outcome is certain.
         if self.is_interrupted() {
             return Err(Failure::new(Exit::Interrupted, "interrupted; nothing was sent"));
@@ -212,14 +212,14 @@ impl Connection {
         // Report the outcome of a write even after Ctrl-C.
         let was_interrupted = call.effect == Effect::Write && self.interrupt.send_replace(false);
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
-        let mut answer = Answer {
+        let mut answer = ResponseInfo {
             served_by: header(headers::SERVED_BY),
             level: header(headers::LEVEL),
             was_write: call.effect == Effect::Write,
             has_infinity: header(headers::ERROR)
                 .is_some_and(|value| read_header(&value).0 == Some(Code::ValueNotRepresentable)),
             waited: began.elapsed(),
-            ..Answer::default()
+            ..ResponseInfo::default()
         };
         let mut body = Body { connection: self, response, rest: Bytes::new(), failure: None };
         let read = stream::read(&mut body, receiver);

@@ -17,7 +17,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use crate::{
-    connection::{Answer, Call},
+    connection::{Call, ResponseInfo},
     mistake,
     output::present::{Ended, Presenter},
     parameters, plan, rqlite,
@@ -31,7 +31,7 @@ const READ_ONLY_WORDS: &str = "attempt to change database via query operation";
 /// The outcome of a run, apart from the printed rows.
 pub(crate) struct Done {
     /// The metadata of a response.
-    pub(crate) answer: Answer,
+    pub(crate) answer: ResponseInfo,
     /// The result of each statement.
     pub(crate) ended: Vec<Ended>,
     /// Whether each statement was to change rows.
@@ -338,7 +338,7 @@ pub(crate) fn short(time: Duration) -> String {
 }
 
 /// Says where the time went, to a program.
-fn timing_json(answer: &Answer, ended: &[Ended]) -> String {
+fn timing_json(answer: &ResponseInfo, ended: &[Ended]) -> String {
     // Microseconds are exact enough, and short.
     let milliseconds = |time: Duration| (time.as_secs_f64() * 1e6).round() / 1e3;
     let sqlite: Duration = ended.iter().filter_map(|ended| ended.elapsed).sum();
@@ -355,7 +355,7 @@ fn timing_json(answer: &Answer, ended: &[Ended]) -> String {
 }
 
 /// Says where the time went.
-fn timing(answer: &Answer, ended: &[Ended]) -> String {
+fn timing(answer: &ResponseInfo, ended: &[Ended]) -> String {
     let mut text = format!("time: {} in all", short(answer.elapsed));
     if let Some(server) = answer.tail.elapsed {
         let sqlite: Duration = ended.iter().filter_map(|ended| ended.elapsed).sum();

@@ -60,11 +60,11 @@ pub struct Backups<D> {
     config: BackupConfig,
     database: D,
     scratch: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<BackupHistory>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct BackupHistory {
     counts: Counts,
     last: Last,
     /// When and why the last try failed, if it did. The stored backup may then be older than the state says.
@@ -334,7 +334,7 @@ impl<D: Database> Backups<D> {
     }
 
     /// A poisoned lock only says that a thread panicked; there are no invariants between the fields.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, BackupHistory> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

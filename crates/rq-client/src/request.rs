@@ -146,10 +146,10 @@ impl fmt::Debug for Upload {
 
 /// How a body that is being sent fares, for the one who waits for the answer.
 #[derive(Clone, Debug)]
-pub(crate) struct Progress(Arc<Mutex<State>>);
+pub(crate) struct Progress(Arc<Mutex<UploadPhase>>);
 
 #[derive(Debug)]
-enum State {
+enum UploadPhase {
     /// The network took something then, and there is more to come.
     Sending(Instant),
     /// The reader is waited for.
@@ -165,25 +165,25 @@ impl Progress {
     pub(crate) fn new(body: &Upload) -> Self {
         let now = Instant::now();
         Self(Arc::new(Mutex::new(match body {
-            Upload::Bytes(_) => State::Sent(now),
-            Upload::Stream(_) => State::Sending(now),
+            Upload::Bytes(_) => UploadPhase::Sent(now),
+            Upload::Stream(_) => UploadPhase::Sending(now),
         })))
     }
 
     /// Gives when to lose patience, if nothing moves until then.
     pub(crate) fn silent_at(&self, silence: Duration, patience: Duration) -> Instant {
         match &*lock(&self.0) {
-            State::Sending(moved_at) => *moved_at + silence,
-            State::Reading | State::Failed(_) => Instant::now() + silence,
-            State::Sent(sent_at) => *sent_at + patience,
+            UploadPhase::Sending(moved_at) => *moved_at + silence,
+            UploadPhase::Reading | UploadPhase::Failed(_) => Instant::now() + silence,
+            UploadPhase::Sent(sent_at) => *sent_at + patience,
         }
     }
 
     /// Says what has not come when patience is lost.
     pub(crate) fn complaint(&self, silence: Duration, patience: Duration) -> String {
         match &*lock(&self.0) {
-            State::Sent(_) => format!("no answer for {}", seconds(patience)),
-            State::Sending(_) | State::Reading | State::Failed(_) => {
+            UploadPhase::Sent(_) => format!("no answer for {}", seconds(patience)),
+            UploadPhase::Sending(_) | UploadPhase::Reading | UploadPhase::Failed(_) => {
                 format!("the upload stalled for {}", seconds(silence))
             }
         }
@@ -192,9 +192,9 @@ impl Progress {
     /// Takes why the reader failed, if it did.
     pub(crate) fn take_failure(&self) -> Option<io::Error> {
         let mut state = lock(&self.0);
-        match std::mem::replace(&mut *state, State::Reading) {
-            State::Failed(error) => Some(error),
-            State::Sending(_) | State::Reading | State::Sent(_) => None,
+        match std::mem::replace(&mut *state, UploadPhase::Reading) {
+            UploadPhase::Failed(error) => Some(error),
+            UploadPhase::Sending(_) | UploadPhase::Reading | UploadPhase::Sent(_) => None,
         }
     }
 }
@@ -221,24 +221,25 @@ impl Body for Sending {
         let mut source = lock(&self.stream.source);
         let polled = source.chunks.poll_recv(context);
         let (state, polled) = match polled {
-            Poll::Pending => (State::Reading, Poll::Pending),
+            Poll::Pending => (UploadPhase::Reading, Poll::Pending),
             Poll::Ready(Some(Ok(chunk))) => {
                 source.sent += chunk.len() as u64;
                 let now = Instant::now();
                 // A body of known length is not polled again after its last byte.
                 let is_last = self.stream.length == Some(source.sent);
-                let state = if is_last { State::Sent(now) } else { State::Sending(now) };
+                let state =
+                    if is_last { UploadPhase::Sent(now) } else { UploadPhase::Sending(now) };
                 (state, Poll::Ready(Some(Ok(Frame::data(chunk)))))
             }
             Poll::Ready(None) if self.stream.length.is_none_or(|length| length == source.sent) => {
-                (State::Sent(Instant::now()), Poll::Ready(None))
+                (UploadPhase::Sent(Instant::now()), Poll::Ready(None))
             }
             Poll::Ready(ended) => {
                 let became_shorter = || Err(io::Error::other("it became shorter meanwhile"));
                 let error = ended.unwrap_or_else(became_shorter).err();
                 let error = error.unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into());
                 let kind = error.kind();
-                (State::Failed(error), Poll::Ready(Some(Err(kind.into()))))
+                (UploadPhase::Failed(error), Poll::Ready(Some(Err(kind.into()))))
             }
         };
         *lock(&self.progress.0) = state;

@@ -17,11 +17,11 @@ const SAID_FOR: Duration = Duration::from_secs(60);
 pub(crate) struct Contact {
     /// The target of its log lines.
     component: &'static str,
-    state: Mutex<State>,
+    state: Mutex<LastLookup>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct LastLookup {
     at: Option<Timestamp>,
     addresses: Vec<String>,
     error: Option<String>,
@@ -33,7 +33,7 @@ impl Contact {
         Self { component, state: Mutex::default() }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, LastLookup> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

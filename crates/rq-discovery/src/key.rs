@@ -100,11 +100,11 @@ pub struct LeaderKey {
     store: Store,
     timing: Timing,
     contact: Contact,
-    state: Mutex<State>,
+    state: Mutex<KeyState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct KeyState {
     /// The last version that was seen, 0 for no key, and when it was seen first.
     version: Option<(u64, Instant)>,
     looked: Option<Instant>,
@@ -226,7 +226,7 @@ impl LeaderKey {
         }))
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State> {
+    fn state(&self) -> std::sync::MutexGuard<'_, KeyState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -20,10 +20,10 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Watch {
     paths: Vec<PathBuf>,
     interval: Duration,
-    state: Mutex<State>,
+    state: Mutex<LastCheck>,
 }
 
-struct State {
+struct LastCheck {
     checked_at: Instant,
     seen: Vec<Option<Signature>>,
     /// The text of the last failure, so that it is reported once and not at every look.
@@ -53,7 +53,7 @@ impl Watch {
     /// time, so that a change during that reading is noticed later.
     pub(crate) fn new(paths: Vec<PathBuf>, interval: Duration) -> Self {
         let seen = signatures(&paths);
-        let state = Mutex::new(State { checked_at: Instant::now(), seen, failure: None });
+        let state = Mutex::new(LastCheck { checked_at: Instant::now(), seen, failure: None });
         Self { paths, interval, state }
     }
 

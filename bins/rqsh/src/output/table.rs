@@ -80,11 +80,11 @@ pub(crate) struct Table {
     room: Option<usize>,
     held: Vec<Vec<Cell>>,
     held_bytes: usize,
-    state: State,
+    state: LayoutPhase,
     is_cut: bool,
 }
 
-enum State {
+enum LayoutPhase {
     /// Rows are held back.
     Measuring,
     /// The widths are known.
@@ -97,7 +97,7 @@ impl Table {
     /// Begins a result.
     pub(crate) fn new(look: Look, columns: Vec<Column>, room: Option<usize>) -> Self {
         let room = room.filter(|_| look.mode != Mode::Markdown);
-        let (held, state) = (Vec::new(), State::Measuring);
+        let (held, state) = (Vec::new(), LayoutPhase::Measuring);
         Self { look, columns, room, held, held_bytes: 0, state, is_cut: false }
     }
 
@@ -146,7 +146,7 @@ impl Table {
             for row in held {
                 vertical.row(out, row)?;
             }
-            self.state = State::Vertical(vertical);
+            self.state = LayoutPhase::Vertical(vertical);
             return Ok(());
         }
         self.rule(out, 0, &widths)?;
@@ -158,7 +158,7 @@ impl Table {
         for row in held {
             self.write_row(out, &row, &widths)?;
         }
-        self.state = State::Writing(widths);
+        self.state = LayoutPhase::Writing(widths);
         Ok(())
     }
 
@@ -226,10 +226,10 @@ impl Layout for Table {
     }
 
     fn row(&mut self, out: &mut dyn Write, row: Vec<Cell>) -> io::Result<()> {
-        if let State::Vertical(text) = &mut self.state {
+        if let LayoutPhase::Vertical(text) = &mut self.state {
             return text.row(out, row);
         }
-        if let State::Writing(widths) = &self.state {
+        if let LayoutPhase::Writing(widths) = &self.state {
             let widths = widths.clone();
             return self.write_row(out, &row, &widths);
         }
@@ -247,12 +247,12 @@ impl Layout for Table {
     }
 
     fn end(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if matches!(self.state, State::Measuring) {
+        if matches!(self.state, LayoutPhase::Measuring) {
             self.settle(out)?;
         }
         match &self.state {
-            State::Writing(widths) => self.rule(out, 2, widths),
-            State::Measuring | State::Vertical(_) => Ok(()),
+            LayoutPhase::Writing(widths) => self.rule(out, 2, widths),
+            LayoutPhase::Measuring | LayoutPhase::Vertical(_) => Ok(()),
         }
     }
 

@@ -20,7 +20,7 @@ pub(super) enum Conversion {
     Date,
 }
 
-struct State {
+struct ColumnInfo {
     /// The type within `Columns::types`.
     type_name: Range<usize>,
     /// The name as a JSON string within `Columns::keys`.
@@ -32,7 +32,7 @@ struct State {
 
 #[derive(Default)]
 pub(super) struct Columns {
-    states: Vec<State>,
+    states: Vec<ColumnInfo>,
     types: String,
     keys: Vec<u8>,
     /// The columns sorted by name, of equal names only the last. Filled for associative rows.
@@ -60,7 +60,7 @@ impl Columns {
                 None => json::write_string(&mut self.keys, column.name.as_bytes()),
             }
             let declared = &self.types[type_name.clone()];
-            self.states.push(State {
+            self.states.push(ColumnInfo {
                 conversion: match declared {
                     _ if options.exact => Conversion::Plain,
                     "boolean" => Conversion::Boolean,

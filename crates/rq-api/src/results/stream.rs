@@ -69,7 +69,7 @@ pub fn read(
     let source = Source::new(&mut body);
     let mut deserializer = serde_json::Deserializer::from_reader(Bytes(&source));
     let mut reader = Reader { source: &source, receiver, is_stopped: false };
-    match Answer(&mut reader).deserialize(&mut deserializer) {
+    match BodyVisitor(&mut reader).deserialize(&mut deserializer) {
         Ok(tail) => deserializer.end().map(|()| Some(tail)),
         Err(_) if reader.is_stopped => Ok(None),
         Err(error) => Err(error),
@@ -98,9 +98,9 @@ fn duration(seconds: Option<f64>) -> Option<Duration> {
     Duration::try_from_secs_f64(seconds?).ok()
 }
 
-struct Answer<'a, 'b>(&'a mut Reader<'b>);
+struct BodyVisitor<'a, 'b>(&'a mut Reader<'b>);
 
-impl<'de> DeserializeSeed<'de> for Answer<'_, '_> {
+impl<'de> DeserializeSeed<'de> for BodyVisitor<'_, '_> {
     type Value = Tail;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Tail, D::Error> {
@@ -108,7 +108,7 @@ impl<'de> DeserializeSeed<'de> for Answer<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for Answer<'_, '_> {
+impl<'de> Visitor<'de> for BodyVisitor<'_, '_> {
     type Value = Tail;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

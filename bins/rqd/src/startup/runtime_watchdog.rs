@@ -28,7 +28,7 @@ pub(crate) fn keep(runtime: Handle) -> io::Result<()> {
             }
         }
     };
-    thread::Builder::new().name("lookout".to_owned()).spawn(look).map(drop)
+    thread::Builder::new().name("watchdog".to_owned()).spawn(look).map(drop)
 }
 
 /// Whether a thread has been at work without a pause since `seen`, which is brought up to date.
