@@ -24,7 +24,7 @@ pub(crate) async fn execute(call: &mut Call<'_>) -> Reply {
     let statements = received.statements;
     let metrics = &call.service.metrics;
     metrics.executions.increment();
-    metrics.execute_statements.add(statements.len());
+    metrics.execute_statements.add(statements.len() as u64);
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::in_json(call, &error),
@@ -64,7 +64,7 @@ async fn enqueue(call: &mut Call<'_>) -> Reply {
         Err(refusal) => return refusal,
     };
     service.metrics.queued.increment();
-    service.metrics.queued_statements.add(received.statements.len());
+    service.metrics.queued_statements.add(received.statements.len() as u64);
     service.metrics.queue_received.increment();
     let credentials = call.credentials();
     let put = service.queue.put(received.statements, received.bytes, credentials);

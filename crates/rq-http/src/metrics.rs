@@ -1,51 +1,7 @@
 //! Counters of the HTTP server, each with its name in `/debug/vars`.
 
-use std::{
-    collections::BTreeMap,
-    sync::atomic::{AtomicU64, Ordering},
-};
-
-use rq_node::CounterMaps;
-
-/// A number that only grows.
-#[derive(Debug, Default)]
-pub(crate) struct Counter(AtomicU64);
-
-impl Counter {
-    /// Counts one.
-    pub(crate) fn increment(&self) {
-        self.add(1);
-    }
-
-    /// Counts `amount`.
-    pub(crate) fn add(&self, amount: usize) {
-        self.0.fetch_add(amount as u64, Ordering::Relaxed);
-    }
-
-    /// The count.
-    pub(crate) fn get(&self) -> i64 {
-        i64::try_from(self.0.load(Ordering::Relaxed)).unwrap_or(i64::MAX)
-    }
-}
-
-macro_rules! counters {
-    ($($(#[$doc:meta])* $field:ident = $map:literal $key:literal;)*) => {
-        /// Everything the server counts.
-        #[derive(Debug, Default)]
-        pub(crate) struct Metrics { $($(#[$doc])* pub(crate) $field: Counter,)* }
-
-        impl Metrics {
-            /// All counters under the names of `/debug/vars`.
-            pub(crate) fn maps(&self) -> CounterMaps {
-                let mut maps: CounterMaps = BTreeMap::new();
-                $(maps.entry($map).or_default().insert($key, self.$field.get());)*
-                maps
-            }
-        }
-    };
-}
-
-counters! {
+rq_node::counters! {
+    {}
     /// Writes received that were not queued.
     executions = "http" "executions";
     /// Their statements.

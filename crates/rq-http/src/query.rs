@@ -30,7 +30,7 @@ pub(crate) async fn query(call: &mut Call<'_>) -> Reply {
     };
     let metrics = &call.service.metrics;
     metrics.queries.increment();
-    metrics.query_statements.add(statements.len());
+    metrics.query_statements.add(statements.len() as u64);
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::in_json(call, &error),

@@ -261,7 +261,7 @@ impl Worker {
     }
 
     async fn flush(&mut self, batch: Vec<Item>) {
-        self.metrics.queue_sent.add(batch.len());
+        self.metrics.queue_sent.add(batch.len() as u64);
         match self.run_items(&batch).await {
             Err(error) if batch.len() > 1 && error.outcome() == EffectKnown::NotDone => {
                 // One of them makes the whole batch fail.
@@ -299,7 +299,7 @@ impl Worker {
 
     /// Runs the statements of requests as one write, and retries as long as that may help.
     async fn run_items(&mut self, items: &[Item]) -> Result<(), Failure> {
-        let count = items.iter().map(|item| item.statements.len()).sum();
+        let count: usize = items.iter().map(|item| item.statements.len()).sum();
         if count == 0 {
             return Ok(());
         }
@@ -323,7 +323,7 @@ impl Worker {
                         return Err(Failure::Statement(error));
                     }
                     self.metrics.queued_ok.increment();
-                    self.metrics.queued_statements_sent.add(count);
+                    self.metrics.queued_statements_sent.add(count as u64);
                     self.count_statement_failures(&written);
                     return Ok(());
                 }
@@ -381,7 +381,7 @@ impl Worker {
         let mut failures = written.results.iter().filter_map(failed);
         if let Some(first) = failures.next() {
             let count = failures.count() + 1;
-            self.metrics.queued_statements_failed.add(count);
+            self.metrics.queued_statements_failed.add(count as u64);
             tracing::warn!("{count} queued statements failed, the first: {first}");
         }
     }

@@ -21,7 +21,7 @@ pub(crate) async fn request(call: &mut Call<'_>) -> Reply {
     };
     let metrics = &call.service.metrics;
     metrics.requests.increment();
-    metrics.request_statements.add(statements.len());
+    metrics.request_statements.add(statements.len() as u64);
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::in_json(call, &error),

@@ -3,9 +3,9 @@
 use std::{array, time::Duration};
 
 use http::StatusCode;
-use rq_node::{Histogram, Times};
+use rq_node::{Counter, Histogram, Times};
 
-use crate::{metrics::Counter, routes::Endpoint};
+use crate::routes::Endpoint;
 
 /// The endpoints that are counted separately. The last name covers all others.
 const NAMES: [&str; 6] = ["execute", "query", "request", "backup", "load", "other"];

@@ -102,6 +102,11 @@ impl Engine {
         Room { directory: self.directory.clone(), wal: self.wal.clone() }
     }
 
+    /// Frees the memory of reader connections that nobody has used for a while.
+    pub(crate) fn close_idle_readers(&self) {
+        self.readers.close_idle();
+    }
+
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         self.environment.files.free_space(&self.directory).ok()
     }

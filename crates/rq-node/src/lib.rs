@@ -85,7 +85,7 @@ mod upkeep;
 mod worker_permits;
 mod write;
 
-#[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 
 #[cfg(test)]
@@ -94,12 +94,12 @@ mod testing;
 pub use changes::{Follower, Recorded, Start};
 pub use cluster::formation::{Directory, Formation, Lookup};
 pub use cluster::holding::{Holding, NextEntry};
-pub use command::{CommandError, decode_command};
 pub use copies::{Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256};
 pub use environment::{Clock, Entropy, Environment, Seeded, SystemClock, SystemEntropy};
 pub use error::{EffectKnown, Error, OpenError};
 pub use forward::Route;
 pub use histogram::{Histogram, Times};
+pub use metrics::Counter;
 pub use node::Node;
 pub use node::peers::{Contact, Reached};
 pub use options::{Limits, Options, Reap, Recording, Sending, Snapshots, Timing};

@@ -1,19 +1,24 @@
 //! What a node counts. The names under which `/debug/vars` shows them stand beside the counters.
 
 use std::{
-    collections::BTreeMap,
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
 
-use crate::{CounterMaps, histogram::Histogram};
+use crate::histogram::Histogram;
 
 /// A number that only grows, or holds the last observation.
 #[derive(Debug, Default)]
-pub(crate) struct Counter(AtomicU64);
+pub struct Counter(AtomicU64);
 
 impl Counter {
-    pub(crate) fn add(&self, amount: u64) {
+    /// Counts one.
+    pub fn increment(&self) {
+        self.add(1);
+    }
+
+    /// Counts `amount`.
+    pub fn add(&self, amount: u64) {
         self.0.fetch_add(amount, Ordering::Relaxed);
     }
 
@@ -26,25 +31,27 @@ impl Counter {
         self.0.fetch_max(value, Ordering::Relaxed);
     }
 
-    fn get(&self) -> i64 {
+    /// The count.
+    pub fn get(&self) -> i64 {
         i64::try_from(self.0.load(Ordering::Relaxed)).unwrap_or(i64::MAX)
     }
 }
 
+/// Defines `Metrics`: any fields in braces, then counters with their map and key in `/debug/vars`.
+#[macro_export]
 macro_rules! counters {
-    ($($(#[$doc:meta])* $field:ident = $map:literal $key:literal;)*) => {
-        /// Everything a node counts.
+    ({ $($other:tt)* } $($(#[$doc:meta])* $field:ident = $map:literal $key:literal;)*) => {
+        /// Everything this crate counts.
         #[derive(Debug, Default)]
         pub(crate) struct Metrics {
-            $($(#[$doc])* pub(crate) $field: Counter,)*
-            /// How long writes take.
-            pub(crate) write_times: WriteTimes,
+            $($(#[$doc])* pub(crate) $field: $crate::Counter,)*
+            $($other)*
         }
 
         impl Metrics {
             /// All counters under the names of `/debug/vars`.
-            pub(crate) fn maps(&self) -> CounterMaps {
-                let mut maps: CounterMaps = BTreeMap::new();
+            pub(crate) fn maps(&self) -> $crate::CounterMaps {
+                let mut maps = $crate::CounterMaps::new();
                 $(maps.entry($map).or_default().insert($key, self.$field.get());)*
                 maps
             }
@@ -53,6 +60,10 @@ macro_rules! counters {
 }
 
 counters! {
+    {
+        /// How long writes take.
+        pub(crate) write_times: WriteTimes,
+    }
     /// Comparisons of the database with those of the voters.
     checks = "store" "num_checks";
     /// Times that most voters had another database.

@@ -282,6 +282,7 @@ fn prepare_files(options: &Options) -> Result<(), OpenError> {
 /// file back to its earlier state: empty. Done at each opening, as the last one may have been interrupted.
 fn settle_directory(options: &Options) -> Result<(), OpenError> {
     let path = &options.path;
+    #[cfg(feature = "testing")]
     if let Some(disk) = &options.faults {
         disk.directory_synced();
     }

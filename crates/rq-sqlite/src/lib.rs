@@ -131,8 +131,9 @@ pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
 pub use rules::{EXTENSIONS, NEWEST_RULES, OLDEST_RULES};
 pub use statement::pragma::ends_with_request;
 pub use vfs::write_back::SteadyFile;
+pub use vfs::{FaultDisk, remote::PageSource};
+#[cfg(feature = "testing")]
 pub use vfs::{
-    faults::{FaultDisk, FaultHook, FileKind, FileOperation, OperationKind, Verdict},
-    remote::PageSource,
+    faults::{FaultHook, FileKind, FileOperation, OperationKind, Verdict},
     unsynced::{Piece, UnsyncedEffect},
 };

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use crate::{entry::ChangeListener, file::notes::SmallFile, vfs::faults::FaultDisk};
+use crate::{entry::ChangeListener, file::notes::SmallFile, vfs::FaultDisk};
 
 /// The most read connections by default.
 pub const DEFAULT_READERS_MAX: usize = 256;

@@ -10,12 +10,12 @@ use crate::threads::lock;
 /// Where a tracker waits for the next check entry.
 #[derive(Default)]
 pub(crate) struct CheckEntries {
-    state: Mutex<State>,
+    state: Mutex<CheckSchedule>,
     cut: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct CheckSchedule {
     /// The leader's clock in the last entry that had one.
     clock_ms: i64,
     /// The tracker, and the milliseconds of a period.

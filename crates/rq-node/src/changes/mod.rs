@@ -46,13 +46,13 @@ pub(crate) struct Changes {
     wanted: AtomicBool,
     /// The node is about to stop.
     is_ending: AtomicBool,
-    state: Mutex<State>,
+    state: Mutex<RecorderState>,
     /// Notified when something can be read, and when the node is about to stop.
     news: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct RecorderState {
     /// `None` until something is recorded.
     store: Option<Store>,
     /// Everything was recorded up to this entry; `None` if it was not.
@@ -220,7 +220,7 @@ impl Changes {
     }
 
     /// Makes the records go on with the entry after `index`, although some are missing.
-    fn begin(&self, state: &mut State, index: u64, reason: &str) {
+    fn begin(&self, state: &mut RecorderState, index: u64, reason: &str) {
         let begun = (|| {
             let store = match &mut state.store {
                 Some(store) => store,
@@ -242,7 +242,7 @@ impl Changes {
     }
 
     /// Records nothing more: nobody has followed for long.
-    fn stop(&self, state: &mut State) {
+    fn stop(&self, state: &mut RecorderState) {
         self.wanted.store(false, Ordering::Relaxed);
         state.recorded = None;
         state.is_noted = false;
@@ -251,7 +251,7 @@ impl Changes {
         self.heed(state, removed);
     }
 
-    fn publish(&self, state: &mut State, index: u64) {
+    fn publish(&self, state: &mut RecorderState, index: u64) {
         if let Some(store) = &mut state.store {
             store.commit();
         }
@@ -278,7 +278,7 @@ impl Changes {
     }
 
     /// A failure must not stop writes: followers are told that changes are missing.
-    fn heed(&self, state: &mut State, result: io::Result<()>) {
+    fn heed(&self, state: &mut RecorderState, result: io::Result<()>) {
         let Err(error) = result else { return };
         state.has_failed = true;
         if !std::mem::replace(&mut state.is_failing, true) {

@@ -6,7 +6,7 @@ use prost::Message as _;
 use rq_sql::{ChangeKind, ChangedTable, RowChange, Value};
 
 use super::Recorded;
-use crate::command::ValueMessage;
+use crate::command::{CellMessage, ValueMessage};
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RecordMessage {
@@ -46,12 +46,6 @@ struct ChangeMessage {
     after: Vec<CellMessage>,
     #[prost(string, optional, tag = "7")]
     error: Option<String>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct CellMessage {
-    #[prost(oneof = "ValueMessage", tags = "2, 3, 4, 5")]
-    value: Option<ValueMessage>,
 }
 
 const KINDS: [ChangeKind; 3] = [ChangeKind::Insert, ChangeKind::Update, ChangeKind::Delete];

@@ -14,11 +14,11 @@ const HEARD_MAX: usize = 256;
 /// The founding candidates known to a pristine node (one without vote, log or membership).
 #[derive(Debug, Default)]
 pub(crate) struct Candidates {
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<FoundingState>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct State {
+pub(super) struct FoundingState {
     /// How many nodes are to found the cluster; 0 on a node that does not take part.
     pub(super) expect: usize,
     /// The nodes that have announced themselves, by name, with the time of their last announcement.
@@ -41,7 +41,7 @@ impl Candidates {
     }
 }
 
-impl State {
+impl FoundingState {
     /// Notes the announcement of a node.
     ///
     /// # Errors
@@ -91,7 +91,7 @@ mod tests {
         Newcomer { name, raft_id, raft_addr, ..Newcomer::default() }
     }
 
-    fn names(state: &mut State, now: Instant) -> Option<Vec<(String, u64)>> {
+    fn names(state: &mut FoundingState, now: Instant) -> Option<Vec<(String, u64)>> {
         let founders = state.founders(now)?.into_iter();
         Some(founders.map(|founder| (founder.name, founder.raft_id)).collect())
     }
@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn founders_are_the_smallest_names_among_those_that_were_heard_lately() {
         let begin = Instant::now();
-        let mut state = State { expect: 3, ..State::default() };
+        let mut state = FoundingState { expect: 3, ..FoundingState::default() };
         for (name, id) in [("d", 4), ("a", 1), ("b", 2)] {
             state.hear(node(name, id, name), begin).unwrap();
         }
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn a_name_and_an_address_belong_to_one_founder_each() {
         let begin = Instant::now();
-        let mut state = State { expect: 2, ..State::default() };
+        let mut state = FoundingState { expect: 2, ..FoundingState::default() };
         state.hear(node("a", 1, "x"), begin).unwrap();
         state.hear(node("b", 2, "y"), begin).unwrap();
         let refused = state.hear(node("b", 3, "z"), begin).unwrap_err();

@@ -86,7 +86,7 @@ pub(crate) struct Payload {
 
 /// Why bytes could not be decoded as a command.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CommandError {
+pub(crate) enum CommandError {
     /// Written by a newer program.
     #[error(
         "it is applied by rules {0}, this program knows rules up to {NEWEST_RULES}: start the version of rqd that the \
@@ -336,15 +336,14 @@ impl Command {
     }
 }
 
-/// Decodes arbitrary bytes as a command; for fuzzing.
-///
-/// # Errors
-/// Bytes that are not a command.
-pub fn decode_command(bytes: &[u8]) -> Result<(), CommandError> {
-    Command::decode(bytes).map(drop)
-}
-
 // The wire messages. They live here and nowhere else: internal types are not serialisable.
+
+/// A value in a row; `None` is NULL.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct CellMessage {
+    #[prost(oneof = "ValueMessage", tags = "2, 3, 4, 5")]
+    pub(crate) value: Option<ValueMessage>,
+}
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct CommandMessage {

@@ -26,6 +26,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 
+#[cfg(feature = "testing")]
 pub(crate) use self::tcp::fuzzing;
 pub use self::tcp::{BindError, TcpNetwork, TcpOptions, TcpTls};
 

@@ -27,7 +27,7 @@ use super::{
     Raft, TypeConfig,
     acknowledged::sentence,
     divergence,
-    wire::{Answer, Header, Request, Sealed},
+    wire::{Header, RaftResponse, Request, Sealed},
 };
 use crate::{identity::Cluster, log_limit::LogLimit, progress::Progress, raft::log_room::has_room};
 
@@ -62,7 +62,7 @@ impl RaftAnswers {
                         "raft",
                         &format!("a request of member {from:016x} was refused: {reason}"),
                     );
-                    Answer::Refused(reason)
+                    RaftResponse::Refused(reason)
                 }
             },
             Err(reason) => self.makes_no_sense(&reason),
@@ -70,15 +70,15 @@ impl RaftAnswers {
         answer.encode()
     }
 
-    fn makes_no_sense(&self, reason: &str) -> Answer {
+    fn makes_no_sense(&self, reason: &str) -> RaftResponse {
         self.log_limit.warn("raft", &format!("a request makes no sense: {reason}"));
-        Answer::Refused(format!("the request makes no sense: {reason}"))
+        RaftResponse::Refused(format!("the request makes no sense: {reason}"))
     }
 
-    async fn ask(&self, sealed: Sealed) -> Answer {
+    async fn ask(&self, sealed: Sealed) -> RaftResponse {
         let Header { leads, acknowledged, .. } = sealed.header;
         if let Some(reason) = self.progress.given_up() {
-            return Answer::Refused(format!("the node takes no part any more: {reason}"));
+            return RaftResponse::Refused(format!("the node takes no part any more: {reason}"));
         }
         let request = match sealed.open() {
             Ok(request) => request,
@@ -86,13 +86,13 @@ impl RaftAnswers {
         };
         match request {
             Request::Append(request) if self.is_diverged_from(&request) => {
-                Answer::Refused("what is applied there is not the cluster's".to_owned())
+                RaftResponse::Refused("what is applied there is not the cluster's".to_owned())
             }
             Request::Append(request) if self.has_lost(&request, acknowledged) => {
-                Answer::Refused("it has lost entries that it had acknowledged".to_owned())
+                RaftResponse::Refused("it has lost entries that it had acknowledged".to_owned())
             }
             Request::Append(request) if !has_room(&self.log, bytes_of_clients(&request)).await => {
-                Answer::Refused("its disk is full".to_owned())
+                RaftResponse::Refused("its disk is full".to_owned())
             }
             Request::Append(request) => {
                 let entries_last = request.entries.last().map(|entry| entry.log_id.index());
@@ -103,17 +103,17 @@ impl RaftAnswers {
                 if is_taken && leads {
                     self.progress.hear_leader(entries_last, committed);
                 }
-                answer.map_or_else(refused, Answer::Append)
+                answer.map_or_else(refused, RaftResponse::Append)
             }
             Request::Vote(request) => {
-                self.raft.vote(request).await.map_or_else(refused, Answer::Vote)
+                self.raft.vote(request).await.map_or_else(refused, RaftResponse::Vote)
             }
             Request::PreVote(request) => {
-                self.raft.pre_vote(request).await.map_or_else(refused, Answer::Vote)
+                self.raft.pre_vote(request).await.map_or_else(refused, RaftResponse::Vote)
             }
             Request::Transfer(request) => match self.raft.handle_transfer_leader(request).await {
-                Ok(taken) => Answer::Transfer(taken.map_err(|error| error.to_string())),
-                Err(fatal) => Answer::Refused(format!("Raft does not run there: {fatal}")),
+                Ok(taken) => RaftResponse::Transfer(taken.map_err(|error| error.to_string())),
+                Err(fatal) => RaftResponse::Refused(format!("Raft does not run there: {fatal}")),
             },
         }
     }
@@ -233,6 +233,6 @@ fn bytes_of_clients(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "used as a function on errors")]
-fn refused(error: RaftError<TypeConfig, Infallible>) -> Answer {
-    Answer::Refused(format!("Raft does not run there: {error}"))
+fn refused(error: RaftError<TypeConfig, Infallible>) -> RaftResponse {
+    RaftResponse::Refused(format!("Raft does not run there: {error}"))
 }

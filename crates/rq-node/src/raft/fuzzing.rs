@@ -16,7 +16,7 @@ use rq_sqlite::EntryId;
 
 use super::{
     LogId, Peer, TypeConfig, log_id,
-    wire::{Answer, Header, Request, Sealed, decode_vote, encode_vote},
+    wire::{Header, RaftResponse, Request, Sealed, decode_vote, encode_vote},
 };
 use crate::{command::Payload, internode::fuzzing::Decoder};
 
@@ -45,7 +45,7 @@ fn request(bytes: &Bytes) -> Result<Bytes, String> {
 }
 
 fn answer(bytes: &Bytes) -> Result<Bytes, String> {
-    Answer::decode(bytes.clone()).map(Answer::encode)
+    RaftResponse::decode(bytes.clone()).map(RaftResponse::encode)
 }
 
 fn header(bytes: &Bytes) -> Result<Bytes, String> {
@@ -123,16 +123,16 @@ fn requests() -> Vec<Bytes> {
 
 fn answers() -> Vec<Bytes> {
     [
-        Answer::Append(AppendEntriesResponse::Success),
-        Answer::Append(AppendEntriesResponse::PartialSuccess(Some(at(3, 7)))),
-        Answer::Append(AppendEntriesResponse::Conflict),
-        Answer::Append(AppendEntriesResponse::HigherVote(sample_vote())),
-        Answer::Vote(VoteResponse::new(sample_vote(), Some(at(3, 7)), true)),
-        Answer::Transfer(Ok(())),
-        Answer::Transfer(Err("not now".to_owned())),
-        Answer::Refused("it is meant for another".to_owned()),
+        RaftResponse::Append(AppendEntriesResponse::Success),
+        RaftResponse::Append(AppendEntriesResponse::PartialSuccess(Some(at(3, 7)))),
+        RaftResponse::Append(AppendEntriesResponse::Conflict),
+        RaftResponse::Append(AppendEntriesResponse::HigherVote(sample_vote())),
+        RaftResponse::Vote(VoteResponse::new(sample_vote(), Some(at(3, 7)), true)),
+        RaftResponse::Transfer(Ok(())),
+        RaftResponse::Transfer(Err("not now".to_owned())),
+        RaftResponse::Refused("it is meant for another".to_owned()),
     ]
-    .map(Answer::encode)
+    .map(RaftResponse::encode)
     .into()
 }
 

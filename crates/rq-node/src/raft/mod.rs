@@ -35,6 +35,7 @@ pub(crate) mod answer;
 pub(crate) mod change;
 pub(crate) mod consensus;
 mod divergence;
+#[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 pub(crate) mod installer;
 pub(crate) mod log;

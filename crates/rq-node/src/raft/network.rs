@@ -38,7 +38,7 @@ use super::{
     Peer, TypeConfig,
     acknowledged::Acknowledged,
     state_machine::DurableFile,
-    wire::{Answer, Header, Request, decode_vote, encode_vote},
+    wire::{Header, RaftResponse, Request, decode_vote, encode_vote},
 };
 use crate::{
     apply::arrivals::Arrivals,
@@ -180,7 +180,7 @@ impl Connection {
         lane: Lane,
         request: Request,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Answer, RPCError<TypeConfig>>> + Send + use<> {
+    ) -> impl Future<Output = Result<RaftResponse, RPCError<TypeConfig>>> + Send + use<> {
         let (peer, log_limit) = (self.peer.clone(), Arc::clone(&self.connector.log_limit));
         let acknowledged = match &request {
             Request::Append(request) => self.acknowledged(request.vote.leader_id.term),
@@ -199,15 +199,15 @@ fn received(
     peer: &Peer,
     answer: Result<Bytes, CallError>,
     log_limit: &LogLimit,
-) -> Result<Answer, RPCError<TypeConfig>> {
+) -> Result<RaftResponse, RPCError<TypeConfig>> {
     let unreachable = |reason: &str| {
         RPCError::Unreachable(Unreachable::new(&io::Error::other(format!(
             "{}: {reason}",
             peer.name
         ))))
     };
-    match answer.map(Answer::decode) {
-        Ok(Ok(Answer::Refused(reason))) => {
+    match answer.map(RaftResponse::decode) {
+        Ok(Ok(RaftResponse::Refused(reason))) => {
             log_limit.warn("raft", &format!("{peer} refuses what this node says: {reason}"));
             Err(unreachable(&reason))
         }
@@ -268,7 +268,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = self.connector.vote_timeout;
         match self.call(Lane::Control, Request::Vote(request), timeout).await? {
-            Answer::Vote(response) => Ok(response),
+            RaftResponse::Vote(response) => Ok(response),
             _ => Err(mismatch(&self.peer)),
         }
     }
@@ -281,7 +281,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = self.connector.vote_timeout;
         match self.call(Lane::Control, Request::PreVote(request), timeout).await? {
-            Answer::Vote(response) => Ok(response),
+            RaftResponse::Vote(response) => Ok(response),
             _ => Err(mismatch(&self.peer)),
         }
     }
@@ -367,8 +367,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = self.connector.vote_timeout;
         match self.call(Lane::Control, Request::Transfer(request), timeout).await? {
-            Answer::Transfer(Ok(())) => Ok(Ok(())),
-            Answer::Transfer(Err(reason)) => {
+            RaftResponse::Transfer(Ok(())) => Ok(Ok(())),
+            RaftResponse::Transfer(Err(reason)) => {
                 let error = io::Error::other(format!("{}: {reason}", self.peer));
                 Err(RPCError::Network(NetworkError::new(&error)))
             }
@@ -398,7 +398,7 @@ fn append(
     let (to, connector) = (connection.to, connection.connector.clone());
     let answer = connection.call(lane, Request::Append(request), timeout);
     async move {
-        let Answer::Append(response) = answer.await? else { return Err(mismatch(&peer)) };
+        let RaftResponse::Append(response) = answer.await? else { return Err(mismatch(&peer)) };
         let reached = match &response {
             AppendEntriesResponse::Success => last,
             AppendEntriesResponse::PartialSuccess(reached) => reached.map(|id| id.index()),

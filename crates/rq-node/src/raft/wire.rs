@@ -72,7 +72,7 @@ pub(crate) enum Request {
 
 /// The answer to a request.
 #[derive(Debug)]
-pub(crate) enum Answer {
+pub(crate) enum RaftResponse {
     Append(AppendEntriesResponse<TypeConfig>),
     Vote(VoteResponse<TypeConfig>),
     /// The request to take over leadership was accepted, or why not.
@@ -166,7 +166,7 @@ impl Request {
     }
 }
 
-impl Answer {
+impl RaftResponse {
     /// The answer as bytes.
     pub(crate) fn encode(self) -> Bytes {
         let body = match self {

@@ -19,7 +19,7 @@ use super::introduction::{MetadataMessage, NewcomerMessage};
 use crate::{
     Error, Level, Read, TimedOutcome, Write,
     command::{
-        StatementMessage, ValueMessage,
+        CellMessage, StatementMessage, ValueMessage,
         step::{Step, StepMessage},
     },
 };
@@ -498,12 +498,6 @@ struct ColumnMessage {
 struct RowMessage {
     #[prost(message, repeated, tag = "1")]
     values: Vec<CellMessage>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct CellMessage {
-    #[prost(oneof = "ValueMessage", tags = "2, 3, 4, 5")]
-    value: Option<ValueMessage>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -5,6 +5,7 @@
 pub(crate) mod client;
 pub(crate) mod envelope;
 mod failure;
+#[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 pub(crate) mod gather;
 mod introduction;

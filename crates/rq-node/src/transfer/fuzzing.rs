@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use rq_sqlite::{EntryId, StoredState};
 
-use super::message::{Announcement, Answer, Body, Finish, Offer, Pages, Refusal, Request};
+use super::message::{
+    Announcement, Body, Finish, Offer, Pages, Refusal, Request, TransferResponse,
+};
 use crate::internode::fuzzing::Decoder;
 
 pub(crate) const DECODERS: [Decoder; 2] = [
@@ -21,7 +23,7 @@ fn request(bytes: &Bytes) -> Result<Bytes, String> {
 }
 
 fn answer(bytes: &Bytes) -> Result<Bytes, String> {
-    Answer::decode(bytes.clone()).map(Answer::encode)
+    TransferResponse::decode(bytes.clone()).map(TransferResponse::encode)
 }
 
 fn requests() -> Vec<Bytes> {
@@ -48,12 +50,12 @@ fn requests() -> Vec<Bytes> {
 
 fn answers() -> Vec<Bytes> {
     [
-        Answer::Ready { pages: 3 },
-        Answer::Done,
-        Answer::Differ { bitmap: Bytes::from_static(b"\x05") },
-        Answer::Installed { response: Bytes::from_static(b"vote") },
-        Answer::refused(Refusal::NoSpace, "a reason"),
+        TransferResponse::Ready { pages: 3 },
+        TransferResponse::Done,
+        TransferResponse::Differ { bitmap: Bytes::from_static(b"\x05") },
+        TransferResponse::Installed { response: Bytes::from_static(b"vote") },
+        TransferResponse::refused(Refusal::NoSpace, "a reason"),
     ]
-    .map(Answer::encode)
+    .map(TransferResponse::encode)
     .into()
 }

@@ -35,17 +35,17 @@ pub(super) struct Request {
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Body {
-    /// A database will be offered that reaches this entry, as soon as it is its turn. → [`Answer::Done`]
+    /// A database will be offered that reaches this entry, as soon as it is its turn. → [`TransferResponse::Done`]
     Announce(Announcement),
-    /// May this be sent? → [`Answer::Ready`]
+    /// May this be sent? → [`TransferResponse::Ready`]
     Offer(Offer),
-    /// The held round begins, of so many pages. → [`Answer::Done`]
+    /// The held round begins, of so many pages. → [`TransferResponse::Done`]
     Hold { page_count: u32 },
-    /// Which of these pages differ? → [`Answer::Differ`]
+    /// Which of these pages differ? → [`TransferResponse::Differ`]
     Compare { first: u32, checksums: Vec<u128> },
-    /// These are the pages. → [`Answer::Done`]
+    /// These are the pages. → [`TransferResponse::Done`]
     Pages(Pages),
-    /// That was all. → [`Answer::Installed`]
+    /// That was all. → [`TransferResponse::Installed`]
     Finish(Finish),
 }
 
@@ -103,7 +103,7 @@ pub(super) struct Finish {
 
 /// What is answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum TransferResponse {
     /// It may be sent; pages up to this one are worth comparing.
     Ready { pages: u32 },
     /// It is done.
@@ -307,7 +307,7 @@ impl PagesDraft {
     }
 }
 
-impl Answer {
+impl TransferResponse {
     pub(super) fn refused(refusal: Refusal, reason: impl Into<String>) -> Self {
         Self::Refused { refusal, reason: reason.into() }
     }
@@ -553,16 +553,16 @@ mod tests {
         for request in requests() {
             assert_eq!(Request::decode(request.encode()), Ok(request));
         }
-        let refusals = REFUSALS.map(|(_, refusal)| Answer::refused(refusal, "a reason"));
+        let refusals = REFUSALS.map(|(_, refusal)| TransferResponse::refused(refusal, "a reason"));
         let bytes = Bytes::from_static(b"bytes");
         let answers = [
-            Answer::Ready { pages: 3 },
-            Answer::Done,
-            Answer::Differ { bitmap: bytes.clone() },
-            Answer::Installed { response: bytes },
+            TransferResponse::Ready { pages: 3 },
+            TransferResponse::Done,
+            TransferResponse::Differ { bitmap: bytes.clone() },
+            TransferResponse::Installed { response: bytes },
         ];
         for answer in answers.into_iter().chain(refusals) {
-            assert_eq!(Answer::decode(answer.clone().encode()), Ok(answer));
+            assert_eq!(TransferResponse::decode(answer.clone().encode()), Ok(answer));
         }
     }
 
@@ -603,7 +603,7 @@ mod tests {
             for at in 0..bytes.len() {
                 let mut damaged = bytes.to_vec();
                 damaged[at] ^= 0x81;
-                drop(Answer::decode(damaged.clone().into()));
+                drop(TransferResponse::decode(damaged.clone().into()));
                 drop(Request::decode(damaged.into()));
             }
         }

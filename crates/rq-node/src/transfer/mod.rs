@@ -24,6 +24,7 @@
 //! - Free pages travel as they are: to know them takes memory in proportion to their number.
 
 mod compare;
+#[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 mod message;
 mod receive;

@@ -33,7 +33,7 @@ use tokio::time::Instant;
 
 use super::{
     CHUNK_BYTES_MAX, Refusal, SILENCE, blocking, compare,
-    message::{Announcement, Answer, Body, Finish, Offer, Pages, Request, TransferId},
+    message::{Announcement, Body, Finish, Offer, Pages, Request, TransferId, TransferResponse},
     staging::{self, Staging},
 };
 use crate::threads::lock;
@@ -150,7 +150,7 @@ impl Receiver {
             };
             match answered {
                 Ok(answer) => answer,
-                Err((refusal, reason)) => Answer::refused(refusal, reason),
+                Err((refusal, reason)) => TransferResponse::refused(refusal, reason),
             }
             .encode()
         })
@@ -195,12 +195,12 @@ impl Session {
 }
 
 impl Shared {
-    async fn answer(self: Arc<Self>, request: Request) -> Result<Answer, Refused> {
+    async fn answer(self: Arc<Self>, request: Request) -> Result<TransferResponse, Refused> {
         let Request { transfer, round, body } = request;
         let execution = self.execution;
         blocking(execution, move || match body {
             Body::Announce(Announcement { header, index }) => {
-                self.need(&header, index).map(|()| Answer::Done)
+                self.need(&header, index).map(|()| TransferResponse::Done)
             }
             Body::Offer(offer) => self.begin(transfer, offer),
             Body::Hold { page_count } => self.hold(transfer, round, page_count),
@@ -218,7 +218,7 @@ impl Shared {
         Ok(())
     }
 
-    fn begin(&self, transfer: TransferId, offer: Offer) -> Result<Answer, Refused> {
+    fn begin(&self, transfer: TransferId, offer: Offer) -> Result<TransferResponse, Refused> {
         self.need(&offer.header, offer.index)?;
         let own = compare::own_pages(self.replacer.readers(), offer.page_size);
         // Whoever begins, finishes or removes a transfer has this lock.
@@ -242,7 +242,7 @@ impl Shared {
         let last_heard = Instant::now();
         let session = Session { transfer, header, term, last_heard, held: None, told };
         *lock(&self.session) = Some(session);
-        Ok(Answer::Ready { pages: staged.max(own) })
+        Ok(TransferResponse::Ready { pages: staged.max(own) })
     }
 
     /// Begins a staging file if there is none, makes sure that there is room for it, and tells how many
@@ -262,14 +262,19 @@ impl Shared {
         Ok(staged)
     }
 
-    fn hold(&self, transfer: TransferId, round: u32, page_count: u32) -> Result<Answer, Refused> {
+    fn hold(
+        &self,
+        transfer: TransferId,
+        round: u32,
+        page_count: u32,
+    ) -> Result<TransferResponse, Refused> {
         let result = {
             let place = self.staging.write().unwrap_or_else(PoisonError::into_inner);
             let staging = place.as_ref().ok_or_else(unknown)?;
             self.check(transfer, round, |session| session.held = Some((round, page_count)))?;
             staging.hold(page_count).map_err(|error| self.failed(&error))
         };
-        self.abandon_if_failed(transfer, result.map(|()| Answer::Done))
+        self.abandon_if_failed(transfer, result.map(|()| TransferResponse::Done))
     }
 
     fn compare(
@@ -278,7 +283,7 @@ impl Shared {
         round: u32,
         first: u32,
         checksums: &[u128],
-    ) -> Result<Answer, Refused> {
+    ) -> Result<TransferResponse, Refused> {
         self.with_staging(transfer, |staging| {
             let held = self.check(transfer, round, |_| {})?;
             let last = first + (u32::try_from(checksums.len()).unwrap_or(u32::MAX) - 1);
@@ -287,11 +292,16 @@ impl Shared {
             let compared = compare::compare(staging, own, first, checksums, held.is_some())
                 .map_err(|error| self.failed(&error))?;
             self.check(transfer, round, |session| session.told.pages_kept += compared.kept)?;
-            Ok(Answer::Differ { bitmap: compared.bitmap.into() })
+            Ok(TransferResponse::Differ { bitmap: compared.bitmap.into() })
         })
     }
 
-    fn store(&self, transfer: TransferId, round: u32, pages: &Pages) -> Result<Answer, Refused> {
+    fn store(
+        &self,
+        transfer: TransferId,
+        round: u32,
+        pages: &Pages,
+    ) -> Result<TransferResponse, Refused> {
         self.with_staging(transfer, |staging| {
             let held = self.check(transfer, round, |_| {})?;
             check_reach(held, pages.numbers.last().copied().unwrap_or_default())?;
@@ -311,7 +321,7 @@ impl Shared {
             stored.map_err(|error| self.failed(&error))?;
             let count = pages.numbers.len() as u64;
             self.check(transfer, round, |session| session.told.pages_received += count)?;
-            Ok(Answer::Done)
+            Ok(TransferResponse::Done)
         })
     }
 
@@ -320,7 +330,7 @@ impl Shared {
         transfer: TransferId,
         round: u32,
         finish: Finish,
-    ) -> Result<Answer, Refused> {
+    ) -> Result<TransferResponse, Refused> {
         let work = async move {
             let (this, execution) = (Arc::clone(&self), self.execution);
             let Finish { checksum, state, closing } = finish;
@@ -330,7 +340,7 @@ impl Shared {
             let clear = move || self.remove_staging(|session| session.transfer == transfer);
             blocking(execution, clear).await;
             match installed {
-                Ok(response) => Ok(Answer::Installed { response }),
+                Ok(response) => Ok(TransferResponse::Installed { response }),
                 Err(reason) => Err((Refusal::Failed, reason)),
             }
         };
@@ -390,8 +400,8 @@ impl Shared {
     fn with_staging(
         &self,
         transfer: TransferId,
-        work: impl FnOnce(&Staging) -> Result<Answer, Refused>,
-    ) -> Result<Answer, Refused> {
+        work: impl FnOnce(&Staging) -> Result<TransferResponse, Refused>,
+    ) -> Result<TransferResponse, Refused> {
         let result = {
             let place = self.staging.read().unwrap_or_else(PoisonError::into_inner);
             work(place.as_ref().ok_or_else(unknown)?)

@@ -11,7 +11,7 @@ use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     TransferError,
-    message::{Answer, Body, PagesDraft},
+    message::{Body, PagesDraft, TransferResponse},
     send::{Sending, index, nonsense},
 };
 use crate::threads::lock;
@@ -123,7 +123,7 @@ impl Round {
         };
         if held {
             match sending.wire.call(round.wire_number(), Body::Hold { page_count }).await? {
-                Answer::Done => {}
+                TransferResponse::Done => {}
                 other => return Err(nonsense(&other)),
             }
         }
@@ -200,7 +200,7 @@ impl Round {
         let wire = sending.wire.clone();
         self.calls.spawn(async move {
             match wire.call_encoded(request).await? {
-                Answer::Differ { bitmap } if bitmap.len() == compared.div_ceil(8) => {
+                TransferResponse::Differ { bitmap } if bitmap.len() == compared.div_ceil(8) => {
                     Ok(Called::Compared { first, bitmap })
                 }
                 other => Err(nonsense(&other)),
@@ -236,7 +236,7 @@ impl Round {
         let wire = sending.wire.clone();
         self.calls.spawn(async move {
             match wire.call_encoded(request).await? {
-                Answer::Done => Ok(Called::Stored),
+                TransferResponse::Done => Ok(Called::Stored),
                 other => Err(nonsense(&other)),
             }
         });

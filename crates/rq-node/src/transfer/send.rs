@@ -11,7 +11,7 @@ use tokio::sync::SemaphorePermit;
 
 use super::{
     Refusal, Running, TransferError, Transfers, blocking,
-    message::{Announcement, Answer, Body, Finish, Offer, Request, TransferId},
+    message::{Announcement, Body, Finish, Offer, Request, TransferId, TransferResponse},
     round::Round,
 };
 use crate::{
@@ -220,7 +220,7 @@ impl Sending<'_> {
             index: index(snapshot),
         });
         match self.wire.call(0, body).await? {
-            Answer::Ready { pages } => Ok(pages),
+            TransferResponse::Ready { pages } => Ok(pages),
             other => Err(nonsense(&other)),
         }
     }
@@ -233,7 +233,7 @@ impl Sending<'_> {
         let finish = Finish { checksum, state: round.state.clone(), closing };
         let number = u32::try_from(round.number).unwrap_or(u32::MAX);
         let response = match self.wire.call_once(number, Body::Finish(finish)).await? {
-            Answer::Installed { response } => response,
+            TransferResponse::Installed { response } => response,
             other => return Err(nonsense(&other)),
         };
         let shown = self.running.show();
@@ -282,13 +282,20 @@ impl Source {
 
 impl Wire {
     /// Makes a call, again if it is not answered.
-    pub(super) async fn call(&self, round: u32, body: Body) -> Result<Answer, TransferError> {
+    pub(super) async fn call(
+        &self,
+        round: u32,
+        body: Body,
+    ) -> Result<TransferResponse, TransferError> {
         let request = Request { transfer: self.transfer, round, body }.encode();
         self.call_encoded(request).await
     }
 
     /// Makes a call whose request is encoded already.
-    pub(super) async fn call_encoded(&self, request: Bytes) -> Result<Answer, TransferError> {
+    pub(super) async fn call_encoded(
+        &self,
+        request: Bytes,
+    ) -> Result<TransferResponse, TransferError> {
         let mut delay = REPEAT_DELAY;
         for _ in 0..REPEATS {
             match self.attempt(request.clone(), CALL_TIMEOUT).await {
@@ -305,7 +312,7 @@ impl Wire {
     }
 
     /// Makes a call that must not be repeated, and may take long.
-    async fn call_once(&self, round: u32, body: Body) -> Result<Answer, TransferError> {
+    async fn call_once(&self, round: u32, body: Body) -> Result<TransferResponse, TransferError> {
         let request = Request { transfer: self.transfer, round, body }.encode();
         self.attempt(request, FINISH_TIMEOUT).await
     }
@@ -314,13 +321,19 @@ impl Wire {
         Request { transfer: self.transfer, round, body }.encode()
     }
 
-    async fn attempt(&self, request: Bytes, timeout: Duration) -> Result<Answer, TransferError> {
+    async fn attempt(
+        &self,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<TransferResponse, TransferError> {
         let call =
             Call { to: self.to.clone(), lane: Lane::Bulk, request, timeout, revocable: false };
         let answered = self.network.call(call).await;
         let answer = answered.map_err(|error| TransferError::Network(error.to_string()))?;
-        match Answer::decode(answer).map_err(TransferError::Nonsense)? {
-            Answer::Refused { refusal, reason } => Err(TransferError::Refused { refusal, reason }),
+        match TransferResponse::decode(answer).map_err(TransferError::Nonsense)? {
+            TransferResponse::Refused { refusal, reason } => {
+                Err(TransferError::Refused { refusal, reason })
+            }
             answer => Ok(answer),
         }
     }
@@ -337,13 +350,13 @@ pub(super) fn index(snapshot: &PageSnapshot) -> u64 {
     snapshot.state.applied.map_or(0, |applied| applied.index)
 }
 
-pub(super) fn nonsense(answer: &Answer) -> TransferError {
+pub(super) fn nonsense(answer: &TransferResponse) -> TransferError {
     let kind = match answer {
-        Answer::Ready { .. } => "ready",
-        Answer::Done => "done",
-        Answer::Differ { .. } => "pages that differ",
-        Answer::Installed { .. } => "installed",
-        Answer::Refused { .. } => "refused",
+        TransferResponse::Ready { .. } => "ready",
+        TransferResponse::Done => "done",
+        TransferResponse::Differ { .. } => "pages that differ",
+        TransferResponse::Installed { .. } => "installed",
+        TransferResponse::Refused { .. } => "refused",
     };
     TransferError::Nonsense(format!("\"{kind}\" was not asked for"))
 }

@@ -74,6 +74,7 @@ impl Checkpoints {
 
     fn look_after(&self) {
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);
+        self.parts.close_idle_readers();
     }
 }
 

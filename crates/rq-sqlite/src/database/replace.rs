@@ -33,7 +33,6 @@ use crate::{
     file::state::{self, Found, StoredState},
     options::Options,
     read::readers::Readers,
-    vfs::faults::FileKind,
     vfs::outside,
 };
 
@@ -233,8 +232,8 @@ impl Replacer {
         // Held until the rename is done: nobody else can open the old file until then.
         let alone = self.lock_alone()?;
         let (wal, shared_memory) = (beside(database, "-wal"), beside(database, "-shm"));
-        let unlinked = outside::remove(&wal, FileKind::Wal, faults)
-            .and_then(|()| outside::remove(&shared_memory, FileKind::Wal, faults));
+        let unlinked =
+            outside::remove(&wal, faults).and_then(|()| outside::remove(&shared_memory, faults));
         unlinked.map_err(|error| failed("removing the old WAL", &error))?;
         outside::sync_directories(&[database], faults).map_err(ReplaceError::Fatal)?;
         outside::rename(incoming, database, faults)

@@ -45,10 +45,10 @@ impl Written {
 
 /// Those who listen to one database. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Listeners(Arc<Mutex<State>>);
+pub(crate) struct Listeners(Arc<Mutex<Subscriptions>>);
 
 #[derive(Debug, Default)]
-struct State {
+struct Subscriptions {
     listeners: Vec<Weak<Mutex<Written>>>,
     /// Up to where they were told.
     end: WalEnd,

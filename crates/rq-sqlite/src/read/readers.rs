@@ -96,7 +96,7 @@ struct Pool {
     foreign_keys: bool,
     /// What a request may write to temporary files, in bytes; 0 is without limit.
     temporary_bytes: u64,
-    state: Mutex<State>,
+    state: Mutex<PoolState>,
     /// Signalled when a connection comes back, the hold ends or the pool closes.
     changed: Condvar,
     /// Connections outside the pool that read pages.
@@ -106,7 +106,7 @@ struct Pool {
 }
 
 #[derive(Default)]
-struct State {
+struct PoolState {
     /// Ordered by last use. The most recently used is taken first, so that few stay warm.
     idle: VecDeque<(Instant, Reader)>,
     /// Connections in use, and since when.
@@ -345,11 +345,15 @@ impl Readers {
 
 impl Pool {
     /// Locks the state. A poisoned lock only means that a thread panicked between two consistent states.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, PoolState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, mut state: MutexGuard<'a, State>, time: Duration) -> MutexGuard<'a, State> {
+    fn wait<'a>(
+        &self,
+        mut state: MutexGuard<'a, PoolState>,
+        time: Duration,
+    ) -> MutexGuard<'a, PoolState> {
         state.waiting += 1;
         let waited = self.changed.wait_timeout(state, time);
         let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
@@ -358,7 +362,7 @@ impl Pool {
     }
 
     /// Opens one more connection. It is counted before the lock is released.
-    fn open<'a>(&'a self, mut state: MutexGuard<'_, State>) -> Result<Loan<'a>, QueryError> {
+    fn open<'a>(&'a self, mut state: MutexGuard<'_, PoolState>) -> Result<Loan<'a>, QueryError> {
         let control = Arc::<Control>::default();
         state.busy.push((Instant::now(), Arc::clone(&control)));
         drop(state);
@@ -373,7 +377,7 @@ impl Pool {
     }
 }
 
-impl State {
+impl PoolState {
     fn forget(&mut self, control: &Arc<Control>) {
         self.busy.retain(|(_, busy)| !Arc::ptr_eq(busy, control));
     }

@@ -16,9 +16,11 @@
 #![expect(unsafe_code, reason = "implements sqlite3_vfs, which rusqlite does not wrap")]
 
 pub(crate) mod disk_full;
+#[cfg(feature = "testing")]
 pub(crate) mod faults;
 pub(crate) mod outside;
 pub(crate) mod remote;
+#[cfg(feature = "testing")]
 pub(crate) mod unsynced;
 pub(crate) mod write_back;
 
@@ -37,7 +39,14 @@ use std::{
 use rusqlite::ffi;
 
 use crate::{entry_context::EntryContext, vfs::disk_full::TEMPORARY_PREFIX};
-use faults::FaultDisk;
+#[cfg(feature = "testing")]
+pub use faults::FaultDisk;
+
+/// A disk that injects faults. There is none without the feature `testing`.
+#[cfg(not(feature = "testing"))]
+#[derive(Debug)]
+pub enum FaultDisk {}
+
 use remote::PageSource;
 
 /// Milliseconds from the beginning of the Julian period to 1970, SQLite's zero of time.
@@ -116,6 +125,7 @@ impl Vfs {
             base.xCurrentTime = Some(current_time);
             base.xCurrentTimeInt64 = Some(current_time_int64);
         }
+        #[cfg(feature = "testing")]
         if faults.is_some() {
             base.szOsFile = faults::file_size(base.szOsFile);
             base.xDelete = Some(faults::delete);
@@ -219,6 +229,7 @@ unsafe fn open_named(
     flags: c_int,
     out_flags: *mut c_int,
 ) -> c_int {
+    #[cfg(feature = "testing")]
     if let Some(disk) = &this.faults {
         // SAFETY: the caller's promise.
         return unsafe { faults::open(disk, this.original, name, file, flags, out_flags) };

@@ -3,36 +3,41 @@
 //! With a [`FaultDisk`], each operation asks it first, as SQLite's own operations do. Never open the database file or
 //! the WAL here: closing the descriptor would drop the locks of connections.
 
+#![cfg_attr(not(feature = "testing"), expect(unused_variables, reason = "there are no faults"))]
+
 use std::{
     fs::{self, File},
     io,
     path::Path,
 };
 
-use super::faults::{FaultDisk, FileKind, FileOperation, OperationKind};
+use super::FaultDisk;
+#[cfg(feature = "testing")]
+use super::faults::{FileKind, FileOperation, OperationKind};
 
 /// Makes the content of an incoming file durable.
 pub(crate) fn sync_incoming(path: &Path, faults: Option<&FaultDisk>) -> io::Result<()> {
-    let operation = FileOperation { kind: OperationKind::Sync, file: FileKind::Incoming, path };
-    let sync = || File::open(path)?.sync_all();
-    match faults {
-        // Whoever wrote it has synced it: a simulated disk need not wait for the real one.
-        Some(disk) => disk.outside(&operation, |_| Ok(()), || Ok(())),
-        None => sync(),
+    #[cfg(feature = "testing")]
+    if let Some(disk) = faults {
+        let operation = FileOperation { kind: OperationKind::Sync, file: FileKind::Incoming, path };
+        // A simulated disk need not wait for the real one.
+        return disk.outside(&operation, |_| Ok(()), || Ok(()));
     }
+    File::open(path)?.sync_all()
 }
 
-/// Removes a file, if it is there.
-pub(crate) fn remove(path: &Path, file: FileKind, faults: Option<&FaultDisk>) -> io::Result<()> {
-    let operation = FileOperation { kind: OperationKind::Delete, file, path };
+/// Removes the WAL or its index, if it is there.
+pub(crate) fn remove(path: &Path, faults: Option<&FaultDisk>) -> io::Result<()> {
     let remove = || match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     };
-    match faults {
-        Some(disk) => disk.outside(&operation, |unsynced| unsynced.delete(path, false), remove),
-        None => remove(),
+    #[cfg(feature = "testing")]
+    if let Some(disk) = faults {
+        let operation = FileOperation { kind: OperationKind::Delete, file: FileKind::Wal, path };
+        return disk.outside(&operation, |unsynced| unsynced.delete(path, false), remove);
     }
+    remove()
 }
 
 /// Gives the incoming file the name of the database.
@@ -41,15 +46,14 @@ pub(crate) fn rename(
     database: &Path,
     faults: Option<&FaultDisk>,
 ) -> io::Result<()> {
-    let kind = OperationKind::Rename;
-    let operation = FileOperation { kind, file: FileKind::Incoming, path: database };
     let rename = || fs::rename(incoming, database);
-    match faults {
-        Some(disk) => {
-            disk.outside(&operation, |unsynced| unsynced.rename(incoming, database), rename)
-        }
-        None => rename(),
+    #[cfg(feature = "testing")]
+    if let Some(disk) = faults {
+        let kind = OperationKind::Rename;
+        let operation = FileOperation { kind, file: FileKind::Incoming, path: database };
+        return disk.outside(&operation, |unsynced| unsynced.rename(incoming, database), rename);
     }
+    rename()
 }
 
 /// Makes durable which files the directories of these files have.
@@ -59,19 +63,21 @@ pub(crate) fn sync_directories(paths: &[&Path], faults: Option<&FaultDisk>) -> i
             Some(directory) if !directory.as_os_str().is_empty() => directory,
             _ => Path::new("."),
         };
-        let kind = OperationKind::SyncDirectory;
-        let operation = FileOperation { kind, file: FileKind::Directory, path: directory };
-        match faults {
-            Some(disk) => disk.outside(
+        #[cfg(feature = "testing")]
+        if let Some(disk) = faults {
+            let kind = OperationKind::SyncDirectory;
+            let operation = FileOperation { kind, file: FileKind::Directory, path: directory };
+            disk.outside(
                 &operation,
                 |unsynced| {
                     unsynced.sync_directory();
                     Ok(())
                 },
                 || Ok(()),
-            )?,
-            None => File::open(directory)?.sync_all()?,
+            )?;
+            continue;
         }
+        File::open(directory)?.sync_all()?;
     }
     Ok(())
 }

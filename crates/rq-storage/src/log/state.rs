@@ -14,8 +14,6 @@
 //! page 0          "rqdstate", format (4 bytes), CRC-32C of these 12 bytes
 //! page 1+2c+k     copy k of cell c: CRC-32C of the rest, cell number (4), sequence (8), 5 × 8 bytes
 //! ```
-//!
-//! The fourth cell is reserved.
 
 use std::{
     path::{Path, PathBuf},
@@ -73,6 +71,8 @@ enum Cell {
     Vote,
     Purged,
     Truncation,
+    /// Part of the format, but never read.
+    Reserved,
 }
 
 type Words = [u64; WORDS];
@@ -101,7 +101,7 @@ impl StateFile {
         bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
         let checksum = crc32c::crc32c(&bytes[0..12]);
         bytes[12..16].copy_from_slice(&checksum.to_le_bytes());
-        for cell in [Cell::Vote, Cell::Purged, Cell::Truncation, Cell::Committed] {
+        for cell in [Cell::Vote, Cell::Purged, Cell::Truncation, Cell::Reserved] {
             for copy in 0..2 {
                 let at = usize::try_from(offset(cell, copy)).expect("a small file");
                 bytes[at..at + COPY_BYTES].copy_from_slice(&encode(cell, NEVER, &[0; WORDS]));
@@ -287,6 +287,7 @@ fn number(cell: Cell) -> u32 {
         Cell::Vote => 0,
         Cell::Purged => 1,
         Cell::Truncation => 2,
+        Cell::Reserved => 3,
     }
 }
 

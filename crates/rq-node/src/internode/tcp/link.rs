@@ -34,7 +34,7 @@ pub(crate) struct Link {
     pub(crate) to: String,
     pub(crate) lane: Lane,
     me: Weak<Self>,
-    state: Mutex<State>,
+    state: Mutex<PendingCalls>,
     /// Told when there is something to take.
     pub(crate) ready: Notify,
     /// Changes when a revocable call that was taken is given up.
@@ -42,7 +42,7 @@ pub(crate) struct Link {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct PendingCalls {
     next_call: u64,
     waiting: BTreeMap<u64, Waiting>,
     waiting_bytes: usize,
@@ -160,7 +160,7 @@ impl Link {
     }
 
     /// Tells a connection that could take a call at once, or has one made if there may be another.
-    fn call_for_hands(&self, state: &mut State, shared: &Arc<Shared>) {
+    fn call_for_hands(&self, state: &mut PendingCalls, shared: &Arc<Shared>) {
         if state.idle > 0 {
             self.ready.notify_one();
         } else if !state.is_dialling
@@ -286,12 +286,12 @@ impl Link {
         waiting.is_some()
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, PendingCalls> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl PendingCalls {
     fn back_off(&mut self) {
         let doubled = BACKOFF_MIN * 2_u32.pow(self.failures.min(8));
         self.failures = self.failures.saturating_add(1);

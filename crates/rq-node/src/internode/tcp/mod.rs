@@ -23,6 +23,7 @@ mod frame;
 mod hello;
 mod tls;
 
+#[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 
 mod counters;
