@@ -8,6 +8,11 @@ use std::{
     io::{self, Read as _},
     os::unix::fs::{FileExt as _, PermissionsExt as _},
     path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
 };
 
 use rusqlite::{Connection, ffi};
@@ -147,16 +152,24 @@ fn write_anew(from: &Path, to: &Path, shape: &Shape) -> Result<(), AdoptError> {
 /// `PRAGMA integrity_check` of one table stops after this many problems.
 const PROBLEMS_MAX: usize = 100;
 
-/// Checks the whole file.
+/// Checks the whole file: its pages on this thread, its indexes on another.
 pub(crate) fn check(path: &Path) -> Result<(), AdoptError> {
     const ALL: &str = "PRAGMA integrity_check(2147483647)";
     let connection = open(path)?;
-    let is_checked = find_damage(&connection, "PRAGMA quick_check(2147483647)")?.is_some();
-    for table in tables(&connection).map_err(|error| AdoptError::Damaged(error.message))? {
+    let tables = tables(&connection).map_err(|error| AdoptError::Damaged(error.message))?;
+    let is_damaged = Arc::new(AtomicBool::new(false));
+    let (checked, sound) = thread::scope(|scope| {
+        let indexes = scope.spawn(|| sound_indexes(path, &tables, Arc::clone(&is_damaged)));
+        let checked = find_damage(&connection, "PRAGMA quick_check(2147483647)");
+        is_damaged.store(checked.is_err(), Ordering::Relaxed);
+        (checked, indexes.join().expect("a check does not panic"))
+    });
+    let is_checked = checked?.is_some();
+    for (table, are_indexes_sound) in tables.into_iter().zip(sound?) {
         if !is_checked {
             check_alone(&connection, &table)?;
         }
-        if indexes::are_sound(&connection, &table).unwrap_or(false) {
+        if are_indexes_sound {
             continue;
         }
         let table = format!("PRAGMA integrity_check({})", dump::identifier(&table));
@@ -165,6 +178,19 @@ pub(crate) fn check(path: &Path) -> Result<(), AdoptError> {
         }
     }
     Ok(())
+}
+
+/// Whether the indexes of each table are certainly sound. Gives up once damage is known: a damaged tree may have no end.
+fn sound_indexes(
+    path: &Path,
+    tables: &[String],
+    is_damaged: Arc<AtomicBool>,
+) -> Result<Vec<bool>, AdoptError> {
+    let mut connection = open(path)?;
+    let watched =
+        connection.progress_handler(100_000, Some(move || is_damaged.load(Ordering::Relaxed)));
+    watched.map_err(|error| AdoptError::Sqlite(error.to_string()))?;
+    Ok(tables.iter().map(|table| indexes::are_sound(&connection, table).unwrap_or(false)).collect())
 }
 
 /// Checks one table. If its schema names something that is missing here, its rows are at least read.

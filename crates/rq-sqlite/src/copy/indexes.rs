@@ -132,14 +132,23 @@ fn sum_of_index(
     }
     let mut entries = Prepared::internal(connection, sql)?;
     let (mut sum, mut buffer, mut before) = (0_u128, Vec::new(), Vec::new());
+    let mut values = Vec::new();
     while entries.step()? {
-        let entry = || (0..=index.keys.len()).map(|at| entries.value(at));
+        values.resize(index.keys.len() + 1, Value::Null);
+        for (at, place) in values.iter_mut().enumerate() {
+            match (place, entries.value(at)) {
+                // Uses the memory again.
+                (Value::Text(bytes), ValueRef::Text(new))
+                | (Value::Blob(bytes), ValueRef::Blob(new)) => new.clone_into(bytes),
+                (place, value) => *place = value.to_owned(),
+            }
+        }
+        let entry = || values.iter().map(Value::as_ref);
         if !before.is_empty() && !follows(index, &before, entry()) {
             return Ok(None);
         }
         sum = sum.wrapping_add(hash(entry(), &mut buffer));
-        before.clear();
-        before.extend(entry().map(ValueRef::to_owned));
+        std::mem::swap(&mut before, &mut values);
     }
     Ok(Some(sum))
 }
