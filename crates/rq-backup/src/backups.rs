@@ -240,6 +240,7 @@ impl<D: Database> Backups<D> {
         let folder = tempfile::Builder::new().prefix("backup-").tempdir_in(&self.scratch);
         let folder = folder.map_err(Error::file(&self.scratch))?;
         let copy = folder.path().join("copy.sqlite");
+        let _removed = rq_storage::Disposable(copy.clone());
         let copied =
             async { self.database.copy(&copy, self.config.vacuum).await.map_err(Error::Copy) };
         unless_stopped(stop, copied).await?;

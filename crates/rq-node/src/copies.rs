@@ -20,6 +20,7 @@ use ring::digest::{self, SHA256};
 use rq_sqlite::{
     EntryId, ExportError, Journal, LocalError, OLDEST_RULES, PageReadError, Readers, SteadyFile,
 };
+use rq_storage::Disposable;
 use thiserror::Error;
 
 use crate::{
@@ -195,7 +196,7 @@ impl Copies {
         self.check_room(form)?;
         let journal = if form == CopyForm::Wal { Journal::Wal } else { Journal::Rollback };
         let mut copy = self.new_file();
-        let file = SteadyFile::create(&copy.path, self.cached);
+        let file = SteadyFile::create(copy.path(), self.cached);
         let mut file = file.map_err(ExportError::Write)?;
         let mut summed = Summed::new(&mut file);
         let made_at_ms = self.environment.clock.now_ms();
@@ -206,7 +207,7 @@ impl Copies {
         let (mut bytes, mut sha256) = summed.finish();
         if form == CopyForm::Vacuumed {
             let vacuumed = self.new_file();
-            self.readers.vacuum_copy(&copy.path, &vacuumed.path)?;
+            self.readers.vacuum_copy(copy.path(), vacuumed.path())?;
             copy = vacuumed;
             let mut nowhere = io::sink();
             let mut summed = Summed::new(&mut nowhere);
@@ -231,14 +232,14 @@ impl Copies {
     /// The name of a new file in `scratch/`.
     pub(crate) fn new_file(&self) -> ScratchFile {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        ScratchFile { path: self.scratch.join(format!("copy-{number}.sqlite")) }
+        ScratchFile(Disposable(self.scratch.join(format!("copy-{number}.sqlite"))))
     }
 }
 
 impl DatabaseCopy {
     /// Where the file is.
     pub fn path(&self) -> &Path {
-        &self.file.path
+        self.file.path()
     }
 
     /// The file alone.
@@ -256,6 +257,9 @@ impl DatabaseCopy {
         compression: Compression,
         out: &mut dyn Write,
     ) -> io::Result<Sha256> {
+        if *content == Content::File && compression == Compression::None {
+            return self.file.write_to(out).map(|()| self.sha256);
+        }
         let mut summed = Summed::new(out);
         match compression {
             Compression::None => self.write(content, &mut summed)?,
@@ -286,14 +290,12 @@ impl DatabaseCopy {
 
 /// A file in the data directory that is removed when this is dropped.
 #[derive(Debug)]
-pub struct ScratchFile {
-    path: PathBuf,
-}
+pub struct ScratchFile(Disposable);
 
 impl ScratchFile {
     /// Where it is, or will be.
     pub fn path(&self) -> &Path {
-        &self.path
+        &self.0.0
     }
 
     /// Creates the file, to be written in small pieces so that others do not wait long for the disk.
@@ -301,23 +303,12 @@ impl ScratchFile {
     /// # Errors
     /// It cannot be created.
     pub fn create(&self) -> io::Result<impl Write + Send + use<>> {
-        SteadyFile::create(&self.path, 0)
+        SteadyFile::create(self.path(), 0)
     }
 
     fn write_to(&self, mut out: &mut dyn Write) -> io::Result<()> {
-        io::copy(&mut File::open(&self.path)?, &mut out).map(drop)
-    }
-}
-
-impl Drop for ScratchFile {
-    fn drop(&mut self) {
-        match fs::remove_file(&self.path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                let path = self.path.display();
-                tracing::warn!(component = "store", "{path} can't be removed: {error}");
-            }
-            _ => {}
-        }
+        io::copy(&mut io::BufReader::with_capacity(64 << 10, File::open(self.path())?), &mut out)
+            .map(drop)
     }
 }
 

@@ -9,9 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_sqlite::{
-    Checkpointer, Database, LocalError, Readers, WAL_FILE_KEPT, WAL_FILE_MOST, WalSize, Writer,
-};
+use rq_sqlite::{Checkpointer, Database, LocalError, Readers, WAL_FILE_KEPT, WalSize, Writer};
 
 use crate::{
     OpenError,
@@ -29,6 +27,11 @@ const READ_CANCEL_AGE: Duration = Duration::from_secs(1);
 /// Calls that find the WAL's file too large, between two tries to empty it: a second by the checkpoints' interval.
 const LOOKS_BETWEEN_EMPTYING: u64 = 50;
 
+/// After so many calls without a commit, a large WAL file is emptied at once. That would hold up a writer.
+const IDLE_LOOKS: u64 = 25;
+/// The WAL's file may always have this many bytes while somebody writes.
+const WAL_FILE_MOST: u64 = 256 << 20;
+
 /// What works on the database file.
 pub(crate) struct Engine {
     pub(crate) applier: Arc<Applier>,
@@ -41,6 +44,11 @@ pub(crate) struct Engine {
     pub(crate) wal: WalSize,
     /// How often the WAL's file was found too large.
     looks: AtomicU64,
+    /// The bytes of the WAL at the last call, and for how many calls they have not changed.
+    last_bytes: AtomicU64,
+    idle_looks: AtomicU64,
+    /// Whether the writer was told to shorten the WAL's file.
+    is_shortening: AtomicBool,
     is_pinned: AtomicBool,
     metrics: Arc<Metrics>,
     environment: Environment,
@@ -82,6 +90,9 @@ impl Engine {
             wal,
             arrivals,
             looks: AtomicU64::new(0),
+            last_bytes: AtomicU64::new(0),
+            idle_looks: AtomicU64::new(0),
+            is_shortening: AtomicBool::new(false),
             is_pinned: AtomicBool::new(false),
             applier: Arc::new(applier),
             permits,
@@ -129,12 +140,19 @@ impl Engine {
     /// Runs a checkpoint if the WAL is larger than `due`, or if its file is larger than the size that is always kept.
     /// If the file is still larger than that size and `cap` afterwards, cancels the oldest read.
     pub(crate) fn checkpoint_if_due(&self, cap: u64, due: u64) {
-        if self.wal_bytes() < due && !self.is_wal_file_to_be_emptied() {
+        let bytes = self.wal_bytes();
+        if self.last_bytes.swap(bytes, Ordering::Relaxed) != bytes {
+            self.idle_looks.store(0, Ordering::Relaxed);
+        }
+        let is_idle = self.idle_looks.fetch_add(1, Ordering::Relaxed) >= IDLE_LOOKS;
+        if bytes < due && !self.is_wal_file_to_be_emptied() {
             return;
         }
         let began = Instant::now();
         self.metrics.checkpoints.add(1);
-        if let Err(error) = self.checkpoint() {
+        if let Err(error) =
+            self.checkpoint(if is_idle { WAL_FILE_KEPT } else { cap.max(WAL_FILE_MOST) })
+        {
             self.durability.note_failure(&error);
             self.metrics.checkpoint_errors.add(1);
             tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
@@ -150,7 +168,10 @@ impl Engine {
         }
     }
 
-    fn checkpoint(&self) -> Result<(), LocalError> {
+    fn checkpoint(&self, file_bytes_max: u64) -> Result<(), LocalError> {
+        if self.is_shortening.swap(false, Ordering::Relaxed) {
+            self.applier.with_writer(Writer::keep_wal_length).transpose()?;
+        }
         let Some(fold) = self.durability.with_checkpointer(Checkpointer::fold) else {
             return Ok(());
         };
@@ -159,7 +180,10 @@ impl Engine {
         if !fold.nearly_done {
             return Ok(());
         }
-        if let Some(finish) = self.applier.with_writer(Writer::finish_checkpoint) {
+        self.is_shortening.store(self.wal_file_bytes() > WAL_FILE_KEPT, Ordering::Relaxed);
+        if let Some(finish) =
+            self.applier.with_writer(move |writer| writer.finish_checkpoint(file_bytes_max))
+        {
             self.metrics.checkpoint_pause_us_max.raise(micros(finish?.pause));
         }
         Ok(())

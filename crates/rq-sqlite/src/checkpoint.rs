@@ -23,7 +23,7 @@ use std::{
     ptr,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError, TryLockError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -52,6 +52,11 @@ const FEW_FRAMES_AT_LAST: u64 = 2_000;
 /// the caller calls again.
 const ROUNDS: usize = 16;
 
+/// From this round on, a writer that is about as fast as the disk rests for [`BRAKE`] after each commit, until folding
+/// has caught up. Many short waits take the place of a long one in the last step.
+const BRAKING_ROUND: usize = 10;
+const BRAKE: Duration = Duration::from_millis(4);
+
 /// How long [`finish`] waits for running reads before it goes on without waiting for them to end.
 const READERS_PATIENCE: Duration = Duration::from_millis(3);
 
@@ -61,9 +66,6 @@ pub const WAL_FILE_KEPT: u64 = 64 << 20;
 
 /// In bytes. Small, because the log waits while a file system frees much space.
 const CUT_OFF: u64 = 4 << 20;
-
-/// A WAL file larger than this, in bytes (256 MiB), is emptied when it is folded, even while somebody writes.
-pub const WAL_FILE_MOST: u64 = 256 << 20;
 
 /// Bytes of a WAL frame besides its page.
 const FRAME_HEADER: u64 = 24;
@@ -113,9 +115,8 @@ pub(crate) struct WalGauge(Arc<Gauge>);
 #[derive(Debug)]
 struct Gauge {
     frames: AtomicU64,
-    /// The value of `frames` when folding began.
-    frames_before: AtomicU64,
     frame_bytes: AtomicU64,
+    is_braking: AtomicBool,
     file: PathBuf,
     /// Held while VACUUM has cleared the file's header, or is about to: nothing may be folded then.
     rebuilding: Mutex<()>,
@@ -126,20 +127,15 @@ impl WalGauge {
     pub(crate) fn new(database: &Path) -> Self {
         let mut file = database.as_os_str().to_owned();
         file.push("-wal");
-        let (frames, frames_before, frame_bytes) = Default::default();
+        let (frames, frame_bytes, is_braking) = Default::default();
         let rebuilding = Mutex::default();
-        Self(Arc::new(Gauge { frames, frames_before, frame_bytes, file: file.into(), rebuilding }))
+        Self(Arc::new(Gauge { frames, is_braking, frame_bytes, file: file.into(), rebuilding }))
     }
 
     /// Prevents folding until the value returned is dropped.
     pub(crate) fn hold_folding(&self) -> MutexGuard<'_, ()> {
         // The mutex guards no data.
         self.0.rebuilding.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Whether nothing was committed since folding began.
-    fn is_quiet(&self) -> bool {
-        self.0.frames.load(Ordering::Relaxed) == self.0.frames_before.load(Ordering::Relaxed)
     }
 
     fn file_bytes(&self) -> u64 {
@@ -160,7 +156,12 @@ impl WalGauge {
         self.0.frames.store(frames, Ordering::Relaxed);
         self.0.frame_bytes.store(page_size.unsigned_abs() + FRAME_HEADER, Ordering::Relaxed);
         let gauge = Arc::clone(&self.0);
-        Ok(listeners.follow(writer, move |frames| gauge.frames.store(frames, Ordering::Relaxed))?)
+        Ok(listeners.follow(writer, move |frames| {
+            gauge.frames.store(frames, Ordering::Relaxed);
+            if gauge.is_braking.load(Ordering::Relaxed) {
+                std::thread::sleep(BRAKE);
+            }
+        })?)
     }
 }
 
@@ -229,8 +230,12 @@ impl Checkpointer {
                 return Ok(Fold { frames, folded: 0, nearly_done: false, pinned: false });
             }
         };
-        let gauge = &self.gauge.0;
-        gauge.frames_before.store(gauge.frames.load(Ordering::Relaxed), Ordering::Relaxed);
+        let fold = self.fold_in_rounds();
+        self.gauge.0.is_braking.store(false, Ordering::Relaxed);
+        fold
+    }
+
+    fn fold_in_rounds(&self) -> Result<Fold, LocalError> {
         let mut before = None;
         for round in 1..=ROUNDS {
             write_back::in_pieces(&self.gauge.0.file);
@@ -246,6 +251,8 @@ impl Checkpointer {
             let nearly_done = frames - folded < few;
             let pinned = !nearly_done && before == Some(folded);
             before = Some(folded);
+            let brakes = round + 1 >= BRAKING_ROUND && frames - folded < 2 * FEW_FRAMES_AT_LAST;
+            self.gauge.0.is_braking.store(brakes, Ordering::Relaxed);
             if nearly_done || pinned || round == ROUNDS {
                 return Ok(Fold { frames, folded, nearly_done, pinned });
             }
@@ -311,8 +318,8 @@ impl Checkpointer {
 }
 
 /// Does the last step, on the writer's connection between two transactions: holds new readers for a moment, waits
-/// briefly for the running ones, and copies what is left. Also empties a file that is too large, if that is possible at
-/// once and delays nobody.
+/// briefly for the running ones, and copies what is left. Also empties a file larger than `file_bytes_max`, if nobody
+/// reads from it.
 ///
 /// # Errors
 /// A failure of this node. Nothing is lost.
@@ -320,6 +327,7 @@ pub(crate) fn finish(
     writer: &Connection,
     readers: &Readers,
     gauge: &WalGauge,
+    file_bytes_max: u64,
 ) -> Result<Finish, LocalError> {
     let local = |error: SqliteError| error.into_local("folding the write-ahead log back");
     let started = Instant::now();
@@ -327,16 +335,22 @@ pub(crate) fn finish(
     let (frames, folded) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_PASSIVE).map_err(local)?;
     let restarts = frames == folded && hold.is_alone();
     let file = gauge.file_bytes();
-    let at_once = file > WAL_FILE_MOST || (file > WAL_FILE_KEPT && gauge.is_quiet());
-    let emptied = restarts && at_once && empty_at_once(writer, gauge).map_err(local)?;
+    let emptied =
+        restarts && file > file_bytes_max && empty_at_once(writer, gauge).map_err(local)?;
     if restarts && !emptied && file > WAL_FILE_KEPT {
         // The commit that starts the WAL over truncates its file to this length.
-        let length = file.min(WAL_FILE_MOST).saturating_sub(CUT_OFF).max(WAL_FILE_KEPT);
+        let length = file.saturating_sub(CUT_OFF).max(WAL_FILE_KEPT);
         connection::set_number(writer, "journal_size_limit", length.cast_signed())
             .map_err(local)?;
     }
     drop(hold);
     Ok(Finish { frames, restarts, emptied, pause: started.elapsed() })
+}
+
+/// Takes back the length that [`finish`] has set. The WAL may have grown far beyond it, and may start over during folding.
+pub(crate) fn keep_length(writer: &Connection) -> Result<(), LocalError> {
+    connection::set_number(writer, "journal_size_limit", -1)
+        .map_err(|error| error.into_local("beginning a checkpoint"))
 }
 
 /// Empties a folded WAL, unless somebody reads from it: another process, or a copy being made.

@@ -98,7 +98,7 @@ mod vfs;
 
 pub use apply::rows::ResultLimits;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
-pub use checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WAL_FILE_MOST, WalSize};
+pub use checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted};
 pub use copy::dump::{DumpError, dump};

@@ -46,6 +46,10 @@ pub trait Files: Debug + Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file.
     fn remove(&self, path: &Path) -> io::Result<()>;
+    /// Removes a file, and frees its space little by little. Handles that are still open see it shrink.
+    fn remove_gradually(&self, path: &Path) -> io::Result<()> {
+        self.remove(path)
+    }
     /// Removes a directory with everything in it. For scratch data only: a crash may leave parts.
     fn remove_tree(&self, path: &Path) -> io::Result<()>;
     /// Creates one directory, mode 0700.
@@ -105,6 +109,10 @@ impl Files for RealFiles {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)
+    }
+
+    fn remove_gradually(&self, path: &Path) -> io::Result<()> {
+        crate::removal::remove(path)
     }
 
     fn remove_tree(&self, path: &Path) -> io::Result<()> {

@@ -50,6 +50,7 @@
 //! Other crates decide what a payload means, when to purge, and who may vote for whom.
 
 mod files;
+mod removal;
 
 #[cfg(feature = "testing")]
 mod faults;
@@ -74,6 +75,7 @@ pub use crate::{
         RECORD_BYTES_MAX, RECORD_HEADER_BYTES, Record, Recovery, Room, Salts, TornTail, Vote,
     },
     look::{Look, UntouchedFiles},
+    removal::Disposable,
 };
 #[cfg(feature = "testing")]
 pub use crate::{

@@ -112,7 +112,6 @@ enum Unit {
     Microseconds,
     Seconds,
     Bytes,
-    Count,
 }
 
 /// What a figure must reach: its median, or each of its values.
@@ -381,7 +380,6 @@ impl Unit {
             Self::Microseconds => format!("{value:.0} µs"),
             Self::Seconds => format!("{value:.1} s"),
             Self::Bytes => format!("{:.1} MB", value / 1e6),
-            Self::Count => format!("{value:.0}"),
         }
     }
 }
@@ -502,7 +500,6 @@ mod tests {
             (Unit::Microseconds, 812.4, "812 µs"),
             (Unit::Microseconds, 12_345.0, "12.3 ms"),
             (Unit::Bytes, 60e6, "60.0 MB"),
-            (Unit::Count, 3.0, "3"),
         ];
         for (unit, value, text) in cases {
             assert_eq!(unit.show(value), text);

@@ -126,6 +126,7 @@ fn attempt(shared: &Shared, mut proof: Proof) {
 }
 
 fn prove(shared: &Shared, proof: &mut Proof, file: &Path) -> Result<(), Error> {
+    let _removed = rq_storage::Disposable(file.to_owned());
     let database = &shared.database;
     let mut moments = database.track(true)?;
     moments()?;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rq_sqlite::{Moment, PageSet, SteadyFile, canonical, lock_page};
-use tempfile::TempPath;
+use rq_storage::Disposable;
 
 use super::claim::Tip;
 use crate::{
@@ -32,7 +32,7 @@ pub(super) struct Draft {
 pub(super) struct Spooled {
     pub(super) file: File,
     pub(super) header: Header,
-    pub(super) path: TempPath,
+    pub(super) path: Disposable,
 }
 
 impl Draft {
@@ -49,7 +49,8 @@ impl Draft {
         let failed = Error::file(scratch);
         let create = |path: &Path| SteadyFile::create(path, CACHED_BYTES);
         let made = tempfile::Builder::new().prefix("archive-").make_in(scratch, create);
-        let (out, path) = made.map_err(failed)?.into_parts();
+        let (out, path) = made.and_then(|made| Ok(made.keep()?)).map_err(failed)?;
+        let path = Disposable(path);
         let mut encoder =
             Encoder::begin(BufWriter::with_capacity(256 << 10, out), &header).map_err(failed)?;
         let (mut written, mut differing): (io::Result<()>, _) = (Ok(()), None);

@@ -117,7 +117,7 @@ impl Uploads {
     fn store(&self, spooled: &Spooled) -> Result<(), Error> {
         let (Spooled { file, header, path }, archive) = (spooled, &self.shared.archive);
         self.insist(|| {
-            let create = || archive.tree.create(&file.name, path, header.time);
+            let create = || archive.tree.create(&file.name, &path.0, header.time);
             if create()? {
                 return Ok(());
             }

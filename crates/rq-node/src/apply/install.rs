@@ -90,6 +90,7 @@ impl Worker {
         let applied = arrival.state.applied.ok_or("the received database holds no entry")?;
         let index = applied.index;
         let mut stall = Stalling::new(&self.progress, index);
+        let former = self.keep_former();
         let state = loop {
             let (writer, replacer) = (&mut self.writer, &self.replacer);
             match durability.with_place(|place| replacer.replace(writer, place, arrival)) {
@@ -116,9 +117,18 @@ impl Worker {
                 }
             }
         };
+        // Not after a failure: a power cut might bring the former file back. The next start empties `scratch/`.
+        drop(former.map(rq_storage::Disposable));
         stall.end();
         self.metrics.restores.add(1);
         Ok(state)
+    }
+
+    /// Gives the database file a second name for the moment. Otherwise readers would wait while all its space is freed.
+    fn keep_former(&self) -> Option<std::path::PathBuf> {
+        let options = self.replacer.options();
+        let second = options.scratch.join("former.sqlite");
+        std::fs::hard_link(&options.path, &second).ok().map(|()| second)
     }
 
     /// Closes the database and opens it again, so that the writer has no extension.

@@ -130,12 +130,20 @@ impl Writer {
     }
 
     /// Copies what is left of the WAL into the database file, so that the next commit starts it over, and
-    /// empties its file if that is large; see [`Checkpointer::fold`](crate::Checkpointer::fold), which goes before.
+    /// empties its file beyond `file_bytes_max`; see [`Checkpointer::fold`](crate::Checkpointer::fold), which goes before.
     ///
     /// # Errors
     /// A failure of this node. Nothing is lost.
-    pub fn finish_checkpoint(&mut self) -> Result<Finish, LocalError> {
-        checkpoint::finish(self.session.connection(), &self.readers, &self.gauge)
+    pub fn finish_checkpoint(&mut self, file_bytes_max: u64) -> Result<Finish, LocalError> {
+        checkpoint::finish(self.session.connection(), &self.readers, &self.gauge, file_bytes_max)
+    }
+
+    /// Keeps commits from shortening the WAL's file until the next [`Self::finish_checkpoint`]. Call it before folding.
+    ///
+    /// # Errors
+    /// A failure of this node.
+    pub fn keep_wal_length(&mut self) -> Result<(), LocalError> {
+        checkpoint::keep_length(self.session.connection())
     }
 
     /// What belongs to a database that takes the place of this one with an entry of these rules.

@@ -26,7 +26,7 @@ fn a_fold_and_its_finish_let_the_wal_start_over() {
     let fold = bare.parts.checkpointer.fold().unwrap();
     assert!(fold.nearly_done && !fold.pinned, "{fold:?}");
     let parts = &bare.parts.writer;
-    let finish = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let finish = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(finish.restarts, "{finish:?}");
     bare.apply(41, ROWS);
     let after = bare.parts.checkpointer.wal_bytes();
@@ -50,12 +50,14 @@ fn a_reader_on_an_older_frame_pins_the_wal_until_it_ends() {
     let fold = bare.parts.checkpointer.fold().unwrap();
     assert!(fold.pinned && !fold.nearly_done && fold.folded > 0, "{fold:?}");
     let parts = &bare.parts.writer;
-    let finished = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let finished = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(!finished.restarts, "{finished:?}");
     drop(loan);
     assert!(bare.parts.checkpointer.fold().unwrap().nearly_done);
     let parts = &bare.parts.writer;
-    assert!(finish(&parts.connection, &parts.readers, &parts.gauge).unwrap().restarts);
+    assert!(
+        finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap().restarts
+    );
 }
 
 /// Writes more than is kept, besides what stays in memory, and takes it back: the commits before need few bytes of the file.
@@ -77,7 +79,7 @@ fn a_file_of_the_wal_that_is_too_large_is_emptied_when_it_is_folded() {
     let size = bare.parts.checkpointer.wal_size();
     assert!(bare.parts.checkpointer.fold().unwrap().nearly_done);
     let parts = &bare.parts.writer;
-    let done = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let done = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(done.restarts && done.emptied, "{done:?}");
     assert_eq!((size.bytes(), size.file_bytes()), (0, 0));
     bare.apply(3, ROWS);
@@ -86,7 +88,7 @@ fn a_file_of_the_wal_that_is_too_large_is_emptied_when_it_is_folded() {
     assert!(kept > 0);
     assert!(bare.parts.checkpointer.fold().unwrap().nearly_done);
     let parts = &bare.parts.writer;
-    let done = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let done = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(done.restarts && !done.emptied, "{done:?}");
     assert_eq!(size.file_bytes(), kept);
     let bare = bare.reopen();
@@ -103,12 +105,21 @@ fn while_somebody_writes_a_large_file_is_cut_a_little_each_time_it_starts_over()
         assert!(bare.parts.checkpointer.fold().unwrap().nearly_done);
         bare.apply(2 * index, "INSERT INTO t (data) VALUES (1)");
         let parts = &bare.parts.writer;
-        assert!(finish(&parts.connection, &parts.readers, &parts.gauge).unwrap().restarts);
+        assert!(
+            finish(&parts.connection, &parts.readers, &parts.gauge, u64::MAX).unwrap().restarts
+        );
         bare.apply(2 * index + 1, ROWS);
         lengths.push(size.file_bytes());
     }
     assert!(lengths.windows(2).all(|pair| pair[0] - pair[1] <= CUT_OFF), "{lengths:?}");
     assert_eq!(lengths.last(), Some(&WAL_FILE_KEPT), "{lengths:?}");
+    // A WAL that has grown again, and starts over without a last step, is not cut at once.
+    bare.apply(50, "INSERT INTO t (data) VALUES (zeroblob(75000000))");
+    let grown = size.file_bytes();
+    keep_length(&bare.parts.writer.connection).unwrap();
+    bare.parts.checkpointer.fold().unwrap();
+    bare.apply(51, ROWS);
+    assert!(size.bytes() < 1 << 20 && size.file_bytes() == grown, "{size:?}");
     assert_eq!(bare.ask("PRAGMA integrity_check"), "ok");
 }
 
@@ -121,12 +132,12 @@ fn who_reads_from_a_large_wal_is_not_waited_for() {
     other.execute_batch("BEGIN; SELECT count(*) FROM t").unwrap();
     assert!(bare.parts.checkpointer.fold().unwrap().nearly_done);
     let parts = &bare.parts.writer;
-    let done = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let done = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(!done.emptied && size.file_bytes() > WAL_FILE_KEPT, "{done:?}");
     assert!(done.pause < crate::limits::BUSY_TIMEOUT / 2, "{done:?}");
     other.execute_batch("COMMIT").unwrap();
     let parts = &bare.parts.writer;
-    let done = finish(&parts.connection, &parts.readers, &parts.gauge).unwrap();
+    let done = finish(&parts.connection, &parts.readers, &parts.gauge, WAL_FILE_KEPT).unwrap();
     assert!(done.emptied, "{done:?}");
     assert_eq!(bare.ask("SELECT count(*) FROM t"), "400");
 }
@@ -168,7 +179,9 @@ fn the_wal_stays_bounded_while_a_writer_and_readers_go_on() {
             set_applied(writer, index).unwrap();
             writer.connection.execute_batch("COMMIT").unwrap();
             if want_finish.swap(false, Ordering::Relaxed) {
-                let finish = finish(&writer.connection, &writer.readers, &writer.gauge).unwrap();
+                let finish =
+                    finish(&writer.connection, &writer.readers, &writer.gauge, WAL_FILE_KEPT)
+                        .unwrap();
                 restarts += u64::from(finish.restarts);
             }
             written = index * 200 * 1000;

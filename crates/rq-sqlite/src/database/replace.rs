@@ -105,6 +105,11 @@ impl Replacer {
         }
     }
 
+    /// The options that the database was opened with.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
     /// The pool of the database.
     pub fn readers(&self) -> &Readers {
         &self.readers

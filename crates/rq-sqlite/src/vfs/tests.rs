@@ -157,6 +157,7 @@ fn run_until_crash(options: &Options, random: &mut SplitMix) -> u64 {
                         &writer.connection,
                         &writer.readers,
                         &writer.gauge,
+                        u64::MAX,
                     ))
                     .map(drop)
             }

@@ -78,7 +78,7 @@ pub(crate) fn wrote(file: c_int, bytes: u64, offset: u64) -> bool {
         sync(file)
     } else if pace.unwritten >= PIECE {
         pace.unwritten = 0;
-        write_back(file, 0, 0)
+        write_back(file, 0, 0, true)
     } else {
         Ok(())
     };
@@ -95,7 +95,7 @@ pub(crate) fn in_pieces(path: &Path) {
     let Ok(file) = File::open(path) else { return };
     let length = file.metadata().map_or(0, |file| file.len());
     let mut pieces = (0..length.div_ceil(PIECE)).map(|number| number * PIECE);
-    drop(pieces.try_for_each(|begin| write_back(file.as_raw_fd(), begin, PIECE)));
+    drop(pieces.try_for_each(|begin| write_back(file.as_raw_fd(), begin, PIECE, true)));
 }
 
 /// A new file that is written sequentially, and to the disk in small pieces. It is not durable until it is synced.
@@ -103,7 +103,7 @@ pub(crate) fn in_pieces(path: &Path) {
 pub struct SteadyFile {
     file: File,
     end: u64,
-    /// Everything before this offset is on the disk, or may stay in the cache.
+    /// Everything before this offset was handed to the disk, or may stay in the cache.
     written_back: u64,
 }
 
@@ -123,7 +123,11 @@ impl Write for SteadyFile {
         let written = self.file.write(bytes)?;
         self.end += written as u64;
         while self.end >= self.written_back + PIECE {
-            write_back(self.file.as_raw_fd(), self.written_back, PIECE)?;
+            // The disk writes one piece while the caller makes the next.
+            if let Some(before) = self.written_back.checked_sub(PIECE) {
+                write_back(self.file.as_raw_fd(), before, PIECE, true)?;
+            }
+            write_back(self.file.as_raw_fd(), self.written_back, PIECE, false)?;
             self.written_back += PIECE;
         }
         Ok(written)
@@ -144,14 +148,16 @@ fn sync(file: c_int) -> io::Result<()> {
     if code == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
-/// Waits until the disk has stored a part of the file; a length of 0 means up to its end.
+/// Has the disk store a part of the file, and perhaps waits for that; a length of 0 means up to its end.
 #[cfg(target_os = "linux")]
-fn write_back(file: c_int, begin: u64, length: u64) -> io::Result<()> {
+fn write_back(file: c_int, begin: u64, length: u64, waits: bool) -> io::Result<()> {
     const ALL: libc::c_uint = libc::SYNC_FILE_RANGE_WAIT_BEFORE
         | libc::SYNC_FILE_RANGE_WRITE
         | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+    let flags = if waits { ALL } else { libc::SYNC_FILE_RANGE_WRITE };
     // SAFETY: takes numbers.
-    if unsafe { libc::sync_file_range(file, begin.cast_signed(), length.cast_signed(), ALL) } == 0 {
+    if unsafe { libc::sync_file_range(file, begin.cast_signed(), length.cast_signed(), flags) } == 0
+    {
         return Ok(());
     }
     match io::Error::last_os_error() {
@@ -170,7 +176,7 @@ fn write_back(file: c_int, begin: u64, length: u64) -> io::Result<()> {
 
 /// Other systems have no such call; the next sync does it.
 #[cfg(not(target_os = "linux"))]
-fn write_back(_: c_int, _: u64, _: u64) -> io::Result<()> {
+fn write_back(_: c_int, _: u64, _: u64, _: bool) -> io::Result<()> {
     Ok(())
 }
 

@@ -200,7 +200,7 @@ impl Engine {
     pub(crate) fn try_checkpoint(&mut self) -> Result<(), LocalError> {
         let parts = self.parts();
         parts.checkpointer.fold()?;
-        parts.writer.finish_checkpoint()?;
+        parts.writer.finish_checkpoint(u64::MAX)?;
         Ok(())
     }
 }

@@ -405,7 +405,7 @@ impl Flusher {
 
     fn remove_segments(&self, paths: &[PathBuf]) -> Result<(), Error> {
         for path in paths {
-            match self.files.remove(path) {
+            match self.files.remove_gradually(path) {
                 // Removed by an earlier attempt, which ran out of space at a later step.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => removed.map_err(|error| Error::io("remove", path, error))?,

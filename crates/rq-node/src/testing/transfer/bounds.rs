@@ -133,7 +133,7 @@ async fn the_wal_is_let_go_when_it_grows_and_a_hopeless_transfer_ends() {
             writer.apply(&["UPDATE t SET x = randomblob(1000) WHERE id < 50"]);
             let checkpointer = &writer.durability;
             checkpointer.with_checkpointer(|checkpointer| checkpointer.fold().unwrap());
-            writer.applier.with_writer(|writer| writer.finish_checkpoint().unwrap());
+            writer.applier.with_writer(|writer| writer.finish_checkpoint(u64::MAX).unwrap());
         }
         Fate::Arrives
     });

@@ -39,7 +39,7 @@ async fn a_transfer_beside_a_plain_copy() {
     for _ in 0..bytes.div_ceil(ROWS * ROW_BYTES) {
         source.grow(ROWS);
         source.durability.with_checkpointer(|checkpointer| checkpointer.fold().unwrap());
-        source.applier.with_writer(|writer| writer.finish_checkpoint().unwrap());
+        source.applier.with_writer(|writer| writer.finish_checkpoint(u64::MAX).unwrap());
     }
     let copied = plain_copy(&source);
     let wires = Wires::to(&target);

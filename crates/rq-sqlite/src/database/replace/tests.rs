@@ -167,7 +167,7 @@ fn all_handles_go_on_with_the_new_file() {
     assert!(size.bytes() > 9000);
     assert_eq!(open.count(), 61);
     open.checkpointer.as_mut().unwrap().fold().unwrap();
-    open.writer.as_mut().unwrap().finish_checkpoint().unwrap();
+    open.writer.as_mut().unwrap().finish_checkpoint(u64::MAX).unwrap();
     let before = open.image();
     let Open { directory, readers, replacer, writer, checkpointer } = open;
     drop((readers, replacer, writer, checkpointer));

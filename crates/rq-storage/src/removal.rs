@@ -1,0 +1,106 @@
+//! Removes large files without holding up the log.
+//!
+//! A file system that frees a gigabyte at once can keep the disk busy for half a second, above all if it is mounted
+//! with `discard`. Syncs of the log wait meanwhile. So the name goes at once, and a thread frees the space in pieces.
+
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    sync::{LazyLock, mpsc},
+    thread,
+    time::Instant,
+};
+
+/// Bytes that are freed at once.
+const PIECE: u64 = 2 << 20;
+/// With less free space than this, besides room for a few more such files, somebody may need the space at once.
+const PLENTY: u64 = 2 << 30;
+/// Files that may wait. Further ones are freed at once.
+const WAITING: usize = 64;
+
+/// Files without a name, each with its former directory.
+static QUEUE: LazyLock<mpsc::SyncSender<(File, File)>> = LazyLock::new(|| {
+    let (queue, files) = mpsc::sync_channel(WAITING);
+    // After any failure, closing the file frees the rest.
+    let work = move || files.iter().for_each(|(file, directory)| drop(shrink(&file, &directory)));
+    drop(thread::Builder::new().name("rq-remover".to_owned()).spawn(work));
+    queue
+});
+
+/// Removes a file that nobody reads any more. Its content stays untouched if it has another name.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    let found = fs::symlink_metadata(path)?;
+    let directory = path.with_file_name(".");
+    let has_room = || {
+        rustix::fs::statvfs(&directory).is_ok_and(|disk| {
+            disk.f_bavail.saturating_mul(disk.f_frsize) > PLENTY + 4 * found.len()
+        })
+    };
+    // A file with another name may be the database. Opening and closing it would drop SQLite's locks.
+    let is_gradual = found.is_file() && found.nlink() == 1 && found.len() > PIECE && has_room();
+    let open = || File::options().write(true).open(path).ok().zip(File::open(&directory).ok());
+    let opened = is_gradual.then(open).flatten();
+    fs::remove_file(path)?;
+    if let Some(opened) =
+        opened.filter(|(file, _)| file.metadata().is_ok_and(|now| now.nlink() == 0))
+    {
+        drop(QUEUE.try_send(opened));
+    }
+    Ok(())
+}
+
+fn shrink(file: &File, directory: &File) -> io::Result<()> {
+    for pieces in (0..file.metadata()?.len().div_ceil(PIECE)).rev() {
+        let began = Instant::now();
+        // The first sync keeps a power cut from bringing back a shortened file. Later ones make a journal free the last piece.
+        directory.sync_all()?;
+        file.set_len(pieces * PIECE)?;
+        thread::sleep(began.elapsed());
+    }
+    Ok(())
+}
+
+/// The path of a file that is removed, little by little, when this is dropped. Nobody may read the file afterwards.
+#[derive(Debug)]
+pub struct Disposable(pub PathBuf);
+
+impl Drop for Disposable {
+    fn drop(&mut self) {
+        match remove(&self.0) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                tracing::warn!(
+                    component = "store",
+                    "{} can't be removed: {error}",
+                    self.0.display()
+                );
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_file_without_any_name_is_shortened() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name| directory.path().join(name);
+        let [kept, gone] = ["kept", "gone"].map(|name| File::create(path(name)).unwrap());
+        kept.set_len(3 * PIECE).and_then(|()| gone.set_len(3 * PIECE)).unwrap();
+        fs::hard_link(path("kept"), path("hard")).unwrap();
+        std::os::unix::fs::symlink(path("kept"), path("soft")).unwrap();
+        drop(["hard", "soft", "gone", "missing"].map(|name| Disposable(path(name))));
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+        // Files are shortened in order. This one is queued even where the disk is short of room.
+        QUEUE.send((gone.try_clone().unwrap(), File::open(&directory).unwrap())).unwrap();
+        assert!((0..6000).any(|_| {
+            thread::sleep(std::time::Duration::from_millis(10));
+            gone.metadata().unwrap().len() == 0
+        }));
+        assert_eq!(kept.metadata().unwrap().len(), 3 * PIECE);
+    }
+}
