@@ -35,7 +35,7 @@ const WAL_FILE_MOST: u64 = 256 << 20;
 /// What works on the database file.
 pub(crate) struct Engine {
     pub(crate) applier: Arc<Applier>,
-    /// Of the reads as well.
+    /// For reads on async workers.
     pub(crate) permits: Arc<WorkerPermits>,
     pub(crate) durability: Arc<Durability>,
     /// Databases on their way through the log.
@@ -84,7 +84,7 @@ impl Engine {
         };
         let permits =
             Arc::new(WorkerPermits::new(tokio::runtime::Handle::current().metrics().num_workers()));
-        let applier = Applier::start(core, &permits, execution)
+        let applier = Applier::start(core, execution)
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         Ok(Arc::new(Self {
             wal,

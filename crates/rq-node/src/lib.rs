@@ -9,7 +9,7 @@
 //! 5. `raft/consensus.rs` hands the command to openraft, which sends it to the followers (`raft::network`).
 //! 6. `raft/log.rs` appends it. `rq-storage` makes it durable, with one fsync for everything that waits.
 //! 7. `raft/state_machine.rs` receives the committed entry from openraft.
-//! 8. `apply/mod.rs` chooses the thread: a small entry runs on the async worker.
+//! 8. `apply/mod.rs` hands it to the applier's thread.
 //! 9. `apply/worker.rs` applies the entry.
 //! 10. `rq-sqlite/src/apply/writer.rs` runs it as one SQLite transaction ([`rq_sqlite::Writer`]).
 //!

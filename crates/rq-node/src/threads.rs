@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Mutex, MutexGuard, PoisonError, TryLockError,
+        Mutex, MutexGuard, PoisonError,
         mpsc::{Receiver, RecvTimeoutError, Sender, channel},
     },
     thread::{self, JoinHandle},
@@ -57,18 +57,6 @@ pub(crate) fn join_within(thread: JoinHandle<()>, patience: Duration) -> bool {
     // A panic there has ended the process already (panic hook of the program).
     drop(thread.join());
     true
-}
-
-/// Locks a mutex; none if somebody else has it until the deadline.
-pub(crate) fn lock_until<T>(mutex: &Mutex<T>, deadline: Instant) -> Option<MutexGuard<'_, T>> {
-    loop {
-        match mutex.try_lock() {
-            Ok(guard) => return Some(guard),
-            Err(TryLockError::Poisoned(poisoned)) => return Some(poisoned.into_inner()),
-            Err(TryLockError::WouldBlock) if Instant::now() >= deadline => return None,
-            Err(TryLockError::WouldBlock) => thread::sleep(GLANCE),
-        }
-    }
 }
 
 /// Locks a mutex, even if a thread has panicked while holding it: the data it guards is still valid then.

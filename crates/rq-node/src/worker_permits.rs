@@ -1,6 +1,6 @@
 //! Limits how many async workers run SQLite at the same time.
 //!
-//! Most reads and writes take SQLite microseconds, less than waking a thread. So they start on the async worker that
+//! Most reads take SQLite microseconds, less than waking a thread. So they start on the async worker that
 //! received them, with an allowance of [`PERMIT_STEPS`]. If they need more, they start over on a thread that may block.
 //!
 //! The allowance cannot interrupt a single VM step that takes long, or a file system that hangs. So there are fewer
@@ -27,7 +27,7 @@ impl WorkerPermits {
     }
 
     /// Takes a permit if one is free.
-    pub(crate) fn try_take(&self) -> Option<SemaphorePermit<'_>> {
+    fn try_take(&self) -> Option<SemaphorePermit<'_>> {
         self.0.try_acquire().ok()
     }
 

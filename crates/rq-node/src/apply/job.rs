@@ -4,13 +4,7 @@ use std::sync::Arc;
 
 use rq_sqlite::{Applied, Budget, Entry, EntryId, OLDEST_RULES, Operation, Settings};
 
-use crate::command::{Command, estimate};
-
-/// A small entry has at most this many requests.
-const FEW_REQUESTS: usize = 16;
-/// A small entry has at most this many bytes of requests. Needed besides the limit of VM steps, because compiling SQL
-/// and copying values take no steps.
-const FEW_BYTES: usize = 4 * 1024;
+use crate::command::Command;
 
 /// One committed entry to apply.
 pub(crate) struct Job {
@@ -47,19 +41,6 @@ pub(crate) enum Content {
     Blank,
     Membership(Vec<u8>),
     Command(Arc<Command>),
-}
-
-impl Content {
-    pub(super) fn is_small(&self) -> bool {
-        match self {
-            Self::Blank => true,
-            Self::Membership(_) => false,
-            Self::Command(command) => command.requests().is_some_and(|requests| {
-                requests.len() <= FEW_REQUESTS
-                    && requests.iter().map(estimate).sum::<usize>() <= FEW_BYTES
-            }),
-        }
-    }
 }
 
 /// An entry that runs no SQL, so that clock, seed and settings do not matter.

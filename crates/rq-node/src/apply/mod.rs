@@ -2,11 +2,8 @@
 //!
 //! # The walk of a committed entry
 //! 1. openraft's worker calls `raft::state_machine::apply` with a run of committed entries.
-//! 2. They become [`Job`]s. If they are few and small and the applier is idle, openraft's worker applies them itself
-//!    ([`Threaded::apply_here`]): a thread switch would take longer than the work. A job that fails there, or needs
-//!    more than `PERMIT_STEPS`, is rolled back. It then goes to the applier's thread, as all other jobs do, in one
-//!    message. The worker waits for the thread's answer. So openraft's applied index runs ahead of the database only
-//!    while a local fault keeps an entry from being applied (step 4).
+//! 2. They become [`Job`]s, and go to the applier's thread in one message. The worker waits for the answer. So openraft's
+//!    applied index runs ahead of the database only while a local fault keeps an entry from being applied (step 4).
 //! 3. Each job is one SQLite transaction ([`rq_sqlite::Writer::apply`]). After its COMMIT the applied id
 //!    is published and its outcome goes back to openraft's worker, before the next job begins. The
 //!    worker wakes the clients: an entry has dozens of them, and waking them from an async worker is an order of
@@ -22,8 +19,7 @@
 //!
 //! # Invariants
 //! - Entries are applied in the order of the log, each exactly once.
-//! - Lock the writer connection before using it. The thread uses it; openraft's worker does so only while the thread
-//!   has nothing left to do. The checkpointer borrows the connection between two jobs, through
+//! - Only the thread uses the writer connection. The checkpointer borrows the connection between two jobs, through
 //!   [`Applier::with_writer`]. It waits for the run in progress, which is bounded, but not for entries of
 //!   `apply_later`: the WAL would grow meanwhile.
 
@@ -39,12 +35,12 @@ mod worker;
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, TryLockError,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
         mpsc,
     },
     thread::{self, JoinHandle},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rq_sqlite::{Applied, Arrival, PageReadError, Readers, Replacer, StoredState, Tracker, Writer};
@@ -62,17 +58,11 @@ use crate::{
     environment::Clock,
     metrics::Metrics,
     progress::Progress,
-    threads::{join_within, lock, lock_until},
-    worker_permits::WorkerPermits,
+    threads::{join_within, lock},
 };
 
 /// Stack of the applier's thread: SQLite's recursion (expression depth 1,000, triggers) needs far less.
 const STACK_BYTES: usize = 8 * 1024 * 1024;
-/// At most this many entries are applied on openraft's worker; for more, waking the thread pays off.
-const FEW_JOBS: usize = 4;
-/// After an entry that exceeded `PERMIT_STEPS`, this many runs go directly to the thread. Such entries tend to come in
-/// groups, and each would otherwise run twice.
-const RUNS_AFTER_HEAVY: usize = 64;
 
 /// Applies committed entries; see the module documentation.
 pub(crate) struct Applier {
@@ -86,17 +76,10 @@ enum Driver {
     Inline(Box<Mutex<Option<Worker>>>),
 }
 
-/// A worker driven by the applier's thread, or by openraft's worker while it is idle.
+/// A worker driven by the applier's thread.
 struct Threaded {
     queue: Mutex<Option<mpsc::Sender<Message>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
-    /// `None` once it has been closed.
-    worker: Arc<Mutex<Option<Worker>>>,
-    /// Messages not handled yet.
-    waiting: Arc<AtomicUsize>,
-    permits: Arc<WorkerPermits>,
-    /// How many more runs go directly to the thread; see [`RUNS_AFTER_HEAVY`].
-    heavy: AtomicUsize,
     /// Set before a [`Message::Pause`] is sent, until the pause is over.
     is_paused: AtomicBool,
 }
@@ -107,6 +90,8 @@ enum Message {
     Pause(oneshot::Sender<()>, mpsc::Receiver<pause::Repaired>),
     Borrow(Box<dyn FnOnce(&mut Writer) + Send>),
     Install(Arrival, oneshot::Sender<Result<StoredState, String>>),
+    /// The last message of an orderly stop.
+    Close,
 }
 
 /// What the thread reports about a run of jobs.
@@ -136,17 +121,13 @@ impl Applier {
     ///
     /// # Errors
     /// The thread could not be started.
-    pub(crate) fn start(
-        core: Core,
-        permits: &Arc<WorkerPermits>,
-        execution: Execution,
-    ) -> std::io::Result<Self> {
+    pub(crate) fn start(core: Core, execution: Execution) -> std::io::Result<Self> {
         let replacer = core.replacer.clone();
         let worker = Worker::new(core);
         let check_entries = Arc::clone(&worker.check_entries);
         let driver = match execution {
             Execution::Inline => Driver::Inline(Box::new(Mutex::new(Some(worker)))),
-            Execution::Threads => Driver::Thread(Threaded::start(worker, Arc::clone(permits))?),
+            Execution::Threads => Driver::Thread(Threaded::start(worker)?),
         };
         Ok(Self { driver, check_entries, replacer })
     }
@@ -164,7 +145,6 @@ impl Applier {
                 worker.as_mut().ok_or_else(stopped)?.apply(jobs, Faults::Report, &mut answer_here)
             }
             Driver::Thread(threaded) => {
-                let jobs = if behind { jobs } else { threaded.apply_here(jobs) };
                 if jobs.is_empty() {
                     return Ok(());
                 }
@@ -274,7 +254,7 @@ impl Applier {
         match &self.driver {
             Driver::Inline(worker) => {
                 let worker = lock(worker).take();
-                if let Some(worker) = worker {
+                if let Some(mut worker) = worker {
                     worker.close();
                 }
                 true
@@ -285,97 +265,43 @@ impl Applier {
 }
 
 impl Threaded {
-    fn start(worker: Worker, permits: Arc<WorkerPermits>) -> std::io::Result<Self> {
+    fn start(worker: Worker) -> std::io::Result<Self> {
         let (queue, messages) = mpsc::channel();
-        let worker = Arc::new(Mutex::new(Some(worker)));
-        let waiting = Arc::new(AtomicUsize::new(0));
-        let thread = {
-            let (worker, waiting) = (Arc::clone(&worker), Arc::clone(&waiting));
-            thread::Builder::new()
-                .name("rq-applier".to_owned())
-                .stack_size(STACK_BYTES)
-                .spawn(move || run(&messages, &worker, &waiting))?
-        };
+        let thread = thread::Builder::new()
+            .name("rq-applier".to_owned())
+            .stack_size(STACK_BYTES)
+            .spawn(move || run(&messages, worker))?;
         Ok(Self {
             queue: Mutex::new(Some(queue)),
             thread: Mutex::new(Some(thread)),
-            worker,
-            waiting,
-            permits,
-            heavy: AtomicUsize::new(0),
             is_paused: AtomicBool::new(false),
         })
     }
 
     /// Queues a message for the thread; `None` if the applier has been closed.
     fn send(&self, message: Message) -> Option<()> {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
         lock(&self.queue).as_ref()?.send(message).ok()
-    }
-
-    /// Applies entries on this async worker, if that is quick, and returns those left for the thread. Only the task
-    /// that hands entries over may call this, so that no others can come in between.
-    fn apply_here(&self, jobs: Vec<Job>) -> Vec<Job> {
-        let heavy = self.heavy.load(Ordering::Relaxed);
-        self.heavy.store(heavy.saturating_sub(1), Ordering::Relaxed);
-        let is_idle = self.waiting.load(Ordering::Acquire) == 0;
-        let are_few = jobs.len() <= FEW_JOBS && jobs.iter().all(|job| job.content.is_small());
-        if heavy > 0 || !is_idle || !are_few {
-            return jobs;
-        }
-        let Some(_permit) = self.permits.try_take() else { return jobs };
-        let mut worker = match self.worker.try_lock() {
-            Ok(worker) => worker,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => return jobs,
-        };
-        let Some(worker) = worker.as_mut() else { return jobs };
-        let mut jobs = jobs.into_iter();
-        while let Some(job) = jobs.next() {
-            let Some(applied) = worker.try_apply(&job) else {
-                self.heavy.store(RUNS_AFTER_HEAVY, Ordering::Relaxed);
-                return std::iter::once(job).chain(jobs).collect();
-            };
-            worker.note_applied(job, applied, &mut answer_here);
-        }
-        Vec::new()
     }
 
     /// See [`Applier::close`].
     fn close(&self, patience: Duration) -> bool {
-        drop(lock(&self.queue).take());
-        let deadline = Instant::now() + patience;
+        if let Some(queue) = lock(&self.queue).take() {
+            drop(queue.send(Message::Close));
+        }
         let thread = lock(&self.thread).take();
-        if thread.is_some_and(|thread| !join_within(thread, patience)) {
-            return false;
-        }
-        // openraft's worker may still be applying an entry, on a disk that hangs.
-        let Some(mut worker) = lock_until(&self.worker, deadline) else { return false };
-        if let Some(worker) = worker.take() {
-            worker.close();
-        }
-        true
+        thread.is_none_or(|thread| join_within(thread, patience))
     }
 }
 
 /// The body of the applier's thread.
-fn run(messages: &mpsc::Receiver<Message>, worker: &Mutex<Option<Worker>>, waiting: &AtomicUsize) {
+fn run(messages: &mpsc::Receiver<Message>, mut worker: Worker) {
     let mut put_off = VecDeque::new();
     while let Some(message) = put_off.pop_front().or_else(|| messages.recv().ok()) {
-        let goes_on = lock(worker).as_mut().and_then(|worker| worker.handle(message));
-        let Some(message) = goes_on else {
-            waiting.fetch_sub(1, Ordering::Release);
-            continue;
-        };
+        let Some(message) = worker.handle(message) else { continue };
         // The message was only handled in part: run queued `Borrow`s in between, and put everything else off.
         while let Ok(message) = messages.try_recv() {
             match message {
-                Message::Borrow(work) => {
-                    if let Some(worker) = lock(worker).as_mut() {
-                        worker.lend(work);
-                    }
-                    waiting.fetch_sub(1, Ordering::Release);
-                }
+                Message::Borrow(work) => worker.lend(work),
                 other => put_off.push_back(other),
             }
         }

@@ -16,7 +16,6 @@ use crate::{
     environment::Clock,
     metrics::Metrics,
     progress::Progress,
-    worker_permits::PERMIT_STEPS,
 };
 
 /// Holds the writer connection and applies entries on it.
@@ -67,8 +66,8 @@ impl Worker {
         }
     }
 
-    pub(super) fn close(self) {
-        if let Some(Err(error)) = self.writer.map(Writer::close) {
+    pub(super) fn close(&mut self) {
+        if let Some(Err(error)) = self.writer.take().map(Writer::close) {
             tracing::warn!(
                 component = "db",
                 "{error}; if another program rebuilds the database before the next start, it will not be recognised"
@@ -103,6 +102,7 @@ impl Worker {
                     }
                 }
             }
+            Message::Close => self.close(),
             Message::Borrow(work) => self.lend(work),
             Message::Pause(begun, ended) => {
                 if self.going.is_ok() && begun.send(()).is_ok() {
@@ -129,15 +129,6 @@ impl Worker {
         }
     }
 
-    /// Applies an entry if that takes at most [`PERMIT_STEPS`] and nothing fails; otherwise changes nothing.
-    pub(super) fn try_apply(&mut self, job: &Job) -> Option<Applied> {
-        if self.going.is_err() || Some(job.id.index) <= self.skips_up_to {
-            return None;
-        }
-        let (entry, wanted) = (job.entry(), job.respond.is_some());
-        self.writer.as_mut()?.try_apply(&entry, wanted, PERMIT_STEPS)
-    }
-
     pub(super) fn apply(
         &mut self,
         jobs: Vec<Job>,
@@ -156,7 +147,7 @@ impl Worker {
         Ok(())
     }
 
-    pub(super) fn note_applied(&self, job: Job, applied: Applied, tell: &mut dyn FnMut(Report)) {
+    fn note_applied(&self, job: Job, applied: Applied, tell: &mut dyn FnMut(Report)) {
         let now_ms = self.clock.now_ms();
         if let Content::Command(command) = &job.content {
             self.progress.note_lag(now_ms.saturating_sub(command.clock_ms()));

@@ -36,7 +36,6 @@ use crate::{
         log_id, membership,
         state_machine::{DurableFile, StateMachine},
     },
-    worker_permits::WorkerPermits,
 };
 
 /// Log or state machine, with the promises of openraft's core kept.
@@ -221,9 +220,7 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
             arrivals: no_arrivals(),
             changes: no_changes(),
         };
-        let applier = Arc::new(
-            Applier::start(core, &Arc::new(WorkerPermits::new(2)), self.execution).unwrap(),
-        );
+        let applier = Arc::new(Applier::start(core, self.execution).unwrap());
         let store = LogStore::new(
             log.clone(),
             Arc::clone(&progress),

@@ -12,8 +12,6 @@
 //! Setting it costs a compilation, so for most entries it keeps a lower value from before, a *guard*. If a statement
 //! reaches the guard, the entry is run again with the exact limits. So guards, which depend on the connection's
 //! history, never decide a result.
-//!
-//! An *allowance* of steps is different: it ends an attempt, and must not lead to a result.
 
 use std::sync::{
     Arc,
@@ -35,9 +33,6 @@ pub(crate) const STEPS_PER_COMPILING: u64 = 100;
 /// How many bytes of a statement's text are charged as one step.
 const BYTES_PER_STEP: usize = 8;
 
-/// The remaining calls of the progress handler when there is no allowance.
-const LOOKS_UNLIMITED: u64 = u64::MAX;
-
 /// SQLite's own upper bound of `max_page_count`.
 const PAGES_UNLIMITED: u64 = 4_294_967_294;
 
@@ -46,27 +41,12 @@ const PAGES_UNLIMITED: u64 = 4_294_967_294;
 /// Steps of statements that virtual tables (FTS, R*Tree) run beneath a client's statement count
 /// too. They are equal on all nodes because those tables begin each entry with nothing cached; see
 /// [`Session::begin`](crate::apply::session::Session::begin).
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct StepBudget {
     armed: AtomicBool,
     exceeded: AtomicBool,
     looks_left: AtomicU64,
     looks: AtomicU64,
-    allowance: AtomicU64,
-    overdrawn: AtomicBool,
-}
-
-impl Default for StepBudget {
-    fn default() -> Self {
-        Self {
-            armed: AtomicBool::new(false),
-            exceeded: AtomicBool::new(false),
-            looks_left: AtomicU64::new(0),
-            looks: AtomicU64::new(0),
-            allowance: AtomicU64::new(LOOKS_UNLIMITED),
-            overdrawn: AtomicBool::new(false),
-        }
-    }
 }
 
 impl StepBudget {
@@ -103,41 +83,9 @@ impl StepBudget {
         counted.saturating_add(own % STEP_QUANTUM)
     }
 
-    /// Sets an allowance: all statements that run from now on may use about so many steps together.
-    pub(crate) fn allow(&self, steps: u64) {
-        self.allowance.store(steps.div_ceil(STEP_QUANTUM), Ordering::Relaxed);
-        self.overdrawn.store(false, Ordering::Relaxed);
-    }
-
-    /// Removes the allowance.
-    pub(crate) fn allow_all(&self) {
-        self.allowance.store(LOOKS_UNLIMITED, Ordering::Relaxed);
-        self.overdrawn.store(false, Ordering::Relaxed);
-    }
-
-    /// Whether there is an allowance.
-    pub(crate) fn has_allowance(&self) -> bool {
-        self.allowance.load(Ordering::Relaxed) != LOOKS_UNLIMITED
-    }
-
-    /// Uses up the allowance, for work that takes no steps.
-    pub(crate) fn overdraw(&self) {
-        self.allowance.store(0, Ordering::Relaxed);
-        self.overdrawn.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether something was stopped because the allowance was used up. Everything that ran since, and whatever it made
-    /// of being stopped, must be rolled back.
-    pub(crate) fn is_overdrawn(&self) -> bool {
-        self.overdrawn.load(Ordering::Relaxed)
-    }
-
     /// Counts a call of the progress handler; false if the statement must end. Only one thread at a time uses the
     /// connection, so load and store need not be one atomic operation.
     fn look(&self) -> bool {
-        if !self.spend_look() {
-            return false;
-        }
         if !self.armed.load(Ordering::Relaxed) {
             return true;
         }
@@ -146,19 +94,6 @@ impl StepBudget {
         self.looks_left.store(left.saturating_sub(1), Ordering::Relaxed);
         if left == 0 {
             self.exceeded.store(true, Ordering::Relaxed);
-        }
-        left > 0
-    }
-
-    /// Takes one call from the allowance; false if none is left.
-    fn spend_look(&self) -> bool {
-        let left = self.allowance.load(Ordering::Relaxed);
-        if left == LOOKS_UNLIMITED {
-            return true;
-        }
-        self.allowance.store(left.saturating_sub(1), Ordering::Relaxed);
-        if left == 0 {
-            self.overdrawn.store(true, Ordering::Relaxed);
         }
         left > 0
     }

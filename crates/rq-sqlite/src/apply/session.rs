@@ -523,12 +523,7 @@ impl Session {
 
     /// Compiles the first statement of what is left of `text` under a client's rights.
     pub(crate) fn compile(&mut self, text: &mut SqlText<'_>) -> Result<ClientStatement, Refused> {
-        let tries = self.steps.has_allowance();
-        let taken = self.statements.take(&self.connection, &self.watch, text, tries);
-        if tries && taken.is_err() && memory::has_refused() {
-            self.steps.overdraw();
-        }
-        taken
+        self.statements.take(&self.connection, &self.watch, text)
     }
 
     /// Takes a client's statement back after it ran. `sql` is what it was compiled from.
@@ -578,19 +573,6 @@ impl Session {
         self.watch.begin(Phase::Run);
         self.steps.arm(steps);
         Ok(())
-    }
-
-    /// Sets an allowance: what runs from now on may use about so many steps together; `None` means no limit.
-    pub(crate) fn allow_steps(&self, steps: Option<u64>) {
-        match steps {
-            Some(steps) => self.steps.allow(steps),
-            None => self.steps.allow_all(),
-        }
-    }
-
-    /// Whether something was stopped because the allowance was used up; see [`StepBudget::is_overdrawn`].
-    pub(crate) fn is_overdrawn(&self) -> bool {
-        self.steps.is_overdrawn()
     }
 
     /// How a running statement is charged for memory, up to `most` bytes.

@@ -66,8 +66,7 @@ impl ClientStatements {
         Self { kept: HashMap::new(), capacity, uses: 0, has_rowids: HashMap::new() }
     }
 
-    /// Takes the first statement of the rest of `text` out of the cache, or compiles it with a client's rights. A
-    /// caller that only `tries` gets no more memory for it than can be filled in negligible time.
+    /// Takes the first statement of the rest of `text` out of the cache, or compiles it with a client's rights.
     ///
     /// # Errors
     /// Whatever SQLite or the authorizer report; too little memory.
@@ -76,7 +75,6 @@ impl ClientStatements {
         writer: &Connection,
         watch: &Watch,
         text: &mut SqlText<'_>,
-        tries: bool,
     ) -> Result<ClientStatement, Refused> {
         let sql = text.rest();
         // A text too long to be kept is not looked up: hashing it takes time.
@@ -84,11 +82,7 @@ impl ClientStatements {
         if let Some((text, kept)) = known.and_then(|sql| self.kept.remove_entry(sql)) {
             return Ok(ClientStatement { text: Some(text), ..kept.statement });
         }
-        let Attempt { compiled, seen } = if tries {
-            Attempt::with(writer, watch, text, MOST_TRIED_BYTES).0
-        } else {
-            Attempt::new(writer, watch, text)
-        };
+        let Attempt { compiled, seen } = Attempt::new(writer, watch, text);
         let compiled = compiled.map_err(|error| Refused { error, refusal: seen.refusal })?;
         let mut facts = seen.facts;
         if facts.counts_rows()

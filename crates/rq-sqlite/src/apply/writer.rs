@@ -197,28 +197,6 @@ impl Writer {
             && self.session.extensions().iter().any(|name| !entry.extensions.contains(name))
     }
 
-    /// Applies the next entry as [`apply`](Self::apply) does, if that takes no more than about `steps` VM steps and
-    /// nothing fails on this node. Otherwise nothing is changed, and `apply` is to be called: it takes as long as it
-    /// takes, and says what fails.
-    ///
-    /// Steps are looked at by the thousand, and never within one: this bounds ordinary work, not hostile. Maintenance
-    /// is nothing for it.
-    pub fn try_apply(
-        &mut self,
-        entry: &Entry<'_>,
-        wants_results: bool,
-        steps: u64,
-    ) -> Option<Applied> {
-        if matches!(entry.operation, Operation::Maintenance(_)) || self.is_first_of_its_kind(entry)
-        {
-            return None;
-        }
-        self.session.allow_steps(Some(steps));
-        let applied = self.apply(entry, wants_results);
-        self.session.allow_steps(None);
-        applied.ok()
-    }
-
     /// Notes what was applied last, for a file that another program rebuilds before it is opened again. Nothing may be
     /// applied after this.
     ///
@@ -364,11 +342,7 @@ impl Writer {
                 Ok(requests) => return Ok(Applied { requests }),
                 Err(stop) => stop,
             };
-            let overdrawn = self.session.is_overdrawn();
             self.abandon(entry.id)?;
-            if overdrawn {
-                return Err(apply_error(used_up(), entry.id));
-            }
             let Stop::Failed(error) = stop else { continue };
             let disk_is_full = disk_full::refused_writes() != refused_writes;
             let is_guard =
@@ -409,13 +383,7 @@ impl Writer {
                 Execution::new(session, plan, request, number, entry.settings, collector);
             outcomes.push(execution.run()?);
         }
-        // Whatever a statement made of being stopped is no result.
-        if self.session.is_overdrawn() {
-            return Err(used_up().into());
-        }
         self.tell_changes(entry);
-        // A commit must not be stopped half way.
-        self.session.allow_steps(None);
         self.state.set_applied(self.session.connection(), entry.id, self.notes.file())?;
         let failed_allocations = memory::failed_allocations();
         let committed = self.session.commit();
@@ -474,11 +442,6 @@ impl Writer {
 pub(crate) fn number_from(bytes: &[u8]) -> u32 {
     let hash = twox_hash::XxHash3_128::oneshot(bytes);
     u32::try_from(hash >> 96).unwrap_or_default().max(1)
-}
-
-/// The end of an attempt that needs more steps than it is allowed.
-fn used_up() -> SqliteError {
-    SqliteError { code: ffi::SQLITE_INTERRUPT, message: "more steps than allowed".to_owned() }
 }
 
 /// Sorts a failure that is no result: by its nature the node's own.

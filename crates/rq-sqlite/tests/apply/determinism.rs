@@ -93,11 +93,8 @@ struct Run {
     dice: Dice,
     /// Lives through everything.
     lasting: Engine,
-    /// Closed, opened and checkpointed at random; results limited, hardly a statement cached. Most entries it tries
-    /// first with fewer steps than they may need. It records which rows are changed.
+    /// Closed, opened and checkpointed at random; results limited, hardly a statement cached. It records which rows are changed.
     restless: Engine,
-    /// How often that was enough, and how often it was not.
-    tries: [u64; 2],
     /// On a disk that fails, and nobody wants its results.
     unlucky: Engine,
     unlucky_options: Options,
@@ -149,7 +146,6 @@ impl Run {
             dice,
             lasting,
             restless,
-            tries: [0; 2],
             unlucky,
             unlucky_options,
             disk,
@@ -168,11 +164,6 @@ impl Run {
             }
         });
         assert!(!self.failures.is_empty(), "the disk never failed");
-        assert!(
-            self.tries.iter().all(|count| *count > 0),
-            "tried in vain or not: {:?}",
-            self.tries
-        );
     }
 
     fn feed(&mut self, entries: u64) {
@@ -189,7 +180,7 @@ impl Run {
             }
             self.disturb();
             let applied = without_times(self.lasting.apply(&item));
-            let again = without_times(self.apply_restlessly(&item));
+            let again = without_times(self.restless.apply(&item));
             assert_eq!(applied, again, "results of entry {number} differ: {item:?}");
             self.try_until_it_works(&item);
             if number == IMAGE_EVERY {
@@ -219,18 +210,6 @@ impl Run {
         {
             self.failures.push(error.to_string());
         }
-    }
-
-    fn apply_restlessly(&mut self, item: &Item) -> Applied {
-        if self.dice.chance(80) {
-            let steps = self.dice.below(4) * 1000;
-            let applied = self.restless.apply_within(item, steps);
-            self.tries[usize::from(applied.is_none())] += 1;
-            if let Some(applied) = applied {
-                return applied;
-            }
-        }
-        self.restless.apply(item)
     }
 
     /// The unlucky engine is opened on a sound disk and then meets a bad one. After a failure it

@@ -32,7 +32,6 @@ use crate::{
     testing::{crash::scratch_directory, no_arrivals, no_changes},
     threads::lock,
     transfer::{Cargo, Installer, Receiver, Sent, TransferError, TransferOptions, Transfers},
-    worker_permits::WorkerPermits,
 };
 
 /// The address of the receiver.
@@ -122,8 +121,7 @@ impl Party {
             arrivals: no_arrivals(),
             changes: no_changes(),
         };
-        let applier =
-            Arc::new(Applier::start(core, &Arc::new(WorkerPermits::new(2)), execution).unwrap());
+        let applier = Arc::new(Applier::start(core, execution).unwrap());
         let ground = Ground { applier: Arc::clone(&applier) };
         let replacer = applier.replacer().clone();
         let receiver =
