@@ -45,6 +45,17 @@ fn end(child: Child) -> (i32, String, String) {
 }
 
 #[test]
+fn habits_from_other_shells_work_or_are_explained() {
+    let nodes = [Node::start()];
+    let script = ".once ~/my rows.csv\nSELECT 7 AS a;\n.import --csv --create '~/my rows.csv' t\nSELECT a FROM t;\n.dump t\n";
+    let (code, printed, said) = rqsh(&nodes, &[], script);
+    assert!(
+        code == 2 && printed.ends_with("a\n7\n") && said.contains(".dump - t"),
+        "{printed}{said}"
+    );
+}
+
+#[test]
 fn scripts_of_rqlite_find_what_they_look_for() {
     let node = Node::start();
     let place = TempDir::new().unwrap();

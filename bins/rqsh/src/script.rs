@@ -75,6 +75,22 @@ impl Script {
         items
     }
 
+    /// Takes what was entered at the prompt. There `\g` and `\G` end a statement too; true for `\G`, which asks for a
+    /// line for each value.
+    pub(crate) fn push_typed(&mut self, typed: &str) -> (Vec<Item>, bool) {
+        let mut items: Vec<Item> = typed.split('\n').flat_map(|line| self.push(line)).collect();
+        let last: Vec<_> = tokens(typed.trim_end()).map(|token| token.text).collect();
+        let [.., "\\", letter @ ("g" | "G")] = last[..] else { return (items, false) };
+        if self.is_idle() || self.missing() != ";" {
+            return (items, false);
+        }
+        items.extend(self.finish().map(|mut item| {
+            item.text.truncate(item.text.rfind('\\').unwrap_or(item.text.len()));
+            item
+        }));
+        (items, letter == "G")
+    }
+
     /// Takes a line of SQL.
     fn take(&mut self, line: &str) -> Vec<Item> {
         self.splitter.push(line);
@@ -201,6 +217,23 @@ mod tests {
         let mut items: Vec<_> = text.lines().flat_map(|line| script.push(line)).collect();
         items.extend(script.finish());
         items.iter().map(|item| format!("{}:{}", item.line, item.text)).collect()
+    }
+
+    #[test]
+    fn a_backslash_and_g_end_a_statement_but_no_text_or_comment() {
+        for (lines, expected, is_vertical) in [
+            (["SELECT", "1\\G "], Some("SELECT\n1"), true),
+            (["", "SELECT 1\\g"], Some("SELECT 1"), false),
+            (["SELECT 'a", "b\\G"], None, false),
+            (["", "SELECT 1 -- \\G"], None, false),
+        ] {
+            let mut script = Script::new(false);
+            let [_, (items, found)] = lines.map(|line| script.push_typed(line));
+            assert_eq!(
+                (items.first().map(|item| item.text.trim()), found),
+                (expected, is_vertical)
+            );
+        }
     }
 
     #[test]

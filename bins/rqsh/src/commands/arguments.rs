@@ -3,6 +3,7 @@
 use rq_terminal::failure::Failure;
 
 use super::{table::Command, usage};
+use crate::input::complete::expand_home;
 
 /// The arguments of a dot command.
 #[derive(Clone, Debug)]
@@ -50,6 +51,7 @@ impl<'a> Arguments<'a> {
         if quote.is_some() {
             return Err(usage(command, "a quote is not closed"));
         }
+        let words = words.iter().map(|word| expand_home(word)).collect();
         Ok(Self { command, name, words, rest })
     }
 
@@ -81,11 +83,11 @@ impl<'a> Arguments<'a> {
     ///
     /// # Errors
     /// No path was given.
-    pub(super) fn path(&self) -> Result<&str, Failure> {
+    pub(super) fn path(&self) -> Result<String, Failure> {
         match self.words.as_slice() {
             [] => Err(self.wrong("the name of a file is missing")),
-            [only] => Ok(only),
-            _ => Ok(self.rest),
+            [only] => Ok(only.clone()),
+            _ => Ok(expand_home(self.rest)),
         }
     }
 

@@ -105,6 +105,15 @@ pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     if arguments.words.is_empty() {
         return print_dump(shell);
     }
+    // In sqlite3 the argument names a table.
+    if let [name] = &arguments.words[..]
+        && !shell.is_rqlite
+        && !name.contains(['.', '/', '-'])
+    {
+        return Err(arguments.wrong(&format!(
+            "for the table {name}, write .dump - {name}; for a file of that name, .dump ./{name}"
+        )));
+    }
     let mut words = arguments.words.clone();
     if words.get(1).is_some_and(|word| !word.starts_with('-')) {
         words.insert(1, "--tables".to_owned());
@@ -186,7 +195,7 @@ async fn text(client: &Client, request: Request) -> Result<String, rq_client::Er
 
 /// `.sysdump`.
 pub(super) fn sysdump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    let path = arguments.path()?.to_owned();
+    let path = arguments.path()?;
     let client = shell.connection.client().aside();
     let gather = async {
         let mut dump = String::new();

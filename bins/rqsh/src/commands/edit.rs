@@ -15,7 +15,8 @@ use crate::shell::Shell;
 /// `.edit`.
 pub(super) fn edit(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     if !arguments.words.is_empty() {
-        let path = Path::new(arguments.path()?);
+        let path = arguments.path()?;
+        let path = Path::new(&path);
         open_editor(path)?;
         return shell.run_written(|shell| shell.run_file(path));
     }

@@ -15,6 +15,13 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
         .iter()
         .cloned()
         .partition(|word| ["--csv", "--tsv", "--ndjson"].contains(&word.as_str()));
+    // Flags may come first, as in sqlite3.
+    if words.len() > 2 && words[0].starts_with("--") {
+        words.rotate_right(2);
+    }
+    if words.iter().any(|word| word == "--skip") {
+        return Err(arguments.wrong("leave --skip out: the first line is taken for the names of columns, unless --no-header or --header LINE is given"));
+    }
     if words.len() < 2 || words[..2].iter().any(|word| word.starts_with("--")) {
         return Err(arguments.wrong("a file and a table are needed, in this order"));
     }

@@ -54,7 +54,7 @@ pub(super) fn shell(_shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 
 /// `.read`.
 pub(super) fn read(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    let path = arguments.path()?;
+    let path = &arguments.path()?;
     let Some(command) = path.strip_prefix('|') else { return shell.run_file(Path::new(path)) };
     // Buffer in a file: the partial output of a failed program could end in a DELETE without its WHERE.
     let script = || {

@@ -201,7 +201,7 @@ pub(super) fn log(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
             Ok(())
         }
         _ => {
-            shell.log = Some(Log::open(arguments.path()?)?);
+            shell.log = Some(Log::open(&arguments.path()?)?);
             Ok(())
         }
     }
@@ -212,7 +212,7 @@ pub(super) fn pager(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     match arguments.rest {
         "" => return tell(shell.options.pager.as_deref().unwrap_or("off")),
         "off" => shell.options.pager = None,
-        _ => shell.options.pager = Some(arguments.path()?.to_owned()),
+        _ => shell.options.pager = Some(arguments.path()?),
     }
     shell.target.use_pager(shell.options.pager.clone());
     Ok(())
@@ -235,7 +235,7 @@ pub(super) fn output(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     if arguments.words.is_empty() || arguments.words == ["stdout"] || arguments.words == ["-"] {
         return shell.target.reset(shell.options.pager.clone());
     }
-    shell.target.redirect(arguments.path()?, false)
+    shell.target.redirect(&arguments.path()?, false)
 }
 
 /// `.maxrows`.
@@ -260,7 +260,7 @@ pub(super) fn tee(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     match arguments.rest {
         "" => tell(shell.target.copy_name().unwrap_or("off")),
         "off" => shell.target.copy_to(None),
-        _ => shell.target.copy_to(Some(arguments.path()?)),
+        _ => shell.target.copy_to(Some(&arguments.path()?)),
     }
 }
 
@@ -282,7 +282,7 @@ pub(super) fn once(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     if !arguments.rest.starts_with('|') {
         arguments.at_most(1)?;
     }
-    shell.target.redirect(arguments.path()?, true)?;
+    shell.target.redirect(&arguments.path()?, true)?;
     let mode = shell.look().mode;
     if let Some(other) = shell.target.named_mode().filter(|other| *other != mode) {
         let (mode, other) = (mode.name(), other.name());

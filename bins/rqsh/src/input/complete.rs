@@ -102,7 +102,7 @@ fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) 
             )
         }
         Takes::Mode => matching(word, Mode::names().into_iter().map(str::to_owned)),
-        Takes::Table => matching(word, schema.tables.keys().cloned()),
+        Takes::Table => matching(word, schema.tables.keys().map(|table| name_text(table))),
         Takes::Node => matching(word, nodes.iter().cloned()),
         Takes::Profile => {
             let profiles = Profiles::load().unwrap_or_default().profiles;
@@ -110,7 +110,7 @@ fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) 
         }
         Takes::Command => matching(word, COMMANDS.iter().map(|command| command.name.to_owned())),
         Takes::FileAndTable if rest.trim_start().contains(' ') => {
-            matching(word, schema.tables.keys().cloned())
+            matching(word, schema.tables.keys().map(|table| name_text(table)))
         }
         Takes::File | Takes::FileAndTable => {
             return files(line, begin);
@@ -126,12 +126,20 @@ fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) 
     (begin, proposals)
 }
 
+/// Puts the home directory in the place of the `~` of a path that begins with `~/`.
+pub(crate) fn expand_home(word: &str) -> String {
+    match word.strip_prefix("~/").zip(std::env::home_dir()) {
+        Some((rest, home)) => format!("{}/{rest}", home.display()),
+        None => word.to_owned(),
+    }
+}
+
 /// Proposes files for the last word, which begins at `begin`. Those with spaces get quotes.
 fn files(line: &str, begin: usize) -> (usize, Vec<Pair>) {
     let is_open = line.matches('\'').count() % 2 == 1;
     let begin = line.rfind('\'').filter(|_| is_open).unwrap_or(begin);
     // In quotes the completer escapes nothing.
-    let typed = format!("'{}", line[begin..].trim_start_matches('\''));
+    let typed = format!("'{}", expand_home(line[begin..].trim_start_matches('\'')));
     let found = FilenameCompleter::new().complete_path(&typed, typed.len()).unwrap_or_default().1;
     let quoted = |Pair { display, replacement }| {
         // Leave the quote open after a folder, so that the user can go on typing.
@@ -150,6 +158,13 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
     let word = match statement.last() {
         Some(last)
             if last.kind == TokenKind::Word && last.start + last.text.len() == text.len() =>
+        {
+            last.text
+        }
+        Some(last)
+            if last.kind == TokenKind::Illegal
+                && last.text.starts_with('"')
+                && line.ends_with(last.text) =>
         {
             last.text
         }
@@ -268,7 +283,7 @@ fn fit(word: &str, proposal: &str) -> Option<Fit> {
 
 /// Keeps the proposals that fit a word best, each once.
 fn matching(word: &str, proposals: impl Iterator<Item = String>) -> Vec<Pair> {
-    let word = word.to_lowercase();
+    let word = word.trim_start_matches('"').to_lowercase();
     let fitting: Vec<_> = proposals.filter_map(|text| Some((fit(&word, &text)?, text))).collect();
     let best = fitting.iter().map(|(fit, _)| *fit).min();
     let mut found: Vec<String> = Vec::new();
@@ -337,6 +352,8 @@ mod tests {
             ("", ".at w", 4, "weak "),
             ("", ".mode js", 6, "json"),
             ("", ".describe u", 10, "users"),
+            ("", ".describe my", 10, "\"my orders\""),
+            ("", "SELECT * FROM \"my o", 14, "\"my orders\""),
             ("", ".stepdown ", 10, "n1"),
             ("", ".at weak SELECT * FROM u", 23, "users"),
             ("", "SELECT * FROM ", 14, "\"my orders\" users"),

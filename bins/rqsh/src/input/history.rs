@@ -117,7 +117,7 @@ pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
     }
 }
 
-/// Whether a statement belongs into the file: not if it begins with a space, or names a password.
+/// Whether a statement belongs into the file: not if it begins with a space, or may contain a password.
 fn is_kept(text: &str) -> bool {
     let names_secret = || {
         tokens(text).any(|token| {
@@ -128,11 +128,16 @@ fn is_kept(text: &str) -> bool {
                     .any(|secret| word.contains(secret))
         })
     };
+    // SQL without a value holds no secret, whatever its columns are called.
+    let has_value = || text.starts_with(['.', '\\']) || text.contains(['\'', '"', '=', '(']);
     let is_plain = !text.is_empty() && !text.starts_with(char::is_whitespace);
     // In commands hosts need no scheme: .connect USER:PASSWORD@HOST.
     let sign = if text.starts_with(['.', '\\']) { ":" } else { "://" };
     let has_credentials = text.rsplit_once('@').is_some_and(|(before, _)| before.contains(sign));
-    is_plain && !has_credentials && text.len() <= ENTRY_BYTES_MAX && !names_secret()
+    is_plain
+        && !has_credentials
+        && text.len() <= ENTRY_BYTES_MAX
+        && !(has_value() && names_secret())
 }
 
 #[cfg(test)]
@@ -167,7 +172,9 @@ mod tests {
             ("SELECT 1;", true),
             (" SELECT 1;", false),
             ("UPDATE users SET password = 'x';", false),
-            ("SELECT * FROM ApiTokens", false),
+            ("SELECT * FROM ApiTokens LIMIT 5", true),
+            ("INSERT INTO ApiTokens VALUES (1234)", false),
+            (".param set :token abc", false),
             (".connect https://eve:x@db1", false),
             (".connect eve:x@db1", false),
             ("\\c 'eve@home:x y@db1'", false),

@@ -106,14 +106,18 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             ));
             continue;
         }
-        let items: Vec<Item> = line.split('\n').flat_map(|line| script.push(line)).collect();
+        let (items, is_vertical) = script.push_typed(&line);
         typed.push_str(&line);
         typed.push('\n');
         if script.is_idle() {
             history::add(&mut editor, history.as_deref(), typed.trim_end());
             typed.clear();
         }
+        let usual = is_vertical.then(|| {
+            std::mem::replace(&mut shell.options.look.mode, crate::output::mode::Mode::Line)
+        });
         run_items(shell, &items);
+        shell.options.look.mode = usual.unwrap_or(shell.options.look.mode);
     }
     // Report a transaction that is still open at the end of the session.
     if let Err(failure) = shell.end_of_input() {
