@@ -271,8 +271,13 @@ fn image() {
             .args(["-shared", "-o", "idle/idle.so", "idle.c"])
             .current_dir(extensions),
     );
+    let peers = image.place.path().join("root/config/peers");
+    fs::create_dir_all(&peers).unwrap();
+    fs::write(peers.join("peers.json"), r#"[{"id":"refused","address":"rq2:4002"}]"#).unwrap();
     // As rqlite's Helm chart starts it, with variables as in its Compose files.
     let script = "rm -f /rqlite/file/data/raft/peers.info
+        cp /config/peers/peers.json /rqlite/file/data/raft/
+        export RQLITE_USE_STATIC_PEERS=false
         export ENABLE_FK=1 HTTP_ADDR=rq1:4011 SQLITE_EXTENSIONS='none, idle'
         exec /bin/docker-entrypoint.sh \"$0\" \"$@\"";
     let machine = image
@@ -281,6 +286,7 @@ fn image() {
     let read = |sql: &str| machine.run(&format!("rqsh --host rq1:4011 -c '{sql}' | tail -n 1"));
     assert_eq!(read("SELECT count(*) FROM t"), "2");
     assert_eq!(read("PRAGMA foreign_keys"), "1");
+    assert!(machine.run("echo .nodes | rqlite -H rq1 -p 4011").contains("api_addr"));
     let names = machine.run("wget -qO- 10.0.0.1:4011/status?key=extensions.names");
     assert_eq!(names, r#"["idle.so"]"#);
     let said = machine.run("! SQLITE_EXTENSIONS=idle,icu docker-entrypoint.sh 2>&1");

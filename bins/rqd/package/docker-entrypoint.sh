@@ -27,6 +27,12 @@ done
 unset IFS
 extensions=$extensions${CUSTOM_SQLITE_EXTENSIONS_PATH:-}
 
+data=${DATA_DIR:-/rqlite/file/data}
+# rqlite's Helm chart leaves its recovery file behind if the node has refused it. The pod would never start again.
+if [ "${RQLITE_USE_STATIC_PEERS:-}" = false ] && cmp -s /config/peers/peers.json "$data/raft/peers.json"; then
+  rm "$data/raft/peers.json"
+fi
+
 sleep "${START_DELAY:-0}"
 name=$(hostname -f 2>/dev/null || hostname)
 # The last of several equal flags counts.
@@ -38,4 +44,4 @@ exec rqd \
   -raft-adv-addr "${RAFT_ADV_ADDR:-$name:4002}" \
   ${ENABLE_FK:+-fk} \
   ${extensions:+-extensions-path "${extensions%,}"} \
-  "$@" "${DATA_DIR:-/rqlite/file/data}"
+  "$@" "$data"

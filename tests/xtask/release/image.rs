@@ -20,8 +20,8 @@ use crate::{cli::Processor, failure::Failure};
 const FROM_DEBIAN: [&str; 2] = ["busybox-static", "ca-certificates"];
 
 /// The commands that the entry point, the Helm chart and people in a container use.
-const COMMANDS: [&str; 12] =
-    ["cat", "cp", "hostname", "ls", "mkdir", "mv", "ps", "rm", "sh", "sleep", "tar", "wget"];
+const COMMANDS: [&str; 13] =
+    ["cat", "cmp", "cp", "hostname", "ls", "mkdir", "mv", "ps", "rm", "sh", "sleep", "tar", "wget"];
 
 /// Makes the archive that `docker load`, `podman load` and `skopeo copy oci-archive:…` read.
 pub(crate) fn make(
@@ -40,6 +40,7 @@ pub(crate) fn make(
     copy(&workspace_root().join("LICENSE"), &root.join("usr/share/doc/rq/copyright"), 0o644)?;
     add_from_debian(processor, work, &root)?;
     link("rqd", &root.join("bin/rqlited"))?;
+    link("rqsh", &root.join("bin/rqlite"))?;
     COMMANDS.iter().try_for_each(|command| link("busybox", &root.join("bin").join(command)))?;
 
     let layer = work.join("layer.tar");
