@@ -267,7 +267,6 @@ impl Session {
     /// Rolls everything back and restores the connection, whatever state it is in.
     pub(crate) fn abandon(&mut self) -> Result<(), SqliteError> {
         self.steps.disarm();
-        self.steps.allow_all();
         self.changes.end_statement();
         self.watch.end();
         self.statements.clear();

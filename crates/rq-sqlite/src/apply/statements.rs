@@ -196,9 +196,6 @@ impl Attempt {
 /// Texts longer than this, in bytes, are compiled anew each time.
 const LONGEST_KEPT_TEXT: usize = 16 * 1024;
 
-/// The most that compiling may request when it is only tried.
-const MOST_TRIED_BYTES: u64 = 1 << 20;
-
 /// More than a connection requests to load what it does not know yet (functions and virtual tables used for the first
 /// time), in bytes. The schema is loaded before.
 const FIRST_TIME_BYTES: u64 = 16 << 20;

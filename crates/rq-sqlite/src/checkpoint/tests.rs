@@ -1,6 +1,6 @@
 //! Checkpoints: the WAL stays bounded beside a writer, readers are in nobody's way.
 
-use std::{sync::atomic::AtomicBool, thread};
+use std::thread;
 
 use rq_sql::Value;
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::{
     internode::kind::RAFT,
-    raft::wire::{Answer, Header, Request, Sealed},
+    raft::wire::{Header, RaftResponse, Request, Sealed},
 };
 
 /// What was seen.
@@ -32,7 +32,7 @@ impl Witness {
     /// A request was answered.
     pub(super) fn answered(&mut self, by: &str, request: &Bytes, answer: &Bytes) {
         let Some((header, Request::Vote(asked))) = raft_request(request) else { return };
-        let Ok(Answer::Vote(answer)) = Answer::decode(answer.clone()) else { return };
+        let Ok(RaftResponse::Vote(answer)) = RaftResponse::decode(answer.clone()) else { return };
         if answer.vote_granted {
             let asked = asked.vote.leader_id;
             let voted = *self.votes.entry((header.to, asked.term)).or_insert(asked.voted_for);
