@@ -160,6 +160,13 @@ fn a_text_longer_than_a_write_is_run_on_a_copy() {
     let load = |text: &str| post(cluster.http_addr(follower), "/db/load", text.as_bytes()).unwrap();
     let failed = load(&format!("{text}INSERT INTO missing VALUES(1);\nCOMMIT;\n"));
     assert!(failed.text().contains("line 10003: no such table: missing"), "{}", failed.text());
+    let endless = format!(
+        "{text}WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n;"
+    );
+    let late =
+        post(cluster.http_addr(follower), "/db/load?db_timeout=300ms", endless.as_bytes()).unwrap();
+    assert!(late.text().contains("did not end within 300ms"), "{}", late.text());
+    cluster.node(follower).execute(r#"["UPDATE old SET x = x"]"#);
     let loaded = load(&format!("{text}COMMIT;\n"));
     assert_eq!(loaded.status, 200, "{}", loaded.text());
     assert!(!loaded.text().contains("error"), "{}", loaded.text());

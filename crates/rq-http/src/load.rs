@@ -46,7 +46,7 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
     let replacement = if is_sqlite(&body.beginning) {
         Replacement::Database(body.file)
     } else {
-        Replacement::Script(body.file)
+        Replacement::Script(body.file, call.params.db_timeout.positive())
     };
     if progress::is_wanted(call)
         && let Ok(node) = call.service.node()

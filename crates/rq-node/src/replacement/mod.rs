@@ -77,6 +77,8 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 const SIGN_OF_LIFE: Duration = Duration::from_secs(45);
 /// The time between two attempts.
 const STEP_RETRY: Duration = Duration::from_millis(200);
+/// How long a text may hold writes back, besides a second for each megabyte of it and of the database.
+const SCRIPT_TIME: Duration = Duration::from_secs(300);
 /// How often a text is run again because somebody has written meanwhile.
 const SCRIPT_ATTEMPTS: usize = 3;
 
@@ -85,8 +87,8 @@ const SCRIPT_ATTEMPTS: usize = 3;
 pub enum Replacement {
     /// A SQLite file.
     Database(ScratchFile),
-    /// What a text of SQL makes of the database there is.
-    Script(ScratchFile),
+    /// What a text of SQL makes of the database there is, and how long it may run.
+    Script(ScratchFile, Option<Duration>),
 }
 
 /// How far a load is, for whoever waits for it.
@@ -122,6 +124,11 @@ pub enum ReplacementError {
     /// The text cannot be run to its end.
     #[error(transparent)]
     Script(#[from] ScriptError),
+    /// The text has run for too long.
+    #[error(
+        "the text did not end within {0:?}, and writes waited for it: split it, or allow more time with db_timeout"
+    )]
+    TooSlow(Duration),
     /// The file cannot be read.
     #[error("reading the file: {0}")]
     Read(#[from] io::Error),
@@ -219,18 +226,18 @@ impl Loads {
             )
             .into());
         }
-        let script = match replacement {
+        let (script, limit) = match replacement {
             Replacement::Database(file) => {
                 let adopted = self.adopt(file).await?;
                 return self.send(&adopted, None, route, progress).await;
             }
-            Replacement::Script(script) => script,
+            Replacement::Script(script, limit) => (script, limit),
         };
         let load = crate::identity::random(&self.environment);
         let _release = Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let hold = Step::new(load, Part::Look);
         self.step(hold.clone(), None, route).await?;
-        let mut run = pin!(self.run_on_copy(&script, route, progress));
+        let mut run = pin!(self.run_on_copy(&script, limit, route, progress));
         tokio::select! {
             done = &mut run => done,
             // Its last step may be under way: only the run knows the outcome.
@@ -241,6 +248,7 @@ impl Loads {
     async fn run_on_copy(
         self: &Arc<Self>,
         script: &ScratchFile,
+        limit: Option<Duration>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
@@ -254,7 +262,11 @@ impl Loads {
                 rq_sqlite::run_script(&path, foreign_keys, &mut File::open(text)?)
                     .map_err(Into::into)
             };
-            blocking::<(), ReplacementError>(run).await?;
+            let megabytes = (copy.bytes + std::fs::metadata(script.path())?.len()) >> 20;
+            let limit = limit.unwrap_or(SCRIPT_TIME + Duration::from_secs(megabytes));
+            // Removing the copy ends the statement that runs.
+            let ran = tokio::time::timeout(limit, blocking::<(), ReplacementError>(run)).await;
+            ran.map_err(|_| ReplacementError::TooSlow(limit))??;
             let adopted = self.adopt(copy.into_file()).await?;
             match self.send(&adopted, unless_changed, route, progress).await {
                 Err(ReplacementError::Node(Error::Request(reason)))

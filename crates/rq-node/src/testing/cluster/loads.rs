@@ -80,7 +80,8 @@ async fn a_long_text_is_loaded_beside_steady_writes_and_none_is_lost() {
     let script = follower.scratch_file();
     fs::write(script.path(), "INSERT INTO t VALUES (-1)").unwrap();
     let mut rows = count(leader, Level::Linearizable).await.unwrap();
-    let loading = tokio::spawn(async move { load(&follower, Replacement::Script(script)).await });
+    let loading =
+        tokio::spawn(async move { load(&follower, Replacement::Script(script, None)).await });
     while !loading.is_finished() {
         insert(leader, rows).await.unwrap();
         rows += 1;
