@@ -53,6 +53,9 @@ fn habits_from_other_shells_work_or_are_explained() {
         code == 2 && printed.ends_with("a\n7\n") && said.contains(".dump - t"),
         "{printed}{said}"
     );
+    let script = ".print ~/x\nCREATE TABLE u (a);\n.once t.sql\n.dump - t\nDROP TABLE t;\n.read t.sql\nSELECT a FROM t;\n.dump t u\n";
+    let (code, printed, said) = rqsh(&nodes, &[], script);
+    assert_eq!((code, printed.as_str()), (2, "~/x\na\n7\n"), "{said}");
 }
 
 #[test]
@@ -273,11 +276,10 @@ fn statements_and_commands_do_what_they_say() {
     for text in ["NOT NULL", "trigger", "2 rows, 4.1 kB\n", "← reads every row", "← sorts"] {
         assert!(stdout.contains(text), "{text:?} is not in\n{stdout}");
     }
-    // JSON has no form for these, and that is said.
     let infinite = ["-o", "quote", "-c", "SELECT 1e999, -1e999, 1.0, 9223372036854775807"];
     let (code, stdout, stderr) = rqsh(&nodes, &infinite, "");
-    assert_eq!((code, stdout.as_str()), (0, "NULL,NULL,1.0,9223372036854775807\n"));
-    assert!(stderr.contains("a number is infinite"), "{stderr}");
+    assert_eq!((code, stdout.as_str()), (0, "9e999,-9e999,1.0,9223372036854775807\n"));
+    assert_eq!(stderr, "");
     for (sql, meant) in [
         ("SELECT nmae FROM users", "name"),
         ("SELECT name FROM usres", "users"),

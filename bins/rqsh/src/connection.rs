@@ -70,7 +70,7 @@ pub(crate) struct ResponseInfo {
     pub(crate) level: Option<String>,
     /// Whether something was to be written.
     pub(crate) was_write: bool,
-    /// Whether a number in it is infinite, which arrives as NULL.
+    /// Whether a number in it is infinite, which nodes of the first release send as NULL.
     pub(crate) has_infinity: bool,
     /// The fields of the response other than its results.
     pub(crate) tail: Tail,

@@ -155,7 +155,9 @@ pub(crate) fn run(shell: &mut Shell, name: &str, rest: &str) -> Option<Result<()
         }
         ("dump", rest) => {
             let (path, tables) = rest.split_once(' ').unwrap_or((rest, ""));
-            let command = format!("dump {} {tables}", quoted(path));
+            // Our own `.dump` suspects a table in a bare name.
+            let here = if path.contains(['/', '-']) { "" } else { "./" };
+            let command = format!("dump {} {tables}", quoted(&format!("{here}{path}")));
             write(shell, &command, "SQL text file written successfully")
         }
         ("restore", path) => replace(shell, path, "load", "Database restored successfully."),

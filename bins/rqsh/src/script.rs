@@ -125,8 +125,10 @@ impl Script {
     /// Gives the first word of a line that a person took for a command, although a statement is open.
     pub(crate) fn misplaced_command<'a>(&self, line: &'a str) -> Option<&'a str> {
         let line = line.trim();
-        let is_misplaced =
-            is_command(line) && !self.is_idle() && matches!(self.missing(), ";" | ")");
+        let is_misplaced = is_command(line)
+            && !matches!(line, "\\g" | "\\G")
+            && !self.is_idle()
+            && matches!(self.missing(), ";" | ")");
         is_misplaced.then(|| line.split_whitespace().next())?
     }
 
@@ -223,12 +225,16 @@ mod tests {
     fn a_backslash_and_g_end_a_statement_but_no_text_or_comment() {
         for (lines, expected, is_vertical) in [
             (["SELECT", "1\\G "], Some("SELECT\n1"), true),
+            (["SELECT 1", "\\G"], Some("SELECT 1"), true),
             (["", "SELECT 1\\g"], Some("SELECT 1"), false),
             (["SELECT 'a", "b\\G"], None, false),
             (["", "SELECT 1 -- \\G"], None, false),
         ] {
             let mut script = Script::new(false);
-            let [_, (items, found)] = lines.map(|line| script.push_typed(line));
+            let [_, (items, found)] = lines.map(|line| {
+                assert_eq!(script.misplaced_command(line), None);
+                script.push_typed(line)
+            });
             assert_eq!(
                 (items.first().map(|item| item.text.trim()), found),
                 (expected, is_vertical)

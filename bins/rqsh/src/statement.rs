@@ -115,7 +115,7 @@ impl Shell {
             }
         }
         if done.answer.has_infinity {
-            warn("a number is infinite; it arrives as NULL, because JSON has no form for it");
+            warn("a number is infinite; this older node sends it as NULL");
         }
         if let Some(name) = sql::setting(&text) {
             let [statement] = statements;

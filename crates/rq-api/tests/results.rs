@@ -258,7 +258,7 @@ fn exact_reals_are_no_integers() {
     let rows = rows.map(|value| vec![value]).collect();
     assert_eq!(
         answer(Options { exact: true, ..Options::default() }, &[("v", "-")], rows),
-        r#"{"columns":["v"],"types":["real"],"values":[[2.0],[-0.0],[100000000000000000000.0],[1e+21],[0.5],[null],[9007199254740993]]}"#
+        r#"{"columns":["v"],"types":["real"],"values":[[2.0],[-0.0],[100000000000000000000.0],[1e+21],[0.5],[{"infinity":1}],[9007199254740993]]}"#
     );
 }
 

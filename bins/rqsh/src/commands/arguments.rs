@@ -2,7 +2,10 @@
 
 use rq_terminal::failure::Failure;
 
-use super::{table::Command, usage};
+use super::{
+    table::{Command, Takes},
+    usage,
+};
 use crate::input::complete::expand_home;
 
 /// The arguments of a dot command.
@@ -51,7 +54,9 @@ impl<'a> Arguments<'a> {
         if quote.is_some() {
             return Err(usage(command, "a quote is not closed"));
         }
-        let words = words.iter().map(|word| expand_home(word)).collect();
+        if matches!(command.takes, Takes::File | Takes::FileAndTable) || command.name == "tx" {
+            words = words.iter().map(|word| expand_home(word)).collect();
+        }
         Ok(Self { command, name, words, rest })
     }
 

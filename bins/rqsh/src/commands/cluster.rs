@@ -102,11 +102,15 @@ pub(super) fn snapshot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
 
 /// `.dump`. As in rqlite's shell, table names follow the file name. Without a file, writes to the current output.
 pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    if arguments.words.is_empty() {
-        return print_dump(shell);
+    match &arguments.words[..] {
+        [] => return print_dump(shell, &[]),
+        [to, tables @ ..] if to == "-" && !tables.iter().any(|word| word.starts_with('-')) => {
+            return print_dump(shell, tables);
+        }
+        _ => {}
     }
     // In sqlite3 the argument names a table.
-    if let [name] = &arguments.words[..]
+    if let [name, ..] = &arguments.words[..]
         && !shell.is_rqlite
         && !name.contains(['.', '/', '-'])
     {
@@ -122,8 +126,9 @@ pub(super) fn dump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     run(shell, &["backup", "create"], &Arguments { words, ..arguments.clone() })
 }
 
-fn print_dump(shell: &mut Shell) -> Result<(), Failure> {
-    let params = Params { backup_format: BackupFormat::Sql, ..Params::default() };
+fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
+    let params =
+        Params { backup_format: BackupFormat::Sql, tables: tables.to_vec(), ..Params::default() };
     let client = shell.connection.client().with_total_limit(None);
     let mut copy = shell.connection.wait(client.backup(&params))?;
     let mut text = Vec::new();

@@ -23,7 +23,9 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
         return Err(arguments.wrong("leave --skip out: the first line is taken for the names of columns, unless --no-header or --header LINE is given"));
     }
     if words.len() < 2 || words[..2].iter().any(|word| word.starts_with("--")) {
-        return Err(arguments.wrong("a file and a table are needed, in this order"));
+        return Err(arguments.wrong(
+            "a file and a table are needed, in this order, with all flags before or after them",
+        ));
     }
     words.insert(1, "--table".to_owned());
     words.extend(kinds.iter().map(|kind| format!("--format={}", kind.trim_start_matches('-'))));

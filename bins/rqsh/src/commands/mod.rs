@@ -36,7 +36,7 @@ const HABITS: [(&str, &str); 11] = [
     ("l", "a cluster has one database: .tables lists what is in it"),
     ("databases", "a cluster has one database: .tables lists what is in it"),
     ("copy", ".import FILE TABLE takes rows in, .once FILE writes the next result"),
-    ("g", "a statement runs once it ends with ;"),
+    ("g", "it ends a statement at the prompt, as ; does"),
     ("gx", ".last line shows the last result again, a value a line"),
     ("du", "rqctl auth check shows what a user may do"),
     ("set", ".param set NAME VALUE gives :NAME a value"),

@@ -89,7 +89,8 @@ fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) 
     };
     let found =
         COMMANDS.iter().find(|command| command.name == name || command.other_names.contains(&name));
-    let begin = line.rfind(' ').map_or(0, |space| space + 1);
+    let open_quote = line.rfind('"').filter(|_| line.matches('"').count() % 2 == 1);
+    let begin = open_quote.unwrap_or_else(|| line.rfind(' ').map_or(0, |space| space + 1));
     let word = &line[begin..];
     let proposals = match found.map_or(Takes::Nothing, |command| command.takes) {
         Takes::Nothing | Takes::Text => Vec::new(),
@@ -348,6 +349,7 @@ mod tests {
     fn what_belongs_there_is_proposed() {
         for (before, line, begin, expected) in [
             ("", ".ta", 1, "tables "),
+            ("", ".describe \"my o", 10, "\"my orders\""),
             ("", ".ref", 1, "refresh"),
             ("", ".at w", 4, "weak "),
             ("", ".mode js", 6, "json"),

@@ -53,6 +53,8 @@ pub(crate) fn push_plain(line: &mut Vec<u8>, cell: &Cell) {
         Cell::Real(real) if (1e-4..1e15).contains(&real.abs()) => {
             serde_json::to_writer(line, real).map_err(Into::into)
         }
+        // SQL and JSON both take this form.
+        Cell::Real(real) if real.is_infinite() => write!(line, "{}e999", 9_f64.copysign(*real)),
         Cell::Real(real) => write!(line, "{real:?}"),
         Cell::Text(text) => line.write_all(text.as_bytes()),
         Cell::Blob(blob) => line.write_all(hexadecimal(blob).as_bytes()),

@@ -21,6 +21,7 @@ const VALUES: &str = r#"{"results":[{"columns":["what","v","v","漢字"],"types"
     ["quotes","it's \"x\", <b>&amp;</b> | \\N",-0.0,[1]],
     ["integers",9223372036854775807,1e300,[1]],
     ["the smallest",-9223372036854775808,5e-324,[1]],
+    ["infinite",{"infinity":1},{"infinity":-1},[1]],
     ["lines","one\ntwo\r\n\tthree",2.0,[1]],
     ["controls","\u001b[2J\u0007\u0000",2.0,[1]],
     ["direction","\u202eabc שלום",2.0,[1]],

@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use serde::{
     Deserialize,
-    de::{Deserializer, SeqAccess, Visitor},
+    de::{Deserializer, MapAccess, SeqAccess, Visitor},
 };
 
 /// An answer, in the form with rows as arrays.
@@ -178,6 +178,13 @@ impl<'de> Visitor<'de> for CellVisitor {
 
     fn visit_string<E>(self, value: String) -> Result<Cell, E> {
         Ok(Cell::Text(value))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Cell, A::Error> {
+        match map.next_entry::<String, f64>()? {
+            Some((key, sign)) if key == "infinity" => Ok(Cell::Real(f64::INFINITY.copysign(sign))),
+            _ => Err(serde::de::Error::invalid_type(serde::de::Unexpected::Map, &self)),
+        }
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Cell, A::Error> {

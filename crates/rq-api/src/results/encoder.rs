@@ -25,8 +25,8 @@ pub struct Options {
     pub timings: bool,
     /// BLOBs as arrays of integers instead of base64.
     pub blob_array: bool,
-    /// Values as they are stored, whatever their columns are declared as: a REAL has a point or an exponent, and BLOBs are
-    /// arrays of integers.
+    /// Values as they are stored, whatever their columns are declared as: a REAL has a point or an exponent, an
+    /// infinite one is an object, and BLOBs are arrays of integers.
     pub exact: bool,
     /// Names of columns with the names of their tables.
     pub qualify_columns: bool,
@@ -323,6 +323,12 @@ impl Results {
             }
             (ValueRef::Null, _) => {
                 self.out.extend_from_slice(b"null");
+                Ok(())
+            }
+            // Not `9e999`, which many readers of JSON refuse.
+            (ValueRef::Real(real), _) if real.is_infinite() && self.options.exact => {
+                let text = if real < 0.0 { r#"{"infinity":-1}"# } else { r#"{"infinity":1}"# };
+                self.out.extend_from_slice(text.as_bytes());
                 Ok(())
             }
             (ValueRef::Real(real), _) => {
