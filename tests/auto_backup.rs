@@ -113,6 +113,49 @@ fn bucket(folder: &TempDir, server: &Server) -> String {
 }
 
 #[test]
+fn keys_come_from_the_environment_a_file_or_the_role_of_the_machine() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let roles = format!("http://{}", listener.local_addr().unwrap());
+    let keys = json!({ "AccessKeyId": KEY_ID, "SecretAccessKey": SECRET, "Token": "t", "Expiration": "2999-01-01T00:00:00Z" });
+    let text = |text: String| axum::routing::any(move || std::future::ready(text));
+    let router = axum::Router::new()
+        .route("/role/latest/api/token", text("token".to_owned()))
+        .route("/role/latest/meta-data/iam/security-credentials/", text("rq".to_owned()))
+        .route("/role/latest/meta-data/iam/security-credentials/rq", text(keys.to_string()));
+    runtime.spawn(async move { axum::serve(listener, router).await });
+    let folder = TempDir::new().unwrap();
+    let (config, file) = (bucket(&folder, &server), folder.path().join("credentials"));
+    fs::write(
+        &config,
+        fs::read_to_string(&config).unwrap().replace(&format!(":\"{SECRET}\""), ":\"\""),
+    )
+    .unwrap();
+    fs::write(
+        &file,
+        format!("[default]\naws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}"),
+    )
+    .unwrap();
+    for variables in [
+        &[("AWS_ACCESS_KEY_ID", KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET)][..],
+        &[("AWS_SHARED_CREDENTIALS_FILE", file.to_str().unwrap())],
+        &[("AWS_METADATA_ENDPOINT", &format!("{roles}/role"))],
+    ] {
+        let mut builder = Node::builder().flags(["-auto-backup", &config]);
+        // Neither the user's keys nor the machine's real role.
+        for (name, value) in
+            [("HOME", "/no/home"), ("AWS_METADATA_ENDPOINT", &roles)].iter().chain(variables)
+        {
+            builder = builder.variable(name, value);
+        }
+        let node = builder.start();
+        node.execute(r#"["CREATE TABLE t (a)"]"#);
+        assert_eq!(made(&node), 1, "{variables:?}");
+    }
+}
+
+#[test]
 fn backups_outlive_their_leader_and_their_cluster() {
     let runtime = Runtime::new().unwrap();
     let server = runtime.block_on(Server::start());

@@ -381,6 +381,12 @@ fn launch(builder: &NodeBuilder, http: &str, raft: &str, directory: &Path) -> Pr
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]);
     command.args(["-http-addr", http, "-raft-addr", raft]).args(&builder.flags).arg(directory);
+    // No test may use the keys of whoever runs it.
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_"))
+    {
+        command.env_remove(name);
+    }
     command.envs(builder.variables.iter().map(|(name, value)| (name, value)));
     Process::start_command(command)
 }

@@ -62,6 +62,12 @@ fn read(
     match fs::read(&path) {
         Ok(content) => Ok(section(&String::from_utf8_lossy(&content), sections)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
+        // A service may run with another user's `HOME`, and have its keys from elsewhere.
+        Err(error)
+            if error.kind() == io::ErrorKind::PermissionDenied && text(variable).is_none() =>
+        {
+            Ok(BTreeMap::new())
+        }
         Err(error) => {
             let source = format!("{}: {error}", path.display()).into();
             Err(object_store::Error::Generic { store: "S3", source })

@@ -54,8 +54,8 @@ impl Objects {
         let path = object_path("path", &path)?;
         let bucket = present("bucket", bucket)?;
         let mut builder = if access_key_id.0.is_empty() || secret_access_key.0.is_empty() {
-            // The environment, then the roles that the machine or container has.
-            AmazonS3Builder::from_env()
+            // The environment, `~/.aws`, then the roles that the machine or container has.
+            crate::aws_files::complete(AmazonS3Builder::from_env()).map_err(ConfigError::Client)?
         } else {
             AmazonS3Builder::new()
                 .with_access_key_id(access_key_id.0)

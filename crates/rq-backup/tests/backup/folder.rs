@@ -138,6 +138,26 @@ async fn the_newest_are_kept_and_each_is_verified() {
 }
 
 #[tokio::test]
+async fn the_last_of_each_day_and_week_is_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let more = r#", "timestamp": true, "keep_daily": 2, "keep_weekly": 3"#;
+    let data = Data::at(0);
+    let node = Node::start(&config(folder.path(), more), &data);
+    let old = ["010100", "010700", "010800", "011400", "011500", "011512"]
+        .map(|hour| format!("2020{hour}0000_db.gz"));
+    for name in &old {
+        fs::write(folder.path().join("made").join(name), "old").unwrap();
+    }
+    data.change.store(1, SeqCst);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.rest().await;
+    node.stop().await;
+    let mut left = names(folder.path());
+    left.retain(|name| old.contains(name));
+    assert_eq!(left, [&*old[2], &*old[5]]);
+}
+
+#[tokio::test]
 async fn a_damaged_copy_is_no_backup() {
     let folder = tempfile::tempdir().unwrap();
     let data = Data::at(3);
