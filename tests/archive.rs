@@ -357,10 +357,13 @@ fn interrupted_restores_into_a_node_or_a_cluster_go_on() {
     command.args(["restore", "run", url, "--confirm=1", "--host", running.http_addr()]);
     let output = command.env("TMPDIR", temporary.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    for (node, place) in [new, running].iter().zip(places) {
+    for (node, place) in [&new, &running].into_iter().zip(&places) {
         assert_eq!(node.value("SELECT length(a) FROM t"), 72_000_000);
         assert!(!place.exists());
     }
+    fs::create_dir(&places[0]).unwrap();
+    new.restart_with(&[]);
+    wait(|| !places[0].exists());
 }
 
 #[test]
@@ -424,6 +427,28 @@ fn nodes_serve_reads_from_the_archive_alone() {
     assert!(
         follower.get("/db/query?level=none&freshness=1h&q=SELECT+1").text().contains("stale read")
     );
+}
+
+#[test]
+fn a_dry_run_prunes_nothing() {
+    let folder = TempDir::new().unwrap();
+    let url = folder.path().to_str().unwrap();
+    let mut node = archiving(url).flags(["-archive-levels", "100ms,1h,2h"]).start();
+    let files = || Archive::open(url).unwrap().catalog().unwrap().files.len();
+    write(&node, "CREATE TABLE t (a)");
+    wait(|| {
+        // Nobody asks for these to be archived.
+        node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+        fs::read_dir(folder.path().join("ltx/2")).is_ok_and(|level| level.count() > 2)
+    });
+    node.stop();
+    thread::sleep(Duration::from_secs(1));
+    let before = files();
+    rqctl(&format!("archive prune {url} --keep 1s,1s,1s --dry-run"), 0, "");
+    assert_eq!(files(), before);
+    rqctl(&format!("archive prune {url} --keep 1s,1s,1s --yes"), 0, "");
+    assert!(files() < before);
+    rqctl(&format!("archive verify {url}"), 0, "");
 }
 
 #[test]

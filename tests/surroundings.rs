@@ -225,3 +225,19 @@ fn a_program_that_locks_the_database_is_told_of() {
     });
     assert_eq!(node.value("SELECT count(*) FROM t"), 1);
 }
+
+#[test]
+fn a_low_limit_of_open_files_is_raised() {
+    let folder = TempDir::new().unwrap();
+    let (http, raft) = free_addresses();
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"ulimit -Sn 64; exec "$0" "$@""#]).arg(binaries::rqd());
+    shell.args(["-http-addr", &http, "-raft-addr", &raft]).arg(folder.path());
+    let _node = Process::start_command(shell);
+    let open = || rq_tests::Connection::open_within(&http, PATIENCE);
+    wait("it does not listen", || open().is_ok());
+    let mut clients: Vec<_> = (0..100).map(|_| open().unwrap()).collect();
+    for client in clients.iter_mut().rev() {
+        client.request(&rq_tests::Request::get("/readyz")).unwrap();
+    }
+}

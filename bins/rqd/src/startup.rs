@@ -68,9 +68,19 @@ pub(crate) fn sqlite_version() -> &'static str {
     rq_node::sqlite_version()
 }
 
+/// Raises the limit of open files as far as the system allows. The usual 1024 is far below `-limit-connections`.
+fn allow_many_files() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::debug!("the limit of open files stays: {error}");
+    }
+}
+
 /// Runs a node until it is told to stop, and gives the exit code of the process.
 pub(crate) fn run(invocation: &Invocation, config: Config) -> ExitCode {
     end_process_on_panic();
+    allow_many_files();
     let extra =
         if config.cluster.leave_at_shutdown { cluster::LEAVING_TIME } else { Duration::ZERO };
     let signals = match Signals::catch(STOP_TIME + extra) {
@@ -208,7 +218,10 @@ impl Running {
         follow::start(config, node, slot).await?;
         match &config.archive.restore {
             Some(archive) => restore::from_archive(archive, config, node).await,
-            None => restore::fetch(backup, node, slot).await,
+            None => {
+                restore::remove_interrupted(node);
+                restore::fetch(backup, node, slot).await
+            }
         }
     }
 

@@ -41,6 +41,16 @@ pub(super) fn expect(config: &Config, node: &Node) {
     node.set_awaits_beginning(is_wanted && node.is_untouched().unwrap_or(true));
 }
 
+/// Unlike `scratch/` this folder outlives a restart, so that an interrupted restore goes on.
+fn restoring(node: &Node) -> std::path::PathBuf {
+    node.status().directory.join("restoring")
+}
+
+/// Removes what an interrupted restore has fetched.
+pub(super) fn remove_interrupted(node: &Node) {
+    drop(fs::remove_dir_all(restoring(node)));
+}
+
 /// Restores a point of an archive, unless something was made in the database of this node.
 ///
 /// # Errors
@@ -50,10 +60,9 @@ pub(super) async fn from_archive(
     config: &Config,
     node: &Node,
 ) -> Result<Option<Restore>, String> {
-    // Unlike `scratch/` it outlives a restart, so that an interrupted restore goes on.
-    let folder = node.status().directory.join("restoring");
+    let folder = restoring(node);
     let skip = |reason| {
-        drop(fs::remove_dir_all(&folder));
+        remove_interrupted(node);
         tracing::info!(component = "archive", "{reason}: -restore-from is skipped");
         node.set_awaits_beginning(false);
         Ok(None)
