@@ -35,7 +35,7 @@ const SCHEMA: &str = "
     CREATE TRIGGER goes AFTER DELETE ON plain BEGIN INSERT INTO keyed VALUES(old.a, 'gone'); END;";
 
 fn filled() -> Node {
-    let node = Node::start();
+    let node = Node::builder().variable("TMPDIR", "/no/such/folder").start();
     let answer = node.execute(&json!([SCHEMA]).to_string());
     assert!(answer["results"][0]["error"].is_null(), "{answer}");
     node
@@ -136,6 +136,12 @@ fn a_backup_that_breaks_off_does_not_look_like_one() {
     });
     let written = node.execute(r#"["INSERT INTO t VALUES(1)"]"#);
     assert!(written["results"][0]["error"].is_null(), "{written}");
+    let other = Connection::open(node.directory().join("db.sqlite")).unwrap();
+    crate::members::wait("a copy pins the WAL", || {
+        let frames = |row: &rusqlite::Row<'_>| <(i64, i64, i64)>::try_from(row);
+        let (busy, all, folded) = other.query_row("PRAGMA wal_checkpoint", [], frames).unwrap();
+        busy == 0 && all == folded
+    });
     node.kill();
     for mut client in clients {
         let mut rest = Vec::new();
@@ -264,6 +270,9 @@ fn a_script_of_sql_is_run_as_it_stands() {
     let refused = node.request(&Request::post("/db/load", foreign));
     assert_eq!(refused.status, 400);
     assert!(refused.text().contains("a dump of MySQL, as line 1 says"), "{}", refused.text());
+    let refused =
+        node.post("/db/load", "--\n-- PostgreSQL database dump\n--\nSET lock_timeout = 0;");
+    assert!(refused.text().contains("a dump of PostgreSQL, as line 2 says"), "{}", refused.text());
     let failed =
         load(&foreign.replace("MySQL", "our"))["results"][0]["error"].as_str().unwrap().to_owned();
     assert!(
@@ -274,6 +283,27 @@ fn a_script_of_sql_is_run_as_it_stands() {
     load("PRAGMA foreign_keys=OFF; INSERT INTO t VALUES(3); VACUUM; INSERT INTO t VALUES(4);");
     assert_eq!(node.value("SELECT count(*) FROM t"), json!(4));
     assert_eq!(load("")["results"], json!([]));
+}
+
+/// `sqlite3` before 3.33 calls the schema `sqlite_master`.
+#[test]
+fn old_dumps_with_search_indexes_and_children_before_parents_load() {
+    let case = include_str!("like_sqlite/schema_by_hand/dump_with_fts5_table.sql");
+    let family = "CREATE TABLE child(a REFERENCES parent); INSERT INTO child VALUES(1);
+        CREATE TABLE parent(a PRIMARY KEY); INSERT INTO parent VALUES(1);";
+    let dump = case.split_once("-- next request").unwrap().0;
+    let dump =
+        dump.replace("sqlite_schema", "sqlite_master").replace("CREATE TABLE after(a);", family);
+    // The longer one is run on a copy.
+    for comment in [0, 100_000] {
+        let node = Node::builder().flags(["-fk", "-limit-body-bytes=100000"]).start();
+        let answer = node.post("/db/load", format!("-- {}\n{dump}", "x".repeat(comment))).text();
+        assert!(!answer.contains("error"), "{answer}");
+        assert_eq!(
+            node.value("SELECT count(*) FROM page('bowline'), child JOIN parent USING (a)"),
+            1
+        );
+    }
 }
 
 /// Whoever closes a database as the last one folds its WAL and removes it. SQLite's locks say that others are there.

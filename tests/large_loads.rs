@@ -185,3 +185,27 @@ fn a_long_dump_into_a_new_database_is_run_on_a_copy() {
     assert_eq!(answer.text(), r#"{"results":[]}"#, "a write would have a result");
     assert_eq!(node.value("SELECT a FROM child JOIN parent USING (a)"), json!(1));
 }
+
+#[test]
+fn reads_writes_and_snapshots_go_on_while_a_cluster_is_booted() {
+    let mut cluster = cluster(&[]);
+    let member = cluster.wait_leader();
+    let leader = cluster.node(member);
+    let mut client = leader.connect();
+    client.set_read_timeout(PATIENCE).unwrap();
+    client
+        .send(&Request::post("/boot", database(60)).header("Accept", "application/x-ndjson"))
+        .unwrap();
+    cluster.wait("nothing arrives", || is_arriving(&cluster, member).then_some(()));
+    loop {
+        assert!(leader.post("/snapshot?trailing_logs=1", "").status < 300);
+        assert_eq!(leader.post("/db/execute", r#"["INSERT INTO old VALUES(1)"]"#).status, 200);
+        if leader.value("SELECT name FROM sqlite_schema") == "large" {
+            break;
+        }
+    }
+    let lines = client.receive().unwrap().text();
+    assert!(lines.contains(r#""stage":"done""#), "{lines}");
+    assert_eq!(leader.value("SELECT count(*) FROM large"), 60);
+    cluster.assert_equal_images();
+}

@@ -419,11 +419,15 @@ impl Client {
         self.send(Request { patience: Some(WORK_MAX), ..request }).await?.accept().await
     }
 
-    /// Replaces the database with a SQLite file, or runs an SQL text: the server decides by the first bytes.
+    /// Replaces the database with a SQLite file, or runs an SQL text: the server decides by the first bytes. A limit for
+    /// the whole call is also how long the server lets a text run.
     pub async fn load(&self, data: Upload) -> Result<Received, Error> {
-        let request = Request::post(paths::LOAD, data);
+        let total = self.options.limits.total.unwrap_or_default();
+        let params = Params { db_timeout: total.into(), ..Params::default() };
+        let request = Request::post(target(paths::LOAD, &params), data);
         let content_type = Some("application/octet-stream".to_owned());
-        self.received(Request { patience: Some(WORK_MAX), content_type, ..request }).await
+        self.received(Request { patience: Some(WORK_MAX.max(total)), content_type, ..request })
+            .await
     }
 
     /// Replaces the database of a cluster of one node by a SQLite file.

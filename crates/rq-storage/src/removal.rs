@@ -17,8 +17,8 @@ use std::{
 const PIECE: u64 = 2 << 20;
 /// With less free space than this, besides room for a few more such files, somebody may need the space at once.
 const PLENTY: u64 = 2 << 30;
-/// Files that may wait. Further ones are freed at once.
-const WAITING: usize = 64;
+/// Files that may wait, each with two descriptors. Further ones are freed at once.
+const WAITING: usize = 160;
 
 /// Files without a name, each with its former directory.
 static QUEUE: LazyLock<mpsc::SyncSender<(File, File)>> = LazyLock::new(|| {

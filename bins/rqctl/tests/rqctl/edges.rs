@@ -120,15 +120,16 @@ fn what_may_have_been_done_is_sent_to_nobody_else() {
     let home = home();
     fs::write(home.path().join("new.sql"), "CREATE TABLE t (a);").unwrap();
     let busy = Server::start(|seen| match seen.line.as_str() {
-        "POST /db/load" => vec![Step::Hold],
+        "POST /db/load?db_timeout=1s" => vec![Step::Hold],
         _ => Fake::new(1, &[]).play(seen),
     });
     let other = Fake::new(1, &[]).start();
     let hosts = format!("{},{}", busy.address, other.address);
     let ended = run(&home, &["load", "new.sql", "--timeout", "1s", "--host", &hosts]);
     assert_eq!(ended.code, Some(7), "{ended:?}");
-    let loads =
-        |server: &Server| server.lines().iter().filter(|line| *line == "POST /db/load").count();
+    let loads = |server: &Server| {
+        server.lines().iter().filter(|line| line.starts_with("POST /db/load")).count()
+    };
     assert_eq!((loads(&busy), loads(&other)), (1, 0));
 }
 

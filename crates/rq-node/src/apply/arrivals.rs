@@ -245,7 +245,7 @@ impl Arrivals {
 }
 
 fn remove(files: &dyn Files, path: &Path) -> io::Result<()> {
-    match files.remove(path) {
+    match files.remove_gradually(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }

@@ -126,7 +126,7 @@ pub enum ReplacementError {
     Script(#[from] ScriptError),
     /// The text has run for too long.
     #[error(
-        "the text did not end within {0:?}, and writes waited for it: split it, or allow more time with db_timeout"
+        "the text did not end within {0:?}, and writes waited for it: split it, or allow more time with db_timeout (in rqctl: --timeout)"
     )]
     TooSlow(Duration),
     /// The file cannot be read.

@@ -172,7 +172,7 @@ pub(super) fn remove(files: &dyn Files, scratch: &Path) -> io::Result<()> {
     for name in [NAME, CHECKSUMS_NAME] {
         let path = scratch.join(name);
         if files.exists(&path)? {
-            files.remove(&path)?;
+            files.remove_gradually(&path)?;
         }
     }
     Ok(())

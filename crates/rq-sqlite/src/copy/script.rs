@@ -85,12 +85,24 @@ pub fn run_script(
     foreign_keys: bool,
     text: &mut dyn Read,
 ) -> Result<(), ScriptError> {
+    let result = run_all(database, foreign_keys, text);
+    let mut journal = database.as_os_str().to_owned();
+    journal.push("-journal");
+    drop(std::fs::remove_file(journal));
+    result
+}
+
+fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(), ScriptError> {
     let connection = open(database, foreign_keys)?;
     let mut place = Place::default();
     let (mut splitter, mut rest) = (Splitter::new(), Vec::new());
     let mut buffer = vec![0; PIECE_BYTES];
     let mut is_first = true;
     loop {
+        // The progress handler sees only long statements.
+        if !database.exists() {
+            return Err(ScriptError::Read("the load was given up".to_owned()));
+        }
         let count = text.read(&mut buffer).map_err(|error| ScriptError::Read(error.to_string()))?;
         rest.extend_from_slice(&buffer[..count]);
         if count > 0 && rest.len() < 4 {
@@ -227,6 +239,21 @@ mod tests {
                 .unwrap()
                 .query_row("SELECT a FROM t", [], |row| row.get(0));
         assert_eq!(length, Ok(65 << 20));
+    }
+
+    #[test]
+    fn short_statements_end_too_and_leave_nothing_behind() {
+        struct Removing<'a>(&'a Path);
+        impl Read for Removing<'_> {
+            fn read(&mut self, into: &mut [u8]) -> std::io::Result<usize> {
+                std::fs::remove_file(self.0).expect("nothing is read once the file is gone");
+                b"SELECT 1;".as_slice().read(into)
+            }
+        }
+        let (directory, _) = run(b"CREATE TABLE t(a);");
+        let path = directory.path().join("a");
+        run_script(&path, false, &mut Removing(&path)).unwrap_err();
+        assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0);
     }
 
     #[test]
