@@ -83,8 +83,8 @@ fn changes_are_followed_and_resumed_after_the_node_was_killed() {
     let mut again = Lines::follow(node.http_addr(), &format!("?since={index}"), LINES);
     assert_eq!(rows(&again.told()), ["DELETE \"t\" 1>null", "DELETE \"t\" 2>null"]);
     // As browsers want it.
-    let mut events =
-        Lines::follow(node.http_addr(), &format!("?since={index}"), "text/event-stream");
+    let resumed = format!("text/event-stream\r\nLast-Event-ID: {index}");
+    let mut events = Lines::follow(node.http_addr(), "?since=0", &resumed);
     assert_eq!(events.next(), ":");
     assert_eq!(events.next(), "");
     assert!(

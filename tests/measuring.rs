@@ -1,13 +1,16 @@
 //! `rqctl bench` with real nodes: each kind of load does what it says, and leaves nothing behind. How it takes servers that stall,
 //! refuse or go away stands in its own tests.
 
-use std::fs;
+use std::{fs, process::Command};
 
-use rq_tests::{Authority, Node};
+use rq_tests::{Authority, Node, binaries};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::operator::{data, rqctl};
+use crate::{
+    operator::{data, rqctl},
+    readme::blocks,
+};
 
 /// Runs a load for a second; nothing of it may fail.
 fn bench(nodes: &[Node], words: &[&str]) -> Value {
@@ -89,5 +92,27 @@ fn a_load_can_be_encrypted_and_have_credentials() {
         let result: Value = serde_json::from_str(&stdout).unwrap();
         assert!(result["done"].as_u64() > Some(0), "{result}");
         assert_eq!(result["refused"], json!(0));
+    }
+}
+
+#[test]
+fn the_commands_of_the_manual_run() {
+    let page = include_str!("../man/measuring.md");
+    let (place, node) = (TempDir::new().unwrap(), Node::start());
+    node.execute(r#"["CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT)"]"#);
+    for (name, lines) in ["read.sql", "write.sql"].iter().zip(blocks(page, "sql")) {
+        fs::write(place.path().join(name), lines.join("\n")).unwrap();
+    }
+    // The first is `bench check`, which the test above runs.
+    for line in &blocks(page, "sh").concat()[1..] {
+        let short =
+            line.replace("--duration 30s", "").replace("--host db1:4001,db2:4001,db3:4001", "");
+        let short =
+            short.replace("rqctl bench", r#""$0" bench --warmup 0 --duration 1s --host "$1""#);
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &short]).arg(binaries::rqctl()).arg(node.http_addr());
+        let output = shell.current_dir(&place).output().unwrap();
+        let is_slower = line.contains("--compare") && output.status.code() == Some(8);
+        assert!(output.status.success() || is_slower, "{line}: {output:?}");
     }
 }

@@ -18,7 +18,7 @@ macro_rules! pages {
             }
         )*
 
-        /// Nothing is executed of the last two: `measuring` takes minutes, `differences` has no commands.
+        /// `measuring` is executed by the suite of that name, `differences` has no commands.
         #[test]
         fn none_is_forgotten() {
             let known = PAGES.map(|(name, _)| name);

@@ -63,7 +63,7 @@ fn readme() -> String {
 }
 
 /// The contents of all code blocks of a kind.
-fn blocks(text: &str, kind: &str) -> Vec<Vec<String>> {
+pub(crate) fn blocks(text: &str, kind: &str) -> Vec<Vec<String>> {
     let mut blocks = Vec::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
