@@ -117,6 +117,8 @@ struct Gauge {
     frames: AtomicU64,
     frame_bytes: AtomicU64,
     is_braking: AtomicBool,
+    /// Whether the last call of [`finish`] found too much to copy.
+    was_put_off: AtomicBool,
     file: PathBuf,
     /// Held while VACUUM has cleared the file's header, or is about to: nothing may be folded then.
     rebuilding: Mutex<()>,
@@ -127,9 +129,16 @@ impl WalGauge {
     pub(crate) fn new(database: &Path) -> Self {
         let mut file = database.as_os_str().to_owned();
         file.push("-wal");
-        let (frames, frame_bytes, is_braking) = Default::default();
+        let (frames, frame_bytes, is_braking, was_put_off) = Default::default();
         let rebuilding = Mutex::default();
-        Self(Arc::new(Gauge { frames, is_braking, frame_bytes, file: file.into(), rebuilding }))
+        Self(Arc::new(Gauge {
+            frames,
+            is_braking,
+            was_put_off,
+            frame_bytes,
+            file: file.into(),
+            rebuilding,
+        }))
     }
 
     /// Prevents folding until the value returned is dropped.
@@ -331,6 +340,14 @@ pub(crate) fn finish(
 ) -> Result<Finish, LocalError> {
     let local = |error: SqliteError| error.into_local("folding the write-ahead log back");
     let started = Instant::now();
+    // A large entry may have ended since the fold. The next fold copies it beside the writer, but not twice in a row: the
+    // WAL must start over even if all entries are large.
+    let (frames, folded) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_NOOP).map_err(local)?;
+    let was_put_off = gauge.0.was_put_off.swap(false, Ordering::Relaxed);
+    if frames - folded > 2 * FEW_FRAMES_AT_LAST && !was_put_off {
+        gauge.0.was_put_off.store(true, Ordering::Relaxed);
+        return Ok(Finish { frames, restarts: false, emptied: false, pause: started.elapsed() });
+    }
     let hold = readers.hold(READERS_PATIENCE);
     let (frames, folded) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_PASSIVE).map_err(local)?;
     let restarts = frames == folded && hold.is_alone();

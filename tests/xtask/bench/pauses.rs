@@ -4,6 +4,7 @@
 
 use std::{
     fs,
+    io::Write as _,
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
@@ -38,6 +39,7 @@ type Work<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
 pub(super) fn measure(bench: &Bench, megabytes: u64) -> Result<(), Failure> {
     let disk = Disk::prepare(&bench.directory.join("zeros"))
         .map_err(Failure::system("a file to overwrite"))?;
+    rustix::fs::sync();
     let idle = longest_sync(bench, &disk)?;
     output::line(&format!("longest sync of the idle disk: {idle:.1} ms\n"));
     let node = data::filled(bench, megabytes);
@@ -64,6 +66,7 @@ fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String,
         ("nodes join", STEADY, &|| join_and_leave(bench, node)),
     ];
     let mut found = cases.map(|_| Vec::new());
+    let mut controls = Vec::new();
     for _ in 0..bench.extent.rounds {
         for ((name, flags, work), found) in cases.iter().zip(&mut found) {
             // What this program has written and removed is no work of the node.
@@ -92,6 +95,7 @@ fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String,
             output::note(&format!("{title}, {name}: {row:.1?}"));
             found.push(row);
         }
+        controls.push(longest_sync_beside_plain_writes(bench, disk)?);
     }
     let mut table =
         Table::new(&[title, "per s", "p50 ms", "p99", "p99.9", "longest", "longest plain sync"]);
@@ -99,13 +103,32 @@ fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String,
         let cell = |column: usize| format!("{:.1}", median(rows.iter().map(|row| row[column])));
         table.push([(*name).to_owned()].into_iter().chain((0..=FIGURES.len()).map(cell)).collect());
     }
-    Ok(table.render() + "\n")
+    Ok(format!(
+        "{}\nlongest plain sync while nodes rest and a plain program writes: {controls:.1?} ms\n",
+        table.render()
+    ))
 }
 
 /// In milliseconds.
 fn longest_sync(bench: &Bench, disk: &Disk) -> Result<f64, Failure> {
     let report = disk.measure(Duration::from_secs(bench.extent.pause_seconds), DISK_PAUSE);
     Ok(report.map_err(Failure::system("overwriting a file"))?.longest_us / 1000.0)
+}
+
+/// What the disk does by itself to somebody who writes as politely as a node: in small pieces, each synced.
+fn longest_sync_beside_plain_writes(bench: &Bench, disk: &Disk) -> Result<f64, Failure> {
+    let path = bench.directory.join("plain");
+    let mut file = fs::File::create(path).map_err(Failure::system("creating a file"))?;
+    rustix::fs::sync();
+    let piece = vec![0x5a; 256 << 10];
+    thread::scope(|scope| {
+        let syncing = scope.spawn(|| longest_sync(bench, disk));
+        while !syncing.is_finished() {
+            let written = file.write_all(&piece).and_then(|()| file.sync_data());
+            written.map_err(Failure::system("writing a file"))?;
+        }
+        syncing.join().expect("it ends")
+    })
 }
 
 /// Also purges the log, so that a new node is sent the database.

@@ -24,9 +24,8 @@ const CHECKSUMS_NAME: &str = "incoming.checksums";
 /// So many bytes are read or summed up at once.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// So many written bytes are not synced at most, or syncing at the end would take the disk from
-/// everybody for long.
-const UNSYNCED_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// The file is synced after so many bytes. Other syncs on the same disk wait while these are written.
+const UNSYNCED_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Bytes of a checksum.
 const CHECKSUM_BYTES: u64 = 16;

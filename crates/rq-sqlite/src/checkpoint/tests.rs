@@ -35,6 +35,18 @@ fn a_fold_and_its_finish_let_the_wal_start_over() {
 }
 
 #[test]
+fn a_large_entry_after_the_fold_is_left_to_the_next_fold_but_not_for_ever() {
+    let mut bare = grown(1);
+    for (index, restarts) in [(2, false), (3, true)] {
+        bare.parts.checkpointer.fold().unwrap();
+        bare.apply(index, "INSERT INTO t (data) VALUES (zeroblob(20000000))");
+        let parts = &bare.parts.writer;
+        let done = finish(&parts.connection, &parts.readers, &parts.gauge, u64::MAX).unwrap();
+        assert_eq!(done.restarts, restarts);
+    }
+}
+
+#[test]
 fn a_reader_on_an_older_frame_pins_the_wal_until_it_ends() {
     let mut bare = grown(20);
     let readers = bare.parts.readers.clone();

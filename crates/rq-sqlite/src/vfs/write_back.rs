@@ -103,18 +103,19 @@ pub(crate) fn in_pieces(path: &Path) {
 pub struct SteadyFile {
     file: File,
     end: u64,
-    /// Everything before this offset was handed to the disk, or may stay in the cache.
+    /// Everything before this offset was handed to the disk.
     written_back: u64,
+    cached: u64,
 }
 
 impl SteadyFile {
-    /// Creates the file; it must not exist yet. Its first `cached` bytes may stay in the system's cache, so that a short file
+    /// Creates the file; it must not exist yet. Up to a length of `cached` it may stay in the system's cache, so that a short file
     /// that is soon removed is never written to the disk.
     ///
     /// # Errors
     /// It cannot be created.
     pub fn create(path: &Path, cached: u64) -> io::Result<Self> {
-        Ok(Self { file: File::create_new(path)?, end: 0, written_back: cached })
+        Ok(Self { file: File::create_new(path)?, end: 0, written_back: 0, cached })
     }
 }
 
@@ -122,7 +123,7 @@ impl Write for SteadyFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.file.write(bytes)?;
         self.end += written as u64;
-        while self.end >= self.written_back + PIECE {
+        while self.end > self.cached && self.end >= self.written_back + PIECE {
             // The disk writes one piece while the caller makes the next.
             if let Some(before) = self.written_back.checked_sub(PIECE) {
                 write_back(self.file.as_raw_fd(), before, PIECE, true)?;
