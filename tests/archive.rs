@@ -349,7 +349,9 @@ fn interrupted_restores_into_a_node_or_a_cluster_go_on() {
     }
     // A restore that began again would meet this damage.
     let snapshot = fs::File::options().write(true).open(folder.path().join(&plan.files[0].name));
-    snapshot.unwrap().write_all_at(&[7; 100], 5000).unwrap();
+    let snapshot = snapshot.unwrap();
+    let stored = snapshot.metadata().unwrap().modified().unwrap();
+    snapshot.write_all_at(&[7; 100], 5000).and_then(|()| snapshot.set_modified(stored)).unwrap();
     rqctl(&format!("archive verify {url}"), 8, "");
 
     new.restart_with(&["-restore-from", url]);

@@ -77,10 +77,12 @@ fn release(form: &str, ending: &str) -> (TempDir, PathBuf) {
     let directory = place.path().join("packages");
     let mut xtask = Command::new(env!("CARGO_BIN_EXE_xtask"));
     xtask.args(["release", "--processor", PROCESSOR, "--form", form, "--programs"]).arg(programs);
+    // Compressing would take most of the time.
+    xtask.env("DPKG_DEB_COMPRESSOR_TYPE", "none").env("GZIP", "-1");
     let printed = output(xtask.arg("--directory").arg(&directory));
     output(Command::new("sha256sum").args(["--check", "SHA256SUMS"]).current_dir(&directory));
     let list = directory.join(concat!("rq-", env!("CARGO_PKG_VERSION"), ".cdx.json"));
-    let list: serde_json::Value = serde_json::from_slice(&fs::read(list).unwrap()).unwrap();
+    let list: Value = serde_json::from_slice(&fs::read(list).unwrap()).unwrap();
     assert!(list["components"].as_array().unwrap().iter().any(|part| part["name"] == "openraft"));
     let file = printed.lines().find(|line| line.ends_with(ending)).expect("it names the file");
     (place, PathBuf::from(file))

@@ -47,7 +47,7 @@ fn end(child: Child) -> (i32, String, String) {
 #[test]
 fn habits_from_other_shells_work_or_are_explained() {
     let nodes = [Node::start()];
-    let script = ".once ~/my rows.csv\nSELECT 7 AS a;\n.import --csv --create '~/my rows.csv' t\nSELECT a FROM t;\n.dump t\n";
+    let script = ".once '~/my rows.csv'\nSELECT 7 AS a;\n.import --csv --create '~/my rows.csv' t\nSELECT a FROM t;\n.dump t\n";
     let (code, printed, said) = rqsh(&nodes, &[], script);
     assert!(
         code == 2 && printed.ends_with("a\n7\n") && said.contains(".dump - t"),
