@@ -166,7 +166,7 @@ async fn serve(
             restoring = restore.map(|restore| tokio::spawn(restore.run(running.node.clone())));
             let (Running { node, config, users, .. }, source) = (&running, discovery.as_ref());
             let forming = cluster::form(node, config, &forming, source, users, &mut signals);
-            supervisor.while_forming(forming).await
+            Box::pin(supervisor.while_forming(forming)).await
         }
         (Err(reason), _) | (_, Err(reason)) => Err(reason),
     }

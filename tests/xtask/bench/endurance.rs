@@ -40,9 +40,9 @@ pub(super) fn measure(bench: &Bench, minutes: u64) -> Result<(), Failure> {
                 let (member, is_killed) =
                     if minute.is_multiple_of(2) { (1, true) } else { (2, false) };
                 if is_killed {
-                    cluster.kill(member)
+                    cluster.kill(member);
                 } else {
-                    cluster.stop(member)
+                    cluster.stop(member);
                 }
                 cluster.launch_again(member);
                 cluster.wait_ready(member);

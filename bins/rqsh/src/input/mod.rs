@@ -113,17 +113,21 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             history::add(&mut editor, history.as_deref(), typed.trim_end());
             typed.clear();
         }
-        let usual = is_vertical.then(|| {
-            std::mem::replace(&mut shell.options.look.mode, crate::output::mode::Mode::Line)
-        });
-        run_items(shell, &items);
-        shell.options.look.mode = usual.unwrap_or(shell.options.look.mode);
+        run_typed(shell, &items, is_vertical);
     }
     // Report a transaction that is still open at the end of the session.
     if let Err(failure) = shell.end_of_input() {
         report(&failure);
     }
     Ok(())
+}
+
+/// Runs what was entered; after `\G`, with a line for each value.
+fn run_typed(shell: &mut Shell, items: &[Item], is_vertical: bool) {
+    let usual = is_vertical
+        .then(|| std::mem::replace(&mut shell.options.look.mode, crate::output::mode::Mode::Line));
+    run_items(shell, items);
+    shell.options.look.mode = usual.unwrap_or(shell.options.look.mode);
 }
 
 /// Tells the editor what the shell knows by now.
