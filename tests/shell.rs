@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use rq_tests::{Node, binaries};
+use rq_tests::{Authority, Node, binaries};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -326,6 +326,64 @@ fn what_a_script_sets_holds_for_what_follows() {
 }
 
 #[test]
+fn an_import_obeys_the_settings_of_the_session() {
+    let node = [Node::start()];
+    let script = "CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1); CREATE TABLE c(p REFERENCES p(id));
+        .once c.csv\nSELECT 1 AS p UNION ALL SELECT 999;\nPRAGMA foreign_keys = ON;\n.import c.csv c";
+    let (code, _, error) = rqsh(&node, &[], script);
+    assert!(code == 3 && error.contains("c.csv:3: FOREIGN KEY"), "{code}: {error}");
+}
+
+#[test]
+fn what_would_leave_a_transaction_or_count_nothing_is_refused() {
+    let node = [Node::start()];
+    let counting = "CREATE TABLE t(a); CREATE TABLE changes(a); INSERT INTO changes(a) VALUES ('changes()');
+        CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT changes(); END;
+        BEGIN; INSERT INTO changes VALUES (2); SELECT last_insert_rowid() AS id; COMMIT;";
+    assert_eq!(rqsh(&node, &[], counting), (0, "id\n2\n".to_owned(), String::new()));
+    let file = ".once l.sql\n.print INSERT INTO t VALUES(1)\n";
+    for (words, script, expected, said) in [
+        (&[][..], "INSERT INTO t VALUES (last_insert_rowid());", 2, "last_insert_rowid() would be 0"),
+        (&[], "BEGIN; INSERT INTO t SELECT Changes ( ); COMMIT;", 2, "changes() would be 0"),
+        (&["-1"], "INSERT INTO t VALUES (1); COMMIT; DELETE FROM nope;", 3, "must not begin or end"),
+        (&["-1"], "ROLLBACK; INSERT INTO t VALUES (1);", 3, "must not begin or end"),
+        (&["-1", "--yes"], &format!("{file}.load l.sql"), 2, "cannot be part of a transaction"),
+        (&[], ".dump - nosuch", 9, "there is no table nosuch"),
+    ] {
+        let (code, printed, error) = rqsh(&node, words, script);
+        assert!(code == expected && printed.is_empty() && error.contains(said), "{script}: {code}: {error}");
+    }
+    assert_eq!(node[0].value("SELECT count(*) FROM t"), 0);
+}
+
+#[test]
+fn csv_takes_a_separator_and_keeps_formulas_as_text_if_asked() {
+    let node = [Node::start()];
+    let row = "SELECT '=1+1', -1.5, 'a;b', '@x';";
+    let script = format!(
+        "{row}\n.defuse on\n{row}\n.separator ;\n{row}\n.separator .\n{row}\n.mode csv\n{row}\n.mode tsv\n{row}"
+    );
+    let expected = "=1+1,-1.5,a;b,@x\n'=1+1,-1.5,a;b,'@x\n'=1+1;-1.5;\"a;b\";'@x\n'=1+1.\"-1.5\".a;b.'@x\n\
+                    '=1+1,-1.5,a;b,'@x\n'=1+1\t-1.5\ta;b\t'@x\n";
+    assert_eq!(rqsh(&node, &["--no-header"], &script), (0, expected.to_owned(), String::new()));
+}
+
+#[test]
+fn a_session_outlives_its_leader_between_two_statements() {
+    let mut nodes = three(&[]);
+    let home = TempDir::new().unwrap();
+    let mut shell = start(&home, &nodes, &["--no-header"]);
+    let mut typed = shell.stdin.take().unwrap();
+    typed.write_all(b"CREATE TABLE t (a); INSERT INTO t VALUES (1) RETURNING a;\n").unwrap();
+    shell.stdout.as_mut().unwrap().read_exact(&mut [0; "1\n".len()]).unwrap();
+    nodes[0].kill();
+    typed.write_all(b"SELECT count(*) FROM t; INSERT INTO t VALUES (2); SELECT sum(a) FROM t;\n").unwrap();
+    drop(typed);
+    let (code, stdout, stderr) = end(shell);
+    assert_eq!((code, stdout.as_str()), (0, "1\n3\n"), "{stderr}");
+}
+
+#[test]
 fn what_is_exported_can_be_imported() {
     let nodes = [Node::start()];
     let script = "CREATE TABLE a (i INTEGER, t TEXT, b BLOB); CREATE TABLE b (i INTEGER, t TEXT, b BLOB);
@@ -410,6 +468,21 @@ fn a_commit_whose_leader_dies_is_done_once_or_not_at_all() {
         code == 0
     });
     assert!(["0\n", "3\n"].contains(&rows.as_str()), "{rows}");
+}
+
+#[test]
+fn a_certificate_is_checked() {
+    let (authority, stranger) = (Authority::create(), Authority::create());
+    authority.issue("server", "localhost");
+    let [certificate, key] = ["server.pem", "server.key"].map(|name| authority.path(name));
+    let flags = ["-http-cert", &certificate, "-http-key", &key];
+    let nodes = [Node::builder().flags(flags).errors_expected().spawn()];
+    let ask = |trusted: &Authority| {
+        rqsh(&nodes, &["--tls=verify-full", "--ca", &trusted.path("ca.pem")], "SELECT 1 AS n")
+    };
+    wait("it does not answer", || ask(&authority) == (0, "n\n1\n".to_owned(), String::new()));
+    let (code, _, error) = ask(&stranger);
+    assert!(code == 5 && error.contains("certificate"), "{code}: {error}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ mod tree;
 
 use std::{ffi::OsString, process::ExitCode, time::Duration};
 
-use rq_client::{Client, TimeLimits};
+use rq_client::{Client, Statement, TimeLimits};
 use rq_terminal::{
     failure::{Exit, Failure},
     profile,
@@ -61,18 +61,20 @@ pub struct Context {
     client: Option<Client>,
     /// The name that the user of such a program must type to confirm running unreviewed SQL.
     production: Option<String>,
+    /// The PRAGMAs that the user of such a program has set. They are sent before each batch of rows.
+    pragmas: Vec<Statement>,
 }
 
 impl Context {
     fn new(common: Common) -> Self {
         let consent = Consent { yes: common.yes, confirm: common.confirm.clone() };
-        Self { common, consent, client: None, production: None }
+        Self { common, consent, client: None, production: None, pragmas: Vec::new() }
     }
 
     /// Gives what commands work with in another program, which has a connection already. `production` is the name of its
     /// profile, if the data there matters.
-    pub fn of_program(common: Common, client: Client, production: Option<String>) -> Self {
-        Self { client: Some(client), production, ..Self::new(common) }
+    pub fn of_program(common: Common, client: Client, production: Option<String>, pragmas: Vec<Statement>) -> Self {
+        Self { client: Some(client), production, pragmas, ..Self::new(common) }
     }
 
     /// Gives a client for the cluster that the flags, the environment or a profile name.

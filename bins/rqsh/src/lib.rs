@@ -132,6 +132,7 @@ fn start(cli: &Cli, mut sources: Vec<Source>, is_rqlite: bool) -> Result<u8, Fai
 
 fn run_sources(shell: &mut Shell, sources: &[Source], is_whole: bool) -> Result<(), Failure> {
     if is_whole {
+        shell.is_one_transaction = true;
         shell.begin()?;
     }
     let mut first = None;
@@ -151,7 +152,7 @@ fn run_sources(shell: &mut Shell, sources: &[Source], is_whole: bool) -> Result<
             break;
         }
     }
-    if is_whole && shell.transaction.is_some() {
+    if is_whole {
         // Roll back if the script exits with a non-zero code.
         if shell.leaving.is_some_and(|code| code > 0) {
             shell.roll_back()

@@ -75,20 +75,26 @@ impl Script {
         items
     }
 
-    /// Takes what was entered at the prompt. There `\g` and `\G` end a statement too; true for `\G`, which asks for a
-    /// line for each value.
-    pub(crate) fn push_typed(&mut self, typed: &str) -> (Vec<Item>, bool) {
-        let mut items: Vec<Item> = typed.split('\n').flat_map(|line| self.push(line)).collect();
-        let last: Vec<_> = tokens(typed.trim_end()).map(|token| token.text).collect();
-        let [.., "\\", letter @ ("g" | "G")] = last[..] else { return (items, false) };
-        if self.is_idle() || self.missing() != ";" {
-            return (items, false);
+    /// Takes what was entered at the prompt. There `\g` and `\G` at the end of a line end a statement too. Each item comes
+    /// with whether `\G` has asked for a line for each value.
+    pub(crate) fn push_typed(&mut self, typed: &str) -> Vec<(Item, bool)> {
+        let mut items = Vec::new();
+        for line in typed.split('\n') {
+            items.extend(self.push(line).into_iter().map(|item| (item, false)));
+            let is_vertical = line.trim_end().ends_with("\\G");
+            if !is_vertical && !line.trim_end().ends_with("\\g") {
+                continue;
+            }
+            // Within a text or a comment the letter is no token of its own.
+            let last = tokens(self.open_text().trim_end()).last();
+            if last.is_some_and(|last| last.is_word("g")) && self.missing() == ";" {
+                items.extend(self.finish().map(|mut item| {
+                    item.text.truncate(item.text.rfind('\\').unwrap_or(item.text.len()));
+                    (item, is_vertical)
+                }));
+            }
         }
-        items.extend(self.finish().map(|mut item| {
-            item.text.truncate(item.text.rfind('\\').unwrap_or(item.text.len()));
-            item
-        }));
-        (items, letter == "G")
+        items
     }
 
     /// Takes a line of SQL.
@@ -223,22 +229,21 @@ mod tests {
 
     #[test]
     fn a_backslash_and_g_end_a_statement_but_no_text_or_comment() {
-        for (lines, expected, is_vertical) in [
-            (["SELECT", "1\\G "], Some("SELECT\n1"), true),
-            (["SELECT 1", "\\G"], Some("SELECT 1"), true),
-            (["", "SELECT 1\\g"], Some("SELECT 1"), false),
-            (["SELECT 'a", "b\\G"], None, false),
-            (["", "SELECT 1 -- \\G"], None, false),
+        for (lines, expected) in [
+            (["SELECT", "1\\G "], vec![("SELECT\n1", true)]),
+            (["SELECT 1", "\\G"], vec![("SELECT 1", true)]),
+            (["", "SELECT 1\\G\nSELECT 2\\g"], vec![("SELECT 1", true), ("SELECT 2", false)]),
+            (["", ".watch --count 2 SELECT 1\\G"], vec![(".watch --count 2 SELECT 1", true)]),
+            (["SELECT 'a", "b\\G"], vec![]),
+            (["", "SELECT 1 -- \\G"], vec![]),
         ] {
             let mut script = Script::new(false);
-            let [_, (items, found)] = lines.map(|line| {
+            let [_, items] = lines.map(|line| {
                 assert_eq!(script.misplaced_command(line), None);
                 script.push_typed(line)
             });
-            assert_eq!(
-                (items.first().map(|item| item.text.trim()), found),
-                (expected, is_vertical)
-            );
+            let found = items.iter().map(|(item, is_vertical)| (item.text.trim(), *is_vertical));
+            assert_eq!(found.collect::<Vec<_>>(), expected);
         }
     }
 

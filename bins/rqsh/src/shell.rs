@@ -91,6 +91,8 @@ pub(crate) struct Shell {
     pub(crate) transaction: Option<Transaction>,
     /// Settings that hold for later statements, by their names. Each request has a connection of its own, so they go along.
     pub(crate) settings: BTreeMap<&'static str, Statement>,
+    /// Whether `--transaction` has opened the transaction, which then ends only with the script.
+    pub(crate) is_one_transaction: bool,
     /// The last result.
     pub(crate) kept: Option<Kept>,
     /// The cached schema.
@@ -145,6 +147,7 @@ impl Shell {
             parameters: Parameters::new(),
             transaction: None,
             settings: BTreeMap::new(),
+            is_one_transaction: false,
             kept: None,
             schema: SharedSchema::default(),
             log: None,

@@ -79,6 +79,24 @@ pub(crate) fn makes_temporary(sql: &str) -> bool {
         && words.next().is_some_and(|word| word.is_word("temp") || word.is_word("temporary"))
 }
 
+/// Names the function by which a statement asks what earlier statements of its request did. A definition only mentions it.
+pub(crate) fn counter(sql: &str) -> Option<&'static str> {
+    if changes_schema(sql) {
+        return None;
+    }
+    // The two tokens before this one.
+    let mut before = [None, None];
+    tokens(sql).filter(Token::is_significant).find_map(|token| {
+        let [name, open] = before;
+        before = [open, Some(token)];
+        let (name, open): (Token<'_>, Token<'_>) = (name?, open?);
+        let is_call = open.text == "(" && token.text == ")";
+        ["last_insert_rowid", "changes", "total_changes"]
+            .into_iter()
+            .find(|counter| is_call && name.is_word(counter))
+    })
+}
+
 /// Whether the statement can be prefixed with EXPLAIN.
 pub(crate) fn has_plan(sql: &str) -> bool {
     let is_pragma = first_keyword(sql).is_some_and(|first| first.eq_ignore_ascii_case("pragma"));

@@ -48,6 +48,11 @@ impl Shell {
     pub(crate) fn run_statement(&mut self, text: &str) -> Result<(), Failure> {
         match kind(text) {
             Kind::Empty => return Ok(()),
+            Kind::Begin | Kind::Commit | Kind::Rollback if self.is_one_transaction => {
+                let message = "--transaction makes one transaction of the whole script, which must not begin or end one \
+                               itself; nothing was done";
+                return Err(Failure::new(Exit::Sql, message));
+            }
             Kind::Begin => return self.begin(),
             Kind::Commit => return self.commit(),
             Kind::Rollback => return self.roll_back(),
@@ -57,6 +62,17 @@ impl Shell {
                 return Err(Failure::new(Exit::Usage, message));
             }
             _ => {}
+        }
+        let is_first = self.transaction.as_ref().is_none_or(|open| open.statements.is_empty());
+        if is_first
+            && !self.is_rqlite
+            && let Some(counter) = sql::counter(text)
+        {
+            let message = format!(
+                "{counter}() would be 0, because it counts within one request: put BEGIN before the write that it asks \
+                 about and COMMIT after this statement, or use RETURNING"
+            );
+            return Err(Failure::new(Exit::Usage, message));
         }
         let statement = parameters::bind(text, &self.parameters)?;
         self.ask_before(text)?;

@@ -28,6 +28,7 @@ mod version;
 mod void;
 mod vote;
 
+pub use backup::find_tables;
 pub use manual::PAGES;
 pub use runbook::RUNBOOKS;
 

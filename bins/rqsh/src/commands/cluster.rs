@@ -47,7 +47,8 @@ pub(super) fn run(
         ..cli.common
     };
     let production = shell.access.production().map(str::to_owned);
-    let context = Context::of_program(common, shell.connection.client().aside(), production);
+    let pragmas = shell.settings.values().cloned().collect();
+    let context = Context::of_program(common, shell.connection.client().aside(), production, pragmas);
     // From here on Ctrl-C no longer ends the program by itself, since such commands may listen to it.
     shell.connection.catch_interrupts();
     let minds_interrupts = matches!(&command, Command::Load(load) if load.table.is_some());
@@ -130,6 +131,7 @@ fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
     let params =
         Params { backup_format: BackupFormat::Sql, tables: tables.to_vec(), ..Params::default() };
     let client = shell.connection.client().with_total_limit(None);
+    shell.connection.wait(rqctl::commands::find_tables(&client, tables))?;
     let mut copy = shell.connection.wait(client.backup(&params))?;
     let mut text = Vec::new();
     while let Some(piece) = shell.connection.wait(copy.chunk())? {

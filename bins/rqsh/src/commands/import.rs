@@ -2,14 +2,11 @@
 
 use rq_terminal::failure::Failure;
 
-use super::{arguments::Arguments, cluster, unfit};
+use super::{arguments::Arguments, cluster};
 use crate::shell::Shell;
 
 /// `.import`. As in the shell of SQLite, the kind of the file may be said by `--csv` and `--tsv`.
 pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    if shell.transaction.is_some() {
-        return Err(unfit("a transaction is open; COMMIT or ROLLBACK ends it"));
-    }
     let (kinds, mut words): (Vec<_>, Vec<_>) = arguments
         .words
         .iter()

@@ -24,9 +24,11 @@ use self::{
 };
 use crate::{mistake::nearest, rqlite, shell::Shell};
 
-/// The commands that change the database or the cluster.
-const CHANGING: [&str; 8] =
-    ["import", "restore", "load", "boot", "remove", "stepdown", "snapshot", "reap"];
+/// The commands that change the database.
+const LOADING: [&str; 4] = ["import", "restore", "load", "boot"];
+
+/// The commands that change the cluster.
+const OPERATING: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];
 
 /// Commands of other shells, and what does the same here.
 const HABITS: [(&str, &str); 11] = [
@@ -52,6 +54,13 @@ pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
     // `\echo` prints text, as in psql; `.echo` is a switch, as in sqlite3.
     let is_print = name == "\\echo" && !matches!(rest.trim(), "on" | "off");
     let command = find(if is_print { "print" } else { name })?;
+    let loads = LOADING.contains(&command.name);
+    if loads && shell.transaction.is_some() {
+        return Err(unfit(&format!(
+            ".{} cannot be part of a transaction; COMMIT or ROLLBACK ends the one that is open",
+            command.name
+        )));
+    }
     if shell.is_rqlite
         && !shell.is_interactive
         && let Some(done) = rqlite::run(shell, command.name, rest.trim())
@@ -59,7 +68,7 @@ pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
         return done;
     }
     let arguments = Arguments::parse(command, name, rest.trim())?;
-    if shell.options.is_read_only && CHANGING.contains(&command.name) {
+    if shell.options.is_read_only && (loads || OPERATING.contains(&command.name)) {
         return Err(unfit("this shell only reads (--read-only)"));
     }
     match command.run {

@@ -1,6 +1,7 @@
 //! The commands that run something: scripts, one statement in another way; and those about the session itself.
 
 use std::{
+    collections::HashMap,
     io::{self, Seek as _, Write as _},
     path::Path,
     process::Command,
@@ -152,24 +153,41 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
         ["edit"] => {
             let before = statements.clone();
             let Some(text) = edited(&lines(&before))? else { return Ok(()) };
-            let mut changed = Vec::new();
-            for piece in split::statements(&text).filter(|piece| !piece.is_empty) {
-                let text = piece.text.trim();
-                // Unchanged statements keep their bound values and need no new confirmation.
-                if let Some(earlier) =
-                    before.iter().find(|earlier| bare(&earlier.sql) == bare(text))
-                {
-                    changed.push(earlier.clone());
-                } else {
-                    shell.ask_before(text)?;
-                    changed.push(bind(text, &shell.parameters)?);
-                }
-            }
-            shell.transaction.get_or_insert_default().statements = changed;
+            shell.transaction.get_or_insert_default().statements = rebind(shell, &before, &text)?;
             Ok(())
         }
         _ => Err(arguments.wrong("these arguments are not understood")),
     }
+}
+
+/// Makes statements of an edited text. Unchanged ones keep their bound values and need no new confirmation.
+fn rebind(shell: &Shell, before: &[Statement], edited: &str) -> Result<Vec<Statement>, Failure> {
+    let mut by_text: HashMap<&str, (Vec<&Statement>, usize)> = HashMap::new();
+    for statement in before {
+        by_text.entry(bare(&statement.sql)).or_default().0.push(statement);
+    }
+    let mut statements = Vec::new();
+    for piece in split::statements(edited).filter(|piece| !piece.is_empty) {
+        let text = piece.text.trim();
+        if let Some((earlier, used)) = by_text.get_mut(bare(text)) {
+            statements.push(earlier[*used % earlier.len()].clone());
+            *used += 1;
+        } else {
+            shell.ask_before(text)?;
+            statements.push(bind(text, &shell.parameters)?);
+        }
+    }
+    for (text, (earlier, used)) in by_text {
+        let differ = earlier.iter().any(|one| one.parameters != earlier[0].parameters);
+        if differ && used != 0 && used != earlier.len() {
+            return Err(unfit(&format!(
+                "{text} was collected {} times with different values, and the editor does not show which is which: \
+                 remove one with .tx drop, or type another. Nothing was changed",
+                earlier.len()
+            )));
+        }
+    }
+    Ok(statements)
 }
 
 /// Joins statements, with a `;` after each.

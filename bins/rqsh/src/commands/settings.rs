@@ -55,6 +55,10 @@ pub(super) fn mode(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
         }
         shell.options.look.table.clone_from(table);
     }
+    // As in sqlite3: a separator that was meant for lists must not get into CSV.
+    if mode == Mode::Csv {
+        shell.options.look.separator = None;
+    }
     shell.options.look.mode = mode;
     shell.options.is_mode_chosen = true;
     Ok(())
@@ -74,7 +78,7 @@ pub(super) fn nullvalue(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
 /// `.separator`.
 pub(super) fn separator(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     let text = arguments.one()?.ok_or_else(|| arguments.wrong("the text is missing"))?;
-    shell.options.look.separator = text.replace("\\t", "\t").replace("\\n", "\n");
+    shell.options.look.separator = Some(text.replace("\\t", "\t").replace("\\n", "\n"));
     Ok(())
 }
 
@@ -344,7 +348,7 @@ pub(super) fn show(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
         ("pager", options.pager.clone().unwrap_or_else(|| "off".to_owned())),
         ("prompt", options.prompt.clone()),
         ("read-only", on_off(options.is_read_only).to_owned()),
-        ("separator", look.separator.escape_default().to_string()),
+        ("separator", look.separator().escape_default().to_string()),
         ("timer", on_off(options.timer != Timer::Off).to_owned()),
         ("wrap", on_off(look.wraps).to_owned()),
     ];

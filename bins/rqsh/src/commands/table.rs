@@ -119,7 +119,7 @@ commands! {
     "expanded" or "x" ("[on | off]") SWITCH, Run::Here(settings::expanded), "Show each value on a line of its own, or tables again";
     "headers" or "header" or "t" ("[on | off]") SWITCH, Run::Here(settings::headers), "Print the names of columns";
     "nullvalue" ("[TEXT]") Takes::Nothing, Run::Here(settings::nullvalue), "Choose what stands for NULL; without a text each form has its own";
-    "separator" ("TEXT") Takes::Nothing, Run::Here(settings::separator), "Choose what stands between values in mode list";
+    "separator" ("TEXT") Takes::Nothing, Run::Here(settings::separator), "Choose what stands between values in the modes list and csv";
     "wrap" ("[on | off]") SWITCH, Run::Here(settings::wrap), "Spread values that are too wide for the terminal over several lines instead of cutting them";
     "maxrows" ("[NUMBER | off]") Takes::Nothing, Run::Here(settings::maxrows), "Show that many rows of a result on a terminal at most; .last shows all";
     "defuse" ("[on | off]") SWITCH, Run::Here(settings::defuse), "Put a quote before values of csv and tsv that a spreadsheet would run as formulas";

@@ -98,7 +98,7 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                 typed.clear();
                 script = Script::new(shell.is_rqlite);
                 let edit = Item { kind: ItemKind::Command, text: ".edit".to_owned(), line: 1 };
-                run_items(shell, &[edit]);
+                run_items(shell, &[(edit, false)]);
                 continue;
             }
             shell.say(&format!(
@@ -106,14 +106,14 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             ));
             continue;
         }
-        let (items, is_vertical) = script.push_typed(&line);
+        let items = script.push_typed(&line);
         typed.push_str(&line);
         typed.push('\n');
         if script.is_idle() {
             history::add(&mut editor, history.as_deref(), typed.trim_end());
             typed.clear();
         }
-        run_typed(shell, &items, is_vertical);
+        run_items(shell, &items);
     }
     // Report a transaction that is still open at the end of the session.
     if let Err(failure) = shell.end_of_input() {
@@ -123,11 +123,12 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
 }
 
 /// Runs what was entered; after `\G`, with a line for each value.
-fn run_typed(shell: &mut Shell, items: &[Item], is_vertical: bool) {
+fn run_typed(shell: &mut Shell, item: &Item, is_vertical: bool) -> Result<(), Failure> {
     let usual = is_vertical
         .then(|| std::mem::replace(&mut shell.options.look.mode, crate::output::mode::Mode::Line));
-    run_items(shell, items);
+    let done = shell.run(item);
     shell.options.look.mode = usual.unwrap_or(shell.options.look.mode);
+    done
 }
 
 /// Tells the editor what the shell knows by now.
@@ -213,10 +214,10 @@ fn open(shell: &Shell, is_editor_wanted: &Arc<AtomicBool>) -> rustyline::Result<
     Ok(editor)
 }
 
-fn run_items(shell: &mut Shell, items: &[Item]) {
-    for (index, item) in items.iter().enumerate() {
+fn run_items(shell: &mut Shell, items: &[(Item, bool)]) {
+    for (index, (item, is_vertical)) in items.iter().enumerate() {
         shell.connection.forget_interrupt();
-        let done = shell.run(item);
+        let done = run_typed(shell, item, *is_vertical);
         if let Err(failure) = &done {
             report(failure);
         }

@@ -83,8 +83,8 @@ pub(crate) struct Look {
     pub(crate) null: Option<String>,
     /// Whether the names of columns are printed, in forms where they can be missing.
     pub(crate) has_header: bool,
-    /// The value separator in `list` mode.
-    pub(crate) separator: String,
+    /// The value separator in the modes `list` and `csv`, if it is not their usual one.
+    pub(crate) separator: Option<String>,
     /// The table that `insert` names.
     pub(crate) table: String,
     /// Whether values that are too wide for a terminal go over several lines instead of being cut.
@@ -102,11 +102,16 @@ impl Look {
             mode,
             null: None,
             has_header: true,
-            separator: "|".to_owned(),
+            separator: None,
             table: "table".to_owned(),
             wraps: false,
             is_defused: false,
             rows_max: None,
         }
+    }
+
+    /// What stands between two values in the modes `list` and `csv`.
+    pub(crate) fn separator(&self) -> &str {
+        self.separator.as_deref().unwrap_or(if self.mode == Mode::Csv { "," } else { "|" })
     }
 }

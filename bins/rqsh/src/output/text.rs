@@ -53,16 +53,16 @@ impl Text {
 
     /// Adds a field of CSV. An empty one is NULL, so that an empty text needs quotes.
     fn csv(&self, line: &mut Vec<u8>, cell: &Cell) {
-        let null = self.null("");
-        let Cell::Text(text) = cell else {
-            return match cell {
-                Cell::Null => line.extend_from_slice(null.as_bytes()),
-                other => push_plain(line, other),
-            };
+        let (null, chosen) = (self.null(""), self.look.separator.as_deref());
+        let text = match cell {
+            Cell::Null => return line.extend_from_slice(null.as_bytes()),
+            Cell::Text(text) => self.defused(text),
+            other if chosen.is_none() => return push_plain(line, other),
+            other => plain(other),
         };
-        let text = self.defused(text);
         let has_sign = text.bytes().any(|byte| matches!(byte, b',' | b'"' | b'\n' | b'\r'));
         let is_quoted = has_sign
+            || chosen.is_some_and(|separator| text.contains(separator))
             || text == null
             || text.starts_with(char::is_whitespace)
             || text.ends_with(char::is_whitespace);
@@ -151,9 +151,9 @@ impl Text {
                 self.object(line, row);
                 return line.push(b'\n');
             }
-            Mode::Csv => return self.join(line, row, ",", Self::csv),
+            Mode::Csv => return self.join(line, row, self.look.separator(), Self::csv),
             Mode::Tsv => return self.join(line, row, "\t", Self::tsv),
-            Mode::List => return self.join(line, row, &self.look.separator, Self::list),
+            Mode::List => return self.join(line, row, self.look.separator(), Self::list),
             Mode::Line if is_first => self.line(row),
             Mode::Line => format!("\n{}", self.line(row)),
             Mode::Insert => {

@@ -121,6 +121,35 @@ fn what_is_collected_can_be_changed_and_kept() {
 }
 
 #[test]
+fn equal_statements_keep_their_own_values_through_an_editor() {
+    let collect = "BEGIN;\n.param set a 1\nDELETE FROM t WHERE :a;\n.param set a 2\nDELETE FROM t WHERE :a;\n.tx edit\nCOMMIT;\n";
+    let edit = |editor: &str| {
+        let (home, node) = (home(), node());
+        let mut program = program(home.path(), &[&node.address, "-c", collect]);
+        (program.env("VISUAL", editor).output().unwrap().status.code(), sent(&node))
+    };
+    let body = r#"[["DELETE FROM t WHERE :a;",{"a":1}],["DELETE FROM t WHERE :a;",{"a":2}],"DELETE FROM u;"]"#;
+    let sent = vec![("POST /db/execute".to_owned(), body.to_owned())];
+    assert_eq!(edit("sed -i '$a DELETE FROM u;'"), (Some(0), sent));
+    assert_eq!(edit("sed -i 1d"), (Some(2), vec![]));
+}
+
+#[test]
+fn the_keys_of_vi_can_be_chosen() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(".keys vi\r.print re'ad'y\r");
+    terminal.expect("ready\r\n");
+    terminal.expect("weak> ");
+    // Escape, to the first letter, delete it.
+    terminal.type_keys("X.print v'i'\x1b0x\r");
+    terminal.expect("vi\r\n");
+    terminal.type_keys(".exit\r");
+    assert_eq!(terminal.end(), Some(0));
+}
+
+#[test]
 fn who_is_connected_to_whom_is_shown() {
     let (home, node) = (home(), Server::start(talkative));
     let words = [&node.address, "-u", "eve", "--password-command", "echo a:b c", "-c", ".conninfo"];

@@ -1,4 +1,4 @@
-//! What is wrong with the shell of rqlite, each with a test that it is not so here. Of its tools' defects D1 to D22 these are
+//! What is wrong with the shell of rqlite, each with a test that it is not so here. Of its tools' defects D1 to D23 these are
 //! tested elsewhere:
 //!
 //! - D1, exit status 0 for failures: `exit_codes_tell_failures_apart`, here and in rqctl.
@@ -13,6 +13,7 @@
 //! - D17, who may only read: `who_only_reads_needs_no_other_permission`.
 //! - D18, columns in another order, NULL like a text: `each_form_keeps_values_apart`, `many_columns_stay_in_their_order`.
 //! - D21, large copies cut off after 30 s: `an_answer_that_never_ends_is_bounded_as_a_whole` in rq-client.
+//! - D23, a benchmark without percentiles: `a_stall_is_seen_by_every_request_that_was_due_in_it` in rqctl.
 
 use std::{
     fs,

@@ -220,8 +220,11 @@ async fn attempt(
     Ok(Ended { time, bytes: finding.bytes, path })
 }
 
-/// Servers pass over tables that they do not have.
-async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failure> {
+/// Checks that the tables of a dump exist: servers pass over those that they do not have.
+///
+/// # Errors
+/// One is missing.
+pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failure> {
     if wanted.is_empty() {
         return Ok(());
     }

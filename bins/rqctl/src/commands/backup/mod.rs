@@ -9,6 +9,7 @@ mod prune;
 #[cfg(feature = "examine")]
 mod verify;
 
+pub use create::find_tables;
 use rq_terminal::failure::Failure;
 
 use crate::{Context, cli::Backup};

@@ -18,7 +18,7 @@ use std::{
     pin::pin,
 };
 
-use rq_client::Client;
+use rq_client::{Client, Statement};
 use rq_rows::{Form, Told, Wrong};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -43,6 +43,8 @@ pub(super) struct Job {
     name: String,
     form: Form,
     rows: cli::Rows,
+    /// Sent before each batch.
+    pragmas: Vec<Statement>,
     is_quiet: bool,
     progress: Shown,
 }
@@ -130,7 +132,7 @@ async fn prepare(
     let table = Table::find(client, table).await?;
     let form = form(path, &mut file, rows).map_err(|wrong| failure(&name, &wrong))?;
     let (is_quiet, progress) = (context.common.quiet, context.progress());
-    let job = Job { name, form, rows: rows.clone(), is_quiet, progress };
+    let job = Job { name, form, rows: rows.clone(), pragmas: context.pragmas.clone(), is_quiet, progress };
     let checked = spool::in_thread(move |is_wanted| {
         let checked = check::check(&job, &file, table, is_wanted)?;
         file.rewind().map_err(|error| failure(&job.name, &unreadable(&error)))?;

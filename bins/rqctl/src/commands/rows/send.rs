@@ -161,7 +161,7 @@ impl<'a> Sender<'a> {
     }
 
     /// Sends a batch: all of it or nothing, or all that is not refused if the rest has a place.
-    async fn send(&mut self, batch: Batch, stop: &mut Stop<'_>) -> Result<(), Failure> {
+    async fn send(&mut self, mut batch: Batch, stop: &mut Stop<'_>) -> Result<(), Failure> {
         let lines = batch
             .rows
             .first()
@@ -170,9 +170,10 @@ impl<'a> Sender<'a> {
         let results = if batch.statements.is_empty() {
             Vec::new()
         } else {
+            batch.statements.splice(..0, self.job.pragmas.iter().cloned());
             self.execute(&batch.statements, lines, stop).await?.results
         };
-        let mut results = results.into_iter();
+        let mut results = results.into_iter().skip(self.job.pragmas.len());
         let (mut done, mut unwritten) = (0, None);
         for Outgoing { line, text, refusal } in batch.rows {
             let place = format!("{}:{line}", self.job.name);
