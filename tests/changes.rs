@@ -98,8 +98,9 @@ fn what_is_missing_is_said() {
     let node = Node::start();
     node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (0)"]"#);
     let mut lines = Lines::follow(node.http_addr(), "?since=0", LINES);
-    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    // It is said without a further write.
     let gap = lines.told();
+    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
     assert_eq!(gap["gap"], "older changes are not kept", "{gap}");
     let next = lines.told();
     assert_eq!(rows(&next), ["INSERT \"t\" null>1"]);
@@ -214,6 +215,40 @@ fn all_changes_are_delivered_although_leaders_die_and_the_endpoint_refuses() {
             message["payload"].as_array().unwrap().iter().map(|e| e["index"].as_u64()).collect();
         assert!(indexes.is_sorted() && indexes[0] > Some(0), "{message}");
     }
+}
+
+#[test]
+fn a_leader_that_was_sent_the_database_fetches_what_is_undelivered() {
+    let (address, _) = rq_tests::free_addresses();
+    let folder = TempDir::new().unwrap();
+    let config = folder.path().join("cdc.json");
+    let keys = json!({ "endpoint": format!("http://{address}/"), "transmit_min_backoff": "50ms", "max_batch_size": 3 });
+    fs::write(&config, keys.to_string()).unwrap();
+    let builder = Node::builder().flags(["-cdc-config", config.to_str().unwrap()]);
+    let first = builder.clone().flags(["-node-id=first"]).start();
+    let insert = |number| first.execute(&json!([format!("INSERT INTO t VALUES ({number})")]).to_string());
+    first.execute(r#"["CREATE TABLE t (a)"]"#);
+    (0..8).for_each(|number| drop(insert(number)));
+    assert_eq!(first.post("/snapshot?trailing_logs=1", "").status, 200);
+    let second = builder.flags(["-node-id=second", "-join", first.raft_addr()]).start();
+    insert(8);
+    let has = |node: &Node, line: &str| node.get("/metrics").text().contains(&format!("\n{line}\n"));
+    wait("it does not learn where to begin", || second.directory().join("changes/delivered").exists());
+    wait("it does not lead", || {
+        first.post("/leader?wait", r#"{"id":"second"}"#);
+        has(&second, "rq_leader 1")
+    });
+    wait("changes wait on a node that does not lead", || has(&first, "rq_changes_waiting 0"));
+    let received = Arc::new(Mutex::new(Vec::new()));
+    endpoint_at(&address, &received);
+    let arrived = || {
+        let received = received.lock().unwrap();
+        let entries = received.iter().flat_map(|message: &Value| message["payload"].as_array().unwrap());
+        entries.map(|entry| entry["events"][0]["after"]["a"].as_i64().unwrap()).collect::<Vec<_>>()
+    };
+    wait("the last change is missing", || arrived().contains(&8));
+    assert_eq!(arrived(), (0..9).collect::<Vec<_>>());
+    assert!(has(&second, "rq_changes_gaps_total 0"));
 }
 
 #[test]

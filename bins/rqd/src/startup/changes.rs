@@ -10,8 +10,9 @@ use std::{
 };
 
 use rq_http::{NodeSlot, ServiceShown};
-use rq_node::{Follower, Node, Recorded, Start};
+use rq_node::{Follower, Node, Recorded, Start, Wanted};
 use rq_push::{Batch, Config as PushConfig, Sender, Sent};
+use rq_security::{Credentials, Users};
 use serde_json::json;
 use tokio::runtime::Handle;
 
@@ -20,7 +21,7 @@ use crate::config::Config;
 /// How often to check for a change of leader or a shutdown.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// How long the leader may take to say what it has delivered.
+/// How long another member may take to answer.
 const ANSWER_TIME: Duration = Duration::from_secs(5);
 
 /// Reads the configuration, if there is one.
@@ -45,7 +46,7 @@ impl Running {
     ///
     /// # Errors
     /// A sentence that says what is wrong with the certificates.
-    pub(super) fn start(push: PushConfig, node: &Node, slot: &NodeSlot) -> Result<Self, String> {
+    pub(super) fn start(push: PushConfig, config: &Config, users: &Users, node: &Node, slot: &NodeSlot) -> Result<Self, String> {
         for key in &push.unknown {
             tracing::warn!(
                 component = "cdc-service",
@@ -67,6 +68,8 @@ impl Running {
             node: node.clone(),
             sender,
             is_stopping: Arc::clone(&is_stopping),
+            // Whatever is wrong with them is reported when the node joins.
+            credentials: super::cluster::credentials(&config.cluster.join_as, users).unwrap_or_default(),
             runtime: Handle::current(),
             waiting,
         };
@@ -117,6 +120,8 @@ struct Push {
     node: Node,
     sender: Arc<Sender>,
     is_stopping: Arc<AtomicBool>,
+    /// Presented to other members when they are asked for changes.
+    credentials: Option<Credentials>,
     runtime: Handle,
     /// Entries that were read and are not delivered.
     waiting: Arc<AtomicU64>,
@@ -130,7 +135,7 @@ impl Push {
                 self.lead();
                 continue;
             }
-            if asked.elapsed() >= self.sender.config().mark_interval {
+            if asked.elapsed() >= self.sender.config().mark_interval || self.node.changes_delivered().is_none() {
                 asked = Instant::now();
                 self.runtime.block_on(self.node.learn_changes_delivered(ANSWER_TIME));
             }
@@ -144,24 +149,28 @@ impl Push {
 
     /// Sends what was not delivered, and then what happens, as long as this node leads.
     fn lead(&self) {
-        let start = self.node.changes_delivered().map_or(Start::Oldest, Start::After);
-        let mut follower = self.node.follow_changes(start);
+        let mut delivered = self.node.changes_delivered().unwrap_or_else(|| self.node.changes_begin());
+        // The next leader must know where to begin even if nothing was delivered yet.
+        self.node.note_changes_delivered(delivered);
+        let mut follower = self.node.follow_changes(Start::After(delivered));
         while self.is_wanted() {
-            let Some((batch, last)) = self.gather(&mut follower) else { continue };
+            let Some((batch, last)) = self.gather(&mut follower, delivered) else { continue };
             self.waiting.store(batch.entries() as u64, Ordering::Relaxed);
             let is_empty = batch.entries() == 0;
             let sending = self.sender.send(batch, || self.is_wanted());
-            if !is_empty && self.runtime.block_on(sending) == Sent::Interrupted {
+            let is_interrupted = !is_empty && self.runtime.block_on(sending) == Sent::Interrupted;
+            self.waiting.store(0, Ordering::Relaxed);
+            if is_interrupted {
                 return;
             }
-            self.waiting.store(0, Ordering::Relaxed);
+            delivered = last;
             self.node.note_changes_delivered(last);
         }
     }
 
     /// Waits for changes, and then for more that fit into the same message. Also returns the last entry in it; `None` if
     /// nothing has happened.
-    fn gather(&self, follower: &mut Follower) -> Option<(Batch, u64)> {
+    fn gather(&self, follower: &mut Follower, delivered: u64) -> Option<(Batch, u64)> {
         let config = self.sender.config();
         let (mut batch, mut last, mut deadline) = (Batch::default(), None, None);
         while batch.entries() < config.batch_entries_max && !batch.is_large() {
@@ -174,12 +183,11 @@ impl Push {
                     last = Some(index);
                 }
                 Ok(Some(Recorded::Gap { index, reason })) => {
-                    self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
-                    tracing::error!(
-                        component = "cdc-service",
-                        "changes are missing up to entry {index}, and cannot be sent: {reason}"
-                    );
-                    last = Some(index);
+                    let reached = self.close_gap(&mut batch, last.unwrap_or(delivered), index, &reason);
+                    if reached < index {
+                        *follower = self.node.follow_changes(Start::After(reached));
+                    }
+                    last = Some(reached);
                 }
                 Ok(None) => break,
                 Err(error) => {
@@ -196,5 +204,27 @@ impl Push {
             deadline.get_or_insert_with(|| Instant::now() + config.batch_time_max);
         }
         last.map(|last| (batch, last))
+    }
+
+    /// Adds what another member has of the changes that this node lacks, or reports them as missing. Returns the last entry
+    /// that is dealt with.
+    fn close_gap(&self, batch: &mut Batch, after: u64, upto: u64, reason: &str) -> u64 {
+        let most = (self.sender.config().batch_entries_max - batch.entries()) as u64;
+        let wanted = Wanted { after, upto, most };
+        let asking = self.node.changes_of_members(wanted, self.credentials.as_ref(), ANSWER_TIME);
+        let Some((entries, reached)) = self.runtime.block_on(asking) else {
+            self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
+            tracing::error!(
+                component = "cdc-service",
+                "changes are missing up to entry {upto}, and cannot be sent: {reason}"
+            );
+            return upto;
+        };
+        for entry in entries {
+            if let Recorded::Entry { index, clock_ms, changes } = entry {
+                self.sender.add(batch, index, clock_ms, changes);
+            }
+        }
+        reached
     }
 }

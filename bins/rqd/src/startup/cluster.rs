@@ -202,7 +202,7 @@ fn formation(
 ///
 /// # Errors
 /// The password cannot be known, or not be read.
-fn credentials(join_as: &JoinAs, users: &Users) -> Result<Option<Credentials>, String> {
+pub(super) fn credentials(join_as: &JoinAs, users: &Users) -> Result<Option<Credentials>, String> {
     let Some(username) = &join_as.username else { return Ok(None) };
     if let Some(path) = &join_as.password_file {
         let password = read_password(path)?;

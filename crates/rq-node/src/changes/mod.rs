@@ -7,6 +7,7 @@
 //! Where changes are missing, followers get a [`Recorded::Gap`]: if nothing was recorded for a while, if the database was
 //! replaced as a whole, or if the oldest records had to be removed.
 
+pub(crate) mod excerpt;
 mod record;
 mod store;
 
@@ -35,6 +36,9 @@ const DELIVERED: &str = "delivered";
 
 /// Says, beside the records, whether all entries up to the end were recorded.
 const NOTE: &str = "whole";
+
+/// The reason of a gap before the oldest record.
+const NOT_KEPT: &str = "older changes are not kept";
 
 /// The changes of rows on this node.
 #[derive(Debug)]
@@ -159,6 +163,11 @@ impl Changes {
         lock(&self.state).delivered
     }
 
+    /// The entry after which the records begin; `None` if there are none.
+    pub(crate) fn begin_of_records(&self) -> Option<u64> {
+        lock(&self.state).store.as_ref()?.begin()
+    }
+
     /// Notes that changes were delivered up to an entry. After a power cut an earlier one may be known: then some are
     /// delivered twice.
     pub(crate) fn note_delivered(&self, index: u64) {
@@ -209,8 +218,10 @@ impl Changes {
                 state.recorded.or(has_history.then_some(applied))
             }
         };
+        let is_behind = matches!(start, Start::After(_)) && state.recorded.is_none();
         drop(state);
         Follower {
+            unrecorded: is_behind.then_some(applied),
             changes: Arc::clone(self),
             after,
             place: None,
@@ -368,6 +379,9 @@ pub struct Follower {
     changes: Arc<Changes>,
     /// The last entry that was told; `None` to begin with the first that is recorded.
     after: Option<u64>,
+    /// The last entry applied before this follower came, if the node was not recording then. The gap up to it is stored only
+    /// with the next entry, which may never come.
+    unrecorded: Option<u64>,
     place: Option<Place>,
     view: View,
     /// How much news there was when `view` was made.
@@ -415,15 +429,21 @@ impl Follower {
                     if wanted.is_none() {
                         continue;
                     }
-                    let reason = "older changes are not kept".to_owned();
-                    Recorded::Gap { index, reason }
+                    Recorded::Gap { index, reason: NOT_KEPT.to_owned() }
                 }
                 Found::Damaged(index) => {
                     self.after = Some(index);
                     let reason = "changes were lost on this node's disk".to_owned();
                     Recorded::Gap { index, reason }
                 }
-                Found::End => return Ok(None),
+                Found::End => {
+                    let unrecorded = self.unrecorded.take_if(|_| self.seen.is_some());
+                    let Some(index) = unrecorded.filter(|index| Some(*index) > self.after) else {
+                        return Ok(None);
+                    };
+                    self.after = Some(index);
+                    Recorded::Gap { index, reason: NOT_KEPT.to_owned() }
+                }
             };
             return Ok(Some(told));
         }
@@ -518,6 +538,28 @@ mod tests {
             apply(&changes, applied + 1);
             let expected = if applied == 1 { vec![2] } else { vec![2, -5, 6] };
             assert_eq!(read(&mut follower), expected);
+        }
+    }
+
+    #[test]
+    fn an_excerpt_ends_at_a_gap_and_where_it_is_told_to() {
+        let directory = TempDir::new().unwrap();
+        let changes = open(&directory, 3);
+        let _follower = changes.follow(Start::Now, 3);
+        (4..=6).for_each(|index| apply(&changes, index));
+        changes.replaced(9);
+        apply(&changes, 10);
+        changes.committed(EntryId { term: 1, index: 11 });
+        for ([after, upto, most], expected) in [
+            ([2, 20, 9], (0, 2)),
+            ([3, 20, 9], (3, 6)),
+            ([3, 5, 9], (2, 5)),
+            ([3, 20, 1], (1, 4)),
+            ([6, 20, 9], (0, 6)),
+            ([9, 20, 9], (1, 11)),
+        ] {
+            let found = changes.excerpt(excerpt::Wanted { after, upto, most }).unwrap();
+            assert_eq!((found.entries().unwrap().len(), found.reaches), expected, "after {after}");
         }
     }
 

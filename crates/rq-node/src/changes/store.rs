@@ -114,6 +114,11 @@ impl Store {
         self.segments.is_empty()
     }
 
+    /// The entry after which the records begin.
+    pub(super) fn begin(&self) -> Option<u64> {
+        self.segments.front().map(|segment| segment.after)
+    }
+
     /// The entry of the last record.
     pub(super) fn last(&self) -> Option<u64> {
         self.last.map(|(index, _)| index)

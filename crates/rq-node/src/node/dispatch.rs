@@ -104,6 +104,8 @@ fn need(ask: &Ask) -> Option<Need> {
         // Which one depends on what it joins as.
         Ask::Join(_) => return None,
         Ask::Notify(_) | Ask::Found { .. } => ("notify", &[Permission::Join]),
+        // Who may join is sent the whole database anyway.
+        Ask::Changes(_) => ("fetch changes", &[Permission::Join]),
         Ask::Replace { .. } => ("load", &[Permission::Load]),
         Ask::Remove(_) => ("remove node", &[Permission::Remove]),
         Ask::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -115,7 +117,7 @@ fn need(ask: &Ask) -> Option<Need> {
 /// Counts what is asked.
 fn count(metrics: &Metrics, ask: &Ask) {
     let counter = match ask {
-        Ask::Archived(_) | Ask::Repair { .. } => return,
+        Ask::Archived(_) | Ask::Changes(_) | Ask::Repair { .. } => return,
         Ask::Metadata => &metrics.asked_metadata,
         Ask::Execute(_) => &metrics.asked_execute,
         Ask::Query(_) => &metrics.asked_query,
@@ -228,6 +230,12 @@ impl Node {
                 inner.loads.step_here(step, unless_changed).await.map(Answer::Index)
             }
             Ask::Archived(index) => Ok(Answer::Index(inner.archived.wait(index).await)),
+            Ask::Changes(wanted) => {
+                let changes = Arc::clone(&inner.changes);
+                let read = tokio::task::spawn_blocking(move || changes.excerpt(wanted)).await;
+                let failed = |error| Error::Request(format!("reading changes: {error}"));
+                read.map_err(|_| Error::ShuttingDown)?.map(Answer::Changes).map_err(failed)
+            }
             Ask::Repair { raft_id, index } => {
                 Box::pin(inner.checks.send_for_repair(raft_id, index)).await.map(|()| Answer::Done)
             }

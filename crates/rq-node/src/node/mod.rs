@@ -1,6 +1,7 @@
 //! [`Node`]: the handle to a running node, and simple queries about it. Only this folder knows all parts.
 
 mod archive;
+mod changes;
 mod dispatch;
 mod loads;
 mod members;
@@ -21,9 +22,9 @@ use std::{
 use rq_storage::Log;
 
 use crate::{
-    Error, Follower,
+    Error,
     archiving::Archived,
-    changes::{Changes, Start},
+    changes::Changes,
     checks::Checks,
     cluster::Membership,
     copies::{CopyError, CopyForm, DatabaseCopy},
@@ -116,11 +117,6 @@ impl Node {
         self.inner.is_ready()
     }
 
-    /// Follows which rows entries change on this node.
-    pub fn follow_changes(&self, start: Start) -> Follower {
-        self.inner.changes.follow(start, self.inner.progress.applied().index)
-    }
-
     /// How statements did that ran on this node, by their shape; those first that took most time.
     pub fn statements(&self) -> Vec<StatementCounts> {
         self.inner.writes.shapes.list()
@@ -129,30 +125,6 @@ impl Node {
     /// Begins to count anew.
     pub fn forget_statements(&self) {
         self.inner.writes.shapes.forget();
-    }
-
-    /// Ends all [`Follower`]s, as the node is about to be shut down.
-    pub fn end_followers(&self) {
-        self.inner.changes.end_followers();
-    }
-
-    /// The last entry whose changes were delivered to where the operator wants them, as far as this node knows.
-    pub fn changes_delivered(&self) -> Option<u64> {
-        self.inner.changes.delivered()
-    }
-
-    /// Notes that the changes up to an entry were delivered.
-    pub fn note_changes_delivered(&self, index: u64) {
-        self.inner.changes.note_delivered(index);
-    }
-
-    /// Asks the leader up to where it has delivered changes, so that this node can go on there.
-    pub async fn learn_changes_delivered(&self, timeout: Duration) {
-        let Some(leader) = self.leader() else { return };
-        let asked = self.inner.client.metadata(&leader.raft_addr, timeout).await;
-        if let Some(index) = asked.ok().and_then(|metadata| metadata.changes_delivered) {
-            self.note_changes_delivered(index);
-        }
     }
 
     /// Waits until an entry is applied here.

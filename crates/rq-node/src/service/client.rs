@@ -99,6 +99,7 @@ pub(crate) fn unexpected(to: &str, answer: &Answer) -> Error {
         Answer::Metadata(_) => "metadata",
         Answer::Results { .. } => "results",
         Answer::Index(_) => "an index",
+        Answer::Changes(_) => "changes",
         Answer::Joined { .. } => "a membership",
         Answer::Done => "that it is done",
         Answer::Excluded(_) => "an exclusion",
@@ -125,6 +126,7 @@ impl Ask {
             | Self::ReadIndex
             | Self::Notify(_)
             | Self::Archived(_)
+            | Self::Changes(_)
             | Self::Repair { .. } => false,
         }
     }

@@ -85,6 +85,7 @@ impl Sealed {
                 Ask::StepDown(target)
             }
             SealedAsk::Archived(index) => Ask::Archived(index),
+            SealedAsk::Changes(bytes) => Ask::Changes(open(bytes)?),
             SealedAsk::Repair(bytes) => {
                 let RepairMessage { raft_id, index } = open(bytes)?;
                 Ask::Repair { raft_id, index }
@@ -182,7 +183,7 @@ struct SealedMessage {
     username: String,
     #[prost(string, tag = "3")]
     password: String,
-    #[prost(oneof = "SealedAsk", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18")]
+    #[prost(oneof = "SealedAsk", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19")]
     ask: Option<SealedAsk>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
@@ -218,6 +219,8 @@ enum SealedAsk {
     Archived(u64),
     #[prost(bytes = "bytes", tag = "18")]
     Repair(Bytes),
+    #[prost(bytes = "bytes", tag = "19")]
+    Changes(Bytes),
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ pub(crate) use super::introduction::{Metadata, Newcomer};
 use super::introduction::{MetadataMessage, NewcomerMessage};
 use crate::{
     Error, Level, Read, TimedOutcome, Write,
+    changes::excerpt::{Excerpt, Wanted},
     command::{
         CellMessage, StatementMessage, ValueMessage,
         step::{Step, StepMessage},
@@ -74,6 +75,8 @@ pub(crate) enum Ask {
     },
     /// Up to which entry have you archived? Wait a moment for this one.
     Archived(u64),
+    /// Send me these records of changes: I lack them.
+    Changes(Wanted),
     /// Send me your database: mine differs.
     Repair {
         /// The member that asks.
@@ -110,6 +113,8 @@ pub(crate) enum Answer {
     },
     /// An index.
     Index(u64),
+    /// To [`Ask::Changes`].
+    Changes(Excerpt),
     /// The newcomer is a member of this cluster.
     Joined {
         /// The cluster's id.
@@ -150,6 +155,7 @@ impl Request {
                 AskMessage::Replace(ReplaceMessage { step: Some(step.into()), unless_changed })
             }
             Ask::Archived(index) => AskMessage::Archived(index),
+            Ask::Changes(wanted) => AskMessage::Changes(wanted),
             Ask::Repair { raft_id, index } => AskMessage::Repair(RepairMessage { raft_id, index }),
             Ask::Remove(name) => AskMessage::Remove(name),
             Ask::StepDown(target) => AskMessage::StepDown(TargetMessage { target }),
@@ -172,6 +178,7 @@ impl Answer {
                 index,
             }),
             Self::Index(index) => AnswerBody::Index(index),
+            Self::Changes(excerpt) => AnswerBody::Changes(excerpt),
             Self::Joined { cluster, already } => {
                 AnswerBody::Joined(JoinedMessage { cluster, already })
             }
@@ -197,6 +204,7 @@ impl Answer {
                 index,
             },
             AnswerBody::Index(index) => Self::Index(index),
+            AnswerBody::Changes(excerpt) => Self::Changes(excerpt),
             AnswerBody::Joined(JoinedMessage { cluster, already }) => {
                 Self::Joined { cluster, already }
             }
@@ -216,7 +224,7 @@ struct RequestMessage {
     username: String,
     #[prost(string, tag = "3")]
     password: String,
-    #[prost(oneof = "AskMessage", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18")]
+    #[prost(oneof = "AskMessage", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19")]
     ask: Option<AskMessage>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
@@ -252,6 +260,8 @@ enum AskMessage {
     Archived(u64),
     #[prost(message, tag = "18")]
     Repair(RepairMessage),
+    #[prost(message, tag = "19")]
+    Changes(Wanted),
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -264,7 +274,7 @@ pub(super) struct RepairMessage {
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct AnswerMessage {
-    #[prost(oneof = "AnswerBody", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "AnswerBody", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     answer: Option<AnswerBody>,
 }
 
@@ -286,6 +296,8 @@ enum AnswerBody {
     Excluded(String),
     #[prost(message, tag = "8")]
     Removed(Nothing),
+    #[prost(message, tag = "9")]
+    Changes(Excerpt),
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -54,6 +54,7 @@ unsafe extern "C" {
         hook: Option<BeforeChange>,
         argument: *mut c_void,
     ) -> *mut c_void;
+    fn sqlite3_preupdate_blobwrite(database: *mut ffi::sqlite3) -> c_int;
     fn sqlite3_preupdate_old(
         database: *mut ffi::sqlite3,
         column: c_int,
@@ -386,6 +387,11 @@ unsafe extern "C" fn before_change(
     let name = unsafe { CStr::from_ptr(table) };
     let mut recorded = hook.recorded();
     if schema.to_bytes() != b"main" || recorded.lost.is_some() {
+        return;
+    }
+    // SQLite reports a write into a BLOB as a DELETE. Only extensions write so, into tables of their own.
+    // SAFETY: within the hook.
+    if unsafe { sqlite3_preupdate_blobwrite(database) } >= 0 {
         return;
     }
     // SAFETY: SQLite calls this from the thread that uses the connection.

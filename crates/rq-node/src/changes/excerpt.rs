@@ -1,0 +1,84 @@
+//! Hands records to a leader that lacks them: a member that was sent the database has none of the entries in it.
+
+use std::io;
+
+use bytes::Bytes;
+
+use super::{
+    Changes, Recorded, record,
+    store::{Found, Store},
+};
+use crate::threads::lock;
+
+/// An excerpt ends with the record that takes it beyond this many bytes.
+const BYTES_MAX: usize = 1 << 20;
+
+/// The records that a leader asks for.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct Wanted {
+    /// They begin after this entry.
+    #[prost(uint64, tag = "1")]
+    pub after: u64,
+    /// They end with this entry at the latest.
+    #[prost(uint64, tag = "2")]
+    pub upto: u64,
+    /// How many at most.
+    #[prost(uint64, tag = "3")]
+    pub most: u64,
+}
+
+/// The first of the wanted records, without a gap.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Excerpt {
+    /// No record is missing up to this entry.
+    #[prost(uint64, tag = "1")]
+    pub(crate) reaches: u64,
+    #[prost(message, repeated, tag = "2")]
+    records: Vec<Record>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct Record {
+    #[prost(uint64, tag = "1")]
+    index: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    payload: Bytes,
+}
+
+impl Excerpt {
+    /// Decodes its records; `None` if one is damaged.
+    pub(crate) fn entries(&self) -> Option<Vec<Recorded>> {
+        self.records.iter().map(|it| record::decode(it.index, &it.payload).ok()).collect()
+    }
+}
+
+impl Changes {
+    /// Reads the wanted records, up to the first gap.
+    pub(crate) fn excerpt(&self, wanted: Wanted) -> io::Result<Excerpt> {
+        let state = lock(&self.state);
+        let (view, recorded) = (state.store.as_ref().map(Store::view), state.recorded);
+        drop(state);
+        let mut excerpt = Excerpt { reaches: wanted.after, records: Vec::new() };
+        let (view, mut place, mut bytes) = (view.unwrap_or_default(), None, 0);
+        while bytes < BYTES_MAX && (excerpt.records.len() as u64) < wanted.most {
+            let (index, payload) = match view.next(excerpt.reaches, &mut place)? {
+                Found::Record(index, payload) => (index, payload),
+                Found::Removed(_) | Found::Damaged(_) => break,
+                Found::End => {
+                    excerpt.reaches = recorded.map_or(0, |last| last.min(wanted.upto)).max(excerpt.reaches);
+                    break;
+                }
+            };
+            if !matches!(record::decode(index, &payload), Ok(Recorded::Entry { .. })) {
+                break;
+            }
+            excerpt.reaches = index.min(wanted.upto);
+            if index > wanted.upto {
+                break;
+            }
+            bytes += payload.len();
+            excerpt.records.push(Record { index, payload: payload.into() });
+        }
+        Ok(excerpt)
+    }
+}

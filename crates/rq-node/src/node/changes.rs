@@ -1,0 +1,72 @@
+//! Entry points for following changes of rows, and for delivering them (`changes`).
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use rq_security::Credentials;
+
+use crate::{
+    Follower, Node, Recorded, Start, Wanted,
+    service::message::{Answer, Ask},
+};
+
+impl Node {
+    /// Follows which rows entries change on this node.
+    pub fn follow_changes(&self, start: Start) -> Follower {
+        self.inner.changes.follow(start, self.inner.progress.applied().index)
+    }
+
+    /// Ends all [`Follower`]s, as the node is about to be shut down.
+    pub fn end_followers(&self) {
+        self.inner.changes.end_followers();
+    }
+
+    /// The last entry whose changes were delivered to where the operator wants them, as far as this node knows.
+    pub fn changes_delivered(&self) -> Option<u64> {
+        self.inner.changes.delivered()
+    }
+
+    /// The entry after which this node's records of changes begin.
+    pub fn changes_begin(&self) -> u64 {
+        let applied = self.inner.progress.applied().index;
+        self.inner.changes.begin_of_records().unwrap_or(applied)
+    }
+
+    /// Notes that the changes up to an entry were delivered.
+    pub fn note_changes_delivered(&self, index: u64) {
+        self.inner.changes.note_delivered(index);
+    }
+
+    /// Asks the leader up to where it has delivered changes, so that this node can go on there.
+    pub async fn learn_changes_delivered(&self, timeout: Duration) {
+        let Some(leader) = self.leader() else { return };
+        let asked = self.inner.client.metadata(&leader.raft_addr, timeout).await;
+        if let Some(index) = asked.ok().and_then(|metadata| metadata.changes_delivered) {
+            self.note_changes_delivered(index);
+        }
+    }
+
+    /// Asks the other members for changes that this node lacks. Returns the first of them, and the entry up to which none
+    /// is missing; `None` if no member has the first.
+    pub async fn changes_of_members(
+        &self,
+        wanted: Wanted,
+        credentials: Option<&Credentials>,
+        timeout: Duration,
+    ) -> Option<(Vec<Recorded>, u64)> {
+        let (client, members) = (&self.inner.client, self.members());
+        let others = members.iter().filter(|member| member.id != self.id());
+        let mut answers: FuturesUnordered<_> = others
+            .map(|member| client.ask(&member.raft_addr, Ask::Changes(wanted), credentials.cloned(), timeout))
+            .collect();
+        while let Some(answer) = answers.next().await {
+            if let Ok(Answer::Changes(excerpt)) = answer
+                && excerpt.reaches > wanted.after
+                && let Some(entries) = excerpt.entries()
+            {
+                return Some((entries, excerpt.reaches));
+            }
+        }
+        None
+    }
+}
