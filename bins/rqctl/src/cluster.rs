@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
     nodes::{Contact, Node},
-    status::{LOG_WAITS, WRITES_REFUSED},
+    status::{LOG_WAITS, WRITES_REFUSED, WRITES_WAIT},
 };
 use rq_client::{Client, Host};
 use rq_terminal::failure::{Exit, Failure};
@@ -321,6 +321,11 @@ impl MemberStatus {
     pub(crate) fn refusal(&self) -> Option<&str> {
         let refuses = |trouble: &&str| *trouble == LOG_WAITS || trouble.starts_with(WRITES_REFUSED);
         self.troubles.iter().map(String::as_str).find(refuses)
+    }
+
+    /// Why writes wait while it leads, if they do.
+    pub(crate) fn hold_up(&self) -> Option<&str> {
+        self.troubles.iter().map(String::as_str).find(|trouble| trouble.ends_with(WRITES_WAIT))
     }
 
     /// Reads a document of `/status`. What rqlite does not say stays empty.

@@ -98,6 +98,11 @@ pub(crate) fn reader(named: Option<&Path>) -> PathBuf {
 }
 
 impl DataDirectory {
+    /// The recovery file that its node will obey at the next start, if there is one.
+    pub(crate) fn pending_recovery(&self) -> Option<PathBuf> {
+        Some(self.path.join("raft/peers.json")).filter(|file| file.exists())
+    }
+
     /// Looks at a directory. Nothing in it is changed.
     ///
     /// # Errors

@@ -52,7 +52,7 @@ pub(crate) async fn examine(copy: &Copy, shown: Shown) -> Result<Examined, Failu
                 let stored = folder.join("stored");
                 let file = fs::File::create(&stored).map_err(|error| no_room(&error))?;
                 let progress = Progress::begin("fetching", Some(of.bytes), shown);
-                let mut file = WatchedWriter { file, progress };
+                let mut file = Watched { inner: file, progress };
                 let fetched = bucket.fetch(&mut file).await;
                 fetched.map_err(|error| cloud::failure(&bucket, &error))?;
                 stored
@@ -86,24 +86,6 @@ pub(crate) async fn look_through(database: &Path, shown: Shown) -> Result<(), Fa
     looked.map_err(|error| unsound("the copy", &error))
 }
 
-/// Counts the bytes that are written.
-struct WatchedWriter {
-    file: fs::File,
-    progress: Progress,
-}
-
-impl Write for WatchedWriter {
-    fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
-        let written = self.file.write(piece)?;
-        self.progress.add(written as u64);
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
 fn look(
     copy: &Copy,
     stored: &Path,
@@ -116,7 +98,7 @@ fn look(
     let unreadable = |error: io::Error| Failure::new(Exit::Failed, format!("{name}: {error}"));
     let open = || fs::File::open(stored).map_err(unreadable);
     let progress = Progress::begin("reading", Some(copy.bytes), shown);
-    let finding = digest(Watched { reader: open()?, progress }).map_err(unreadable)?;
+    let finding = digest(Watched { inner: open()?, progress }).map_err(unreadable)?;
     if let Ok(manifest) = &copy.manifest
         && manifest.sha256 != finding.sha256
     {

@@ -10,7 +10,10 @@ use flate2::read::MultiGzDecoder;
 use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_backup::Bucket;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::{Progress, Shown, Watched},
+};
 
 use crate::{
     cloud,
@@ -45,9 +48,9 @@ impl Source {
     ///
     /// # Errors
     /// It cannot be read, or is a SQLite file that is not whole.
-    pub(crate) async fn open(path: &Path) -> Result<Self, Failure> {
+    pub(crate) async fn open(path: &Path, shown: Shown) -> Result<Self, Failure> {
         let downloaded = match cloud::bucket(path)? {
-            Some(bucket) => Some(download(&bucket).await?),
+            Some(bucket) => Some(download(&bucket, path, shown).await?),
             None => None,
         };
         let time = compare(path, downloaded.as_ref()).await?;
@@ -143,12 +146,15 @@ pub(crate) fn unpack(
 }
 
 /// Fetches an object into a file without a name, where temporary files are kept.
-pub(crate) async fn download(bucket: &Bucket) -> Result<File, Failure> {
+pub(crate) async fn download(bucket: &Bucket, path: &Path, shown: Shown) -> Result<File, Failure> {
     let unwritable = |error: io::Error| {
         Failure::new(Exit::Failed, format!("{bucket} is fetched into a temporary file: {error}"))
     };
     let mut file = tempfile::tempfile().map_err(unwritable)?;
-    bucket.fetch(&mut file).await.map_err(|error| cloud::failure(bucket, &error))?;
+    let (length, _) = copies::File::of(path)?.look().await?;
+    let progress = Progress::begin("fetching", Some(length), shown);
+    let fetched = bucket.fetch(&mut Watched { inner: &file, progress }).await;
+    fetched.map_err(|error| cloud::failure(bucket, &error))?;
     file.rewind().map_err(unwritable)?;
     Ok(file)
 }

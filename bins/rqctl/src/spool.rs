@@ -7,7 +7,10 @@ use std::{
     thread,
 };
 
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::Shown,
+};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -24,10 +27,10 @@ const MAGIC_BYTES: u64 = 4;
 ///
 /// # Errors
 /// It cannot be read, or there is no room for the copy.
-pub(crate) async fn open(path: &Path) -> Result<File, Failure> {
+pub(crate) async fn open(path: &Path, shown: Shown) -> Result<File, Failure> {
     let name = name(path);
     let downloaded = match cloud::bucket(path)? {
-        Some(bucket) => Some(download(&bucket).await?),
+        Some(bucket) => Some(download(&bucket, path, shown).await?),
         None => None,
     };
     let path = path.to_owned();

@@ -13,6 +13,9 @@ pub const LOG_WAITS: &str = "the log waits for free space on disk";
 /// How `/status` begins to say that a node has too little free space for writes. Its reads go on.
 pub const WRITES_REFUSED: &str = "writes are refused: ";
 
+/// How `/status` ends what it says of an entry that has been applied for a long time.
+pub const WRITES_WAIT: &str = ", and later writes wait for it";
+
 /// How `/status` begins to say that a node is no member any more.
 pub const REMOVED: &str = "removed from the cluster at ";
 

@@ -12,7 +12,7 @@ use std::{
 use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
-    status::{LOG_WAITS, REMOVED, WRITES_REFUSED, friendly_bytes as friendly},
+    status::{LOG_WAITS, REMOVED, WRITES_REFUSED, WRITES_WAIT, friendly_bytes as friendly},
 };
 use rq_node::{Impairment, Member, Node, Role, Status, TransferStatus};
 use rq_security::{ClientCertificates, ServerTls};
@@ -332,7 +332,7 @@ fn impairment(impairment: &Impairment) -> String {
             format!("entry {index} could not be applied and is tried again: {reason}")
         }
         Impairment::SlowEntry { index, seconds } => {
-            format!("entry {index} has been applied for {seconds} s, and later writes wait for it")
+            format!("entry {index} has been applied for {seconds} s{WRITES_WAIT}")
         }
         Impairment::LogGrows { bytes, max } => format!(
             "the log has {bytes} bytes, {max} are allowed, and it cannot be purged while nothing is applied: it grows until \

@@ -152,16 +152,28 @@ impl Drop for Waiting {
 
 /// A reader whose progress is shown.
 pub struct Watched<R> {
-    /// The underlying reader.
-    pub reader: R,
+    /// The underlying reader or writer.
+    pub inner: R,
     /// How far that is.
     pub progress: Progress,
 }
 
 impl<R: Read> Read for Watched<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.reader.read(buffer)?;
+        let read = self.inner.read(buffer)?;
         self.progress.add(read as u64);
         Ok(read)
+    }
+}
+
+impl<W: io::Write> io::Write for Watched<W> {
+    fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
+        let written = self.inner.write(piece)?;
+        self.progress.add(written as u64);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
     }
 }

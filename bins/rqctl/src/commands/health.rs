@@ -59,12 +59,12 @@ pub(super) async fn run(context: &Context, args: &cli::Health) -> Result<(), Fai
     Err(Failure::new(Exit::NotReady, format!("not ready: {}", unready.join(", "))))
 }
 
-/// Returns the leader and its reason if it refuses writes. Readiness does not show this: it only covers reads.
+/// Returns the leader and its reason if it refuses writes or holds them up. Readiness does not show this: it only covers reads.
 async fn refusal(client: &Client) -> Option<(String, String)> {
     let cluster = Cluster::list(client).await.ok()?;
     let leader = cluster.leader()?;
     let state = leader.ask(client).await.ok()?;
-    Some((leader.node.id.clone(), state.refusal()?.to_owned()))
+    Some((leader.node.id.clone(), state.refusal().or(state.hold_up())?.to_owned()))
 }
 
 /// Asks a member. One that cannot be reached is not ready.

@@ -73,12 +73,19 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
                 .expect("a String takes everything");
         }
     }
+    let pending: Vec<_> = directories.iter().filter_map(DataDirectory::pending_recovery).collect();
+    for file in &pending {
+        let file = file.display();
+        write!(text, "\n! {file} is waiting: that node goes on without the others at its next start. To start the old cluster, remove the file first\n")
+            .expect("a String takes everything");
+    }
     if let Ok(best) = &best {
         let path = best.path.display().to_string();
         let command = command_line(&["rqctl", "recover", "run", "--data-dir", &path]);
+        let first = if pending.is_empty() { "" } else { "remove that file, " };
         let advice = match majority(best, directories) {
             Some((found, voters)) => format!(
-                "\nThese are {found} of {voters} voters, a majority: start them with the flags they had, and nothing is lost.\nOnly if \
+                "\nThese are {found} of {voters} voters, a majority: {first}start them with the flags they had, and nothing is lost.\nOnly if \
                  that cannot be, go on with {path} alone\n  → {command}\n"
             ),
             None => format!("\nThe best to go on with is {path}\n  → {command}\n"),
@@ -88,6 +95,7 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
     let data = directories.iter().map(|directory| {
         let mut data = directory.data();
         data["best"] = json!(is_best(directory));
+        data["recovery_pending"] = json!(directory.pending_recovery().is_some());
         data
     });
     let name = |directory: &DataDirectory| directory.path.display().to_string();

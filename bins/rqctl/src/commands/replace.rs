@@ -30,7 +30,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     }
     refuse_file(from)?;
     let path = copies::resolve_at(&from.source, from.at).await?;
-    let (source, client) = (Source::open(&path).await?, context.client()?);
+    let (source, client) = (Source::open(&path, context.progress()).await?, context.client()?);
     let cluster = Cluster::list(&client).await?;
     if source.kind == Kind::Sqlite {
         let can_boot = cluster.members.len() == 1;
@@ -74,7 +74,7 @@ async fn at_hand(source: Source) -> Result<Source, Failure> {
 /// `boot`.
 pub(super) async fn boot(context: &Context, path: &Path) -> Result<(), Failure> {
     let path = copies::resolve_at(path, None).await?;
-    let (source, client) = (Source::open(&path).await?, context.client()?);
+    let (source, client) = (Source::open(&path, context.progress()).await?, context.client()?);
     if source.kind != Kind::Sqlite {
         let message =
             format!("{} is no SQLite file; run a text of SQL with rqctl load", source.name);
@@ -97,7 +97,7 @@ pub(super) async fn load(context: &Context, path: &Path) -> Result<(), Failure> 
             format!("{} holds rows: name the table for them with --table", path.display());
         return Err(Failure::new(Exit::Usage, message));
     }
-    let (source, client) = (Source::open(path).await?, context.client()?);
+    let (source, client) = (Source::open(path, context.progress()).await?, context.client()?);
     match source.kind {
         Kind::Sql => {
             client.prefer_ready_host().await;
@@ -210,7 +210,7 @@ fn refusal(error: Error, name: &str, of_file: Exit) -> Failure {
 fn upload(context: &Context, source: Source) -> Upload {
     let Source { reader, length, .. } = source;
     let progress = Progress::begin("sending", length, context.progress());
-    Upload::stream(Watched { reader, progress }, length)
+    Upload::stream(Watched { inner: reader, progress }, length)
 }
 
 fn counted(objects: i64) -> String {

@@ -81,12 +81,21 @@ impl Copy {
         self.manifest.as_ref().is_ok_and(|manifest| manifest.tables.is_empty())
     }
 
-    /// Whether nothing speaks against its having all tables. Nodes write no manifest.
+    /// Whether nothing says that it has only some tables. Nodes write no manifest.
     fn may_be_complete(&self) -> bool {
-        match &self.manifest {
-            Ok(manifest) => manifest.tables.is_empty(),
-            Err(doubt) => !doubt.is_damaged,
-        }
+        self.manifest.as_ref().map_or(true, |manifest| manifest.tables.is_empty())
+    }
+
+    /// Why it cannot be whole, if that is known without reading it.
+    fn damage(&self) -> Option<&str> {
+        self.manifest.as_ref().err().filter(|doubt| doubt.is_damaged).map(|doubt| &*doubt.reason)
+    }
+
+    /// Whether it may be any file of SQL that somebody keeps there: no manifest and no time in its name say that it is a backup.
+    fn may_be_script(&self) -> bool {
+        let plain = self.path.strip_suffix(Compression::of_name(&self.path).ending());
+        let is_sql = Path::new(plain.unwrap_or(&self.path)).extension().is_some_and(|it| it == "sql");
+        is_sql && self.manifest.is_err() && self.damage().is_none() && time_in_name(&self.path).is_none()
     }
 
     /// Its details as JSON.
@@ -189,7 +198,7 @@ fn is_named_as_copy(name: &str) -> bool {
 /// Gives the copy that a path stands for: itself, or the newest in a folder, one with all tables if there is any.
 ///
 /// # Errors
-/// The folder has no backup.
+/// The folder has no backup, or its newest is damaged.
 pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
     resolve_at(path, None).await
 }
@@ -219,9 +228,18 @@ pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, F
         return Ok(path.to_owned());
     }
     let mut copies = list(&Folder::of(path)?).await?;
+    if !copies.iter().all(Copy::may_be_script) {
+        copies.retain(|copy| !copy.may_be_script());
+    }
     let oldest = copies.first().map(|copy| whole_seconds(copy.time()));
     copies.retain(|copy| at.is_none_or(|at| copy.time() <= at));
     let newest = copies.iter().rfind(|copy| copy.may_be_complete()).or(copies.last());
+    if let Some((copy, damage)) = newest.and_then(|copy| Some((copy, copy.damage()?))) {
+        let older = copies.iter().rfind(|copy| copy.may_be_complete() && copy.damage().is_none());
+        let advice = older.map_or_else(String::new, |older| format!("; to use the copy before it, name {}", older.path));
+        let message = format!("the newest copy, {}, is {damage}{advice}", copy.path);
+        return Err(Failure::new(Exit::Invalid, message));
+    }
     newest.map(|copy| copy.path.clone().into()).ok_or_else(|| {
         let message = match oldest {
             None => format!("there is no copy in {}", path.display()),

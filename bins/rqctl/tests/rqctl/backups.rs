@@ -237,10 +237,9 @@ fn a_folder_stands_for_its_newest_copy_whoever_made_it() {
     let home = home();
     let file = sqlite("CREATE TABLE t(a);");
     put(&home, "old.sqlite", "2026-01-01T00:00:00Z");
-    // A node writes no manifest. What is cut off, or has some tables alone, is no choice.
+    // A node writes no manifest. What has some tables alone is no choice, nor is a script.
     fs::write(home.path().join("node.sqlite"), &file).unwrap();
-    put(&home, "cut.sqlite", "2999-01-01T00:00:00Z");
-    fs::write(home.path().join("cut.sqlite"), "co").unwrap();
+    fs::write(home.path().join("script.sql"), "CREATE TABLE other(a);").unwrap();
     put(&home, "some.sqlite", "2999-01-01T00:00:00Z");
     let manifest = home.path().join("some.sqlite.manifest.json");
     let text = fs::read_to_string(&manifest).unwrap();
@@ -250,6 +249,14 @@ fn a_folder_stands_for_its_newest_copy_whoever_made_it() {
     let plan = run(&home, &words);
     assert!(plan.stdout.contains("./node.sqlite of 20"), "{plan:?}");
     assert!(plan.stdout.contains(" s old ("), "{plan:?}");
+    // One that is cut off is not passed over.
+    put(&home, "cut.sqlite", "2999-01-01T00:00:00Z");
+    fs::write(home.path().join("cut.sqlite"), "co").unwrap();
+    for words in [&words[..], &["backup", "verify", "./"], &["backup", "drill", "./"]] {
+        let ended = run(&home, words);
+        let names_both = ["cut.sqlite, is damaged", "name ./node.sqlite"].map(|it| ended.stderr.contains(it));
+        assert_eq!((ended.code, names_both), (Some(8), [true; 2]), "{ended:?}");
+    }
 }
 
 #[test]
@@ -301,6 +308,9 @@ fn cron_makes_one_copy_at_a_time_and_none_too_many() {
     let before = metrics();
     let ended = create(&[]);
     assert_eq!((ended.code, metrics()), (Some(10), before), "{ended:?}");
+    let unusable = run(&home, &["backup", "create", ".", "--lock", "none/lock", "--metrics", "other.prom", "--host", host]);
+    let written = fs::read_to_string(home.path().join("other.prom")).unwrap();
+    assert!(written.contains("rq_backup_success{destination=\".\"} 0\n"), "{unusable:?}");
     // What cannot get better is not tried again.
     let refused = Server::start(|_| answer("401 Unauthorized", ""));
     let words = ["backup", "create", "x", "--retries", "9", "--host", &refused.address];

@@ -68,12 +68,17 @@ fn warn_if_like_scp(destination: &Path) {
 
 /// Does what only one run at a time may do.
 async fn locked(context: &Context, args: &BackupCreate, params: &Params) -> Result<Ended, Failure> {
-    let _lock = match &args.lock {
-        Some(path) => Some(cron::lock(context, path, args.lock_wait).await?),
-        None => None,
+    let lock = match &args.lock {
+        Some(path) => cron::lock(context, path, args.lock_wait).await.map(Some),
+        None => Ok(None),
     };
     let run = cron::Run::begin(&args.destination);
-    let ended = unless_fresh(context, args, params).await;
+    let (_lock, ended) = match lock {
+        // The run that holds the lock writes the metrics.
+        Err(failure) if failure.exit == Exit::Locked => return Err(failure),
+        Err(failure) => (None, Err(failure)),
+        Ok(lock) => (lock, unless_fresh(context, args, params).await),
+    };
     let written = args.metrics.as_deref().map_or(Ok(()), |file| run.note(file, &ended));
     ended.and_then(|copy| written.map(|()| copy))
 }

@@ -90,7 +90,7 @@ async fn load(context: &Context, client: &Client, database: &Path) -> Result<(),
     let file = fs::File::open(database).map_err(unreadable)?;
     let length = file.metadata().map_err(unreadable)?.len();
     let progress = Progress::begin("loading", Some(length), context.progress());
-    let upload = Upload::stream(Watched { reader: file, progress }, Some(length));
+    let upload = Upload::stream(Watched { inner: file, progress }, Some(length));
     Ok(context.patient(client).boot(upload).await?)
 }
 

@@ -127,7 +127,7 @@ async fn prepare(
     table: &str,
     rows: &cli::Rows,
 ) -> Result<(Job, File, Checked), Failure> {
-    let mut file = spool::open(path).await?;
+    let mut file = spool::open(path, context.progress()).await?;
     let name = spool::name(path);
     let table = Table::find(client, table).await?;
     let form = form(path, &mut file, rows).map_err(|wrong| failure(&name, &wrong))?;

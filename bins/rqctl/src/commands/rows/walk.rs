@@ -55,7 +55,7 @@ impl Walk {
         let reader = file.try_clone().map_err(|error| unreadable(&error))?;
         let length = reader.metadata().ok().map(|data| data.len());
         let progress = Progress::begin(what, length, job.progress);
-        let reader = Reader::new(Watched { reader, progress }, job.form.clone());
+        let reader = Reader::new(Watched { inner: reader, progress }, job.form.clone());
         let trims = job.rows.trim;
         let keeps_blank = job.rows.keep_empty;
         let mut walk = Self {
