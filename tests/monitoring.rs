@@ -97,7 +97,7 @@ fn statements_are_counted_by_their_text_without_values() {
 fn whatever_rules_dashboard_and_manual_ask_for_is_there() {
     let folder = TempDir::new().unwrap();
     let config = folder.path().join("backup.json");
-    let backups = json!({ "type": "file", "interval": "50ms", "sub": { "dir": folder.path(), "name": "db" } });
+    let backups = json!({ "type": "file", "interval": "50ms", "verify": true, "sub": { "dir": folder.path(), "name": "db" } });
     fs::write(&config, backups.to_string()).unwrap();
     let authority = Authority::create();
     authority.issue("node", "localhost");
@@ -119,6 +119,7 @@ fn whatever_rules_dashboard_and_manual_ask_for_is_there() {
     let (kinds, samples) = read(&text);
     for (sample, least) in [
         ("rq_ready", 1.0),
+        ("rq_auto_backup_verified_timestamp_seconds", 1e9),
         ("rq_leader", 1.0),
         ("rq_raft_applied_index", 2.0),
         ("rq_write_statement_errors_total", 1.0),

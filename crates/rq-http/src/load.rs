@@ -41,7 +41,11 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
         Err(refusal) => return refusal,
     };
     if !is_sqlite(&body.beginning) && is_one_write(call, body.bytes) {
-        return run(call, &body).await;
+        match one_transaction(call, &body) {
+            Ok(Some(statements)) => return run(call, &body, statements).await,
+            Ok(None) => {}
+            Err(refusal) => return *refusal,
+        }
     }
     let replacement = if is_sqlite(&body.beginning) {
         Replacement::Database(body.file)
@@ -91,48 +95,45 @@ fn judge(beginning: &[u8]) -> Result<(), String> {
     }
 }
 
+/// Reads a text, and makes one transaction of it. `None` if it cannot be one: it must run on a copy then, or an error would
+/// leave half of it done.
+fn one_transaction(call: &Call<'_>, body: &Spooled) -> Result<Option<Vec<rq_sql::Statement>>, Box<Reply>> {
+    let text = fs::read(body.file.path()).map_err(|error| error::failed(Code::Internal, &error.to_string()))?;
+    let mut statements = decode_text(&text).map_err(|problem| error::bad_body(&problem))?;
+    drop(text);
+    let Some(only) = statements.last_mut() else { return Ok(Some(statements)) };
+    let whole = text::as_one_transaction(&only.sql).map_err(error::bad_request)?;
+    if is_form(call) && kind(&only.sql) == Statement::Empty {
+        return Err(Box::new(error::bad_request(
+            "there is no statement in this: `curl -d` takes out line breaks, so that a comment never ends; use --data-binary",
+        )));
+    }
+    let Some(whole) = whole else { return Ok(None) };
+    only.sql = whole;
+    Ok(Some(statements))
+}
+
 /// Runs a text as one write.
-async fn run(call: &mut Call<'_>, body: &Spooled) -> Reply {
-    let read = || fs::read(body.file.path());
-    let mut statements = match read().map(|text| decode_text(&text)) {
-        Ok(Ok(statements)) => statements,
-        Ok(Err(problem)) => return error::bad_body(&problem),
-        Err(error) => return error::failed(Code::Internal, &error.to_string()),
-    };
+async fn run(call: &mut Call<'_>, body: &Spooled, statements: Vec<rq_sql::Statement>) -> Reply {
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::in_text(call, &error, ""),
     };
     let mut results = results::encoder(call, Kind::Write);
-    let Some(mut only) = statements.pop() else {
+    if statements.is_empty() {
         return results::reply(call, results, Done::nothing());
-    };
+    }
     call.statements = 1;
-    let whole = match text::as_one_transaction(&only.sql) {
-        Ok(whole) => whole,
-        Err(reason) => return error::bad_request(reason),
-    };
-    if is_form(call) && kind(&only.sql) == Statement::Empty {
-        return error::bad_request(
-            "there is no statement in this: `curl -d` takes out line breaks, so that a comment never ends; use --data-binary",
-        );
-    }
-    let transaction = whole.is_some();
-    if let Some(whole) = whole {
-        only.sql = whole;
-    }
-    statements.push(only);
-    let unit = Unit::of(transaction, &statements);
-    let write = Write { statements, transaction, timeout: None };
+    let unit = Unit::of(true, &statements);
+    let write = Write { statements, transaction: true, timeout: None };
     match node.execute(write, &call.route()).await {
         Ok(mut written) => {
             if let Some(result) = written.results.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
-                && let Ok(Ok(sent)) = read().map(|text| decode_text(&text))
+                && let Ok(Some(sent)) = one_transaction(call, body)
                 && let Some(sent) = sent.first()
             {
-                let whole = text::as_one_transaction(&sent.sql).ok().flatten();
-                text::place_error(result, whole.as_ref().unwrap_or(&sent.sql));
+                text::place_error(result, &sent.sql);
             }
             for result in &written.results {
                 result.outcome.replay(result.elapsed, &mut results);

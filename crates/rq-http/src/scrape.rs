@@ -251,6 +251,11 @@ fn backups(page: &mut Page, call: &Call<'_>) {
         number("last_upload_timestamp"),
     );
     page.gauge("rq_auto_backup_last_bytes", "Its length.", number("last_upload_bytes"));
+    page.gauge(
+        "rq_auto_backup_verified_timestamp_seconds",
+        "When this node last read one back and found it right, since 1970; 0 for never.",
+        number("last_verified_timestamp"),
+    );
 }
 
 /// The archive that this node writes while it leads, or the one it follows.

@@ -20,7 +20,7 @@ const DUMPS: [(&str, &str); 6] = [
 const HEAD_BYTES: usize = 512;
 
 /// Turns a text into one transaction, by blanking its own BEGIN and COMMIT. `None` if it holds a statement that cannot
-/// run in one: then it is run unchanged.
+/// run in one.
 ///
 /// # Errors
 /// The text ends with a ROLLBACK, or is incomplete.
