@@ -69,9 +69,17 @@ pub struct Plan {
     pub point: Point,
     /// The files, in the order in which they are applied.
     pub files: Vec<File>,
+    /// The next point, if what was asked for lies in a gap before it.
+    pub gap_until: Option<Point>,
 }
 
 impl Plan {
+    /// Says that the point may lack much of what was asked for, if that is so.
+    pub fn warning(&self) -> Option<String> {
+        let (point, next) = (self.point, self.gap_until?);
+        Some(format!("the archive has a gap there: {point} may lack changes from before what was asked for; the next point, {next}, has them"))
+    }
+
     /// Bytes of all files.
     pub fn bytes(&self) -> u64 {
         self.files.iter().map(|file| file.bytes).sum()
@@ -180,12 +188,27 @@ impl Catalog {
             (Some(point), _) if matches!(at, At::Txid(_)) && !is_exact => Err(Error::NoPoint(
                 format!("there is no such point; the last one before it is {point}"),
             )),
-            (Some(point), _) => Ok(Plan { point, files: self.chain(&self.steps, found) }),
+            (Some(point), _) => {
+                let gap_until = if is_exact { None } else { self.end_of_gap(found, at)? };
+                Ok(Plan { point, files: self.chain(&self.steps, found), gap_until })
+            }
             (None, Some(oldest)) => {
                 Err(Error::NoPoint(format!("its oldest point is {}", self.point(*oldest)?)))
             }
             (None, None) => Err(Error::Empty),
         }
+    }
+
+    /// The point after `found`, if `at` lies in a gap between the two.
+    fn end_of_gap(&self, found: u64, at: At) -> Result<Option<Point>, Error> {
+        let gaps = self.head.as_ref().map_or(&[][..], |head| &head.gaps);
+        let Some((txid, _)) = self.steps.range(found + 1..).next().filter(|_| !gaps.is_empty()) else {
+            return Ok(None);
+        };
+        let next = self.point(*txid)?;
+        // Where an index lies in time is known only roughly: before the next point.
+        let time = if let At::Time(time) = at { time } else { next.time };
+        Ok(gaps.iter().any(|gap| gap.since < time && time <= gap.until).then_some(next))
     }
 
     /// The txid of the last point that is not beyond `at`; 0 if there is none.

@@ -10,6 +10,8 @@ use crate::{Archive, Error, File, archive::Layout};
 
 pub(crate) const HEAD: &str = "rq/head.json";
 const FORMAT: u32 = 1;
+/// The head is written each second, so it must stay small.
+const GAPS_MAX: usize = 32;
 
 /// Who writes the archive, and how far it reaches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +37,16 @@ pub struct Head {
     pub txid: u64,
     /// The last files of the chain, so that followers need not list.
     pub(crate) recent: Vec<File>,
+    /// The times in which changes got no points of their own, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) gaps: Vec<Gap>,
+}
+
+/// A time in which the database may have changed without a point: the point at its end has all of these changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Gap {
+    pub(crate) since: Timestamp,
+    pub(crate) until: Timestamp,
 }
 
 impl Head {
@@ -53,6 +65,16 @@ impl Head {
             inherited: txid,
             txid,
             recent: Vec::new(),
+            gaps: Vec::new(),
+        }
+    }
+
+    /// Notes a gap. Beyond [`GAPS_MAX`] the two oldest become one, so that none is forgotten.
+    pub(crate) fn add_gap(&mut self, gap: Gap) {
+        self.gaps.push(gap);
+        if self.gaps.len() > GAPS_MAX {
+            let oldest = self.gaps.remove(0);
+            self.gaps[0].since = oldest.since;
         }
     }
 

@@ -78,6 +78,9 @@ pub(super) async fn from_archive(
     let restoring = tokio::task::spawn_blocking(move || {
         let mut catalog = source.catalog()?;
         let plan = catalog.plan(at.unwrap_or_default())?;
+        if let Some(warning) = plan.warning() {
+            tracing::warn!(component = "archive", "{warning}");
+        }
         let (point, bytes) = (plan.point, plan.bytes());
         tracing::info!(
             component = "archive",

@@ -12,7 +12,7 @@ use rq_sqlite::Sums;
 
 use super::{Leadership, Shared, upload::FILES_AT_ONCE};
 use crate::{
-    Archive, At, Catalog, Error, Head, download::Download, head::HEAD, ltx::read::Decoder,
+    Archive, At, Catalog, Error, Head, archive::SNAPSHOTS, download::Download, head::HEAD, ltx::read::Decoder,
 };
 
 const SUMS: &str = "rq/sums";
@@ -50,7 +50,9 @@ pub(super) fn claim(
         Some((head, version)) => (head, Some(version)),
         None => {
             let (layout, files) = archive.list(None)?;
-            (Head { released: files.is_empty(), ..Head::new(layout, 0) }, None)
+            // If somebody has emptied the archive, a file may be there that this process has stored since.
+            let is_emptied = had_it && files.iter().all(|file| file.level != SNAPSHOTS);
+            (Head { released: files.is_empty() || is_emptied, ..Head::new(layout, 0) }, None)
         }
     };
     let (owner, was_released) = (shared.database.owner(), head.released);

@@ -21,7 +21,7 @@ use super::{
     spool::Draft,
     upload::{Link, Uploads},
 };
-use crate::{Error, Head, archive::SNAPSHOTS, lock};
+use crate::{Error, Head, archive::SNAPSHOTS, head::Gap, lock};
 
 /// The minimum time between two points while a client waits for one.
 const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
@@ -201,7 +201,7 @@ impl<'a> Recorder<'a> {
             None => self.head.base.max(self.tip.txid) + 1,
         };
         let is_snapshot = sums.page_size != self.tip.sums.page_size;
-        let mut link = Link { file: None, index, sums: None };
+        let mut link = Link { file: None, index, gap: None, sums: None };
         if sums != self.tip.sums {
             // Pages differ without an entry: the archive is being healed, or another program has written. A txid never
             // stands for two contents.
@@ -223,6 +223,10 @@ impl<'a> Recorder<'a> {
                 let first = || Changes { from, began: draft.to.time, pages: PageSet::default() };
                 changes.get_or_insert_with(first).pages.add(&draft.pages);
             }
+            // Nobody knows since when the database has differed from the last point of another writer.
+            let is_first = self.index.is_none() && self.tip.txid > 0;
+            let since = if is_first { Some(self.tip.time) } else { self.gap };
+            link.gap = since.map(|since| Gap { since, until: draft.to.time });
             self.tip = draft.to;
             self.note_level(level);
             link.sums = self.sums_if_due(spooled.file.bytes);

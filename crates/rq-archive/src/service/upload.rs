@@ -15,7 +15,7 @@ use rq_backup::Version;
 use rq_sqlite::Sums;
 
 use super::{GLANCE, PAUSES, Shared, spool::Spooled};
-use crate::{Error, Head, archive::SNAPSHOTS, head::HEAD, lock};
+use crate::{Error, Head, archive::SNAPSHOTS, head::{Gap, HEAD}, lock};
 
 /// So many files that wait share one change of the head. Google replaces an object only once a second, and a backlog must
 /// shrink there too.
@@ -29,6 +29,8 @@ pub(super) struct Link {
     pub(super) file: Option<Spooled>,
     /// The last entry that is archived with it.
     pub(super) index: u64,
+    /// The gap that the file closes.
+    pub(super) gap: Option<Gap>,
     /// Checksums to store after it.
     pub(super) sums: Option<Arc<Sums>>,
 }
@@ -79,6 +81,9 @@ impl Uploads {
                     (head.txid, time) = (spooled.file.max, Some(spooled.header.time));
                     (files, bytes) = (files + 1, bytes + spooled.file.bytes);
                     head.recent.push(spooled.file);
+                }
+                if let Some(gap) = link.gap {
+                    head.add_gap(gap);
                 }
                 (index, sums) = (link.index, link.sums.map(|sums| (head.txid, sums)).or(sums));
                 if files == FILES_AT_ONCE {

@@ -118,7 +118,7 @@ fn a_store_that_is_away_costs_disk_up_to_the_limit_and_then_points() {
         wait(|| service.status().gaps == 1 && service.status().error.is_some());
         assert!(!service.flush(Duration::from_millis(30)));
     }
-    let status = service.status();
+    let (status, within) = (service.status(), At::Time(jiff::Timestamp::now()));
     assert!(status.waiting_bytes < 400_000 && status.behind_since.is_some(), "{status:?}");
     let swaps = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&swaps);
@@ -136,6 +136,40 @@ fn a_store_that_is_away_costs_disk_up_to_the_limit_and_then_points() {
     assert!(swaps.load(SeqCst) < 4, "files that waited share a change of the head");
     wait(|| service.status().behind_since.is_none());
     assert_eq!((service.status().gaps, service.status().error), (1, None));
+    let plan = |at| world.catalog().plan(at).unwrap();
+    assert_eq!(plan(within).gap_until, Some(plan(At::Latest).point));
+    assert_eq!(plan(At::Txid(plan(within).point.txid)).warning(), None);
+}
+
+#[test]
+fn a_time_without_a_writer_is_a_gap_if_the_database_has_changed() {
+    let world = World::new("");
+    world.write(&world.start(), INSERT);
+    let plan = |time| world.catalog().plan(At::Time(time)).unwrap();
+    let later = || {
+        let newest = world.catalog().plan(At::Latest).unwrap().point.time;
+        wait(|| jiff::Timestamp::now() > newest);
+        jiff::Timestamp::now()
+    };
+    world.program.execute_batch(INSERT).unwrap();
+    let (unwatched, service) = (later(), world.start());
+    world.write(&service, "");
+    let idle = later();
+    world.write(&service, INSERT);
+    assert!(plan(unwatched).warning().unwrap().contains("has a gap"));
+    assert_eq!(plan(idle).warning(), None);
+}
+
+#[test]
+fn an_archive_that_somebody_empties_begins_anew() {
+    let world = World::new("");
+    let service = world.start();
+    world.write(&service, INSERT);
+    for entry in fs::read_dir(world.path("archive")).unwrap() {
+        fs::remove_dir_all(entry.unwrap().path()).unwrap();
+    }
+    let (_, expected) = world.write(&service, INSERT);
+    assert_eq!(world.restored(At::Latest).unwrap(), expected);
 }
 
 #[test]

@@ -49,6 +49,7 @@ pub(crate) async fn choose(source: &Path, at: Option<At>) -> Result<Option<Chose
         catalog => catalog?,
     };
     let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await?;
+    plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     Ok(Some(Chosen { catalog, plan }))
 }
 
@@ -59,7 +60,7 @@ impl Chosen {
     }
 
     fn described(&self) -> String {
-        let Plan { point, files } = &self.plan;
+        let Plan { point, files, .. } = &self.plan;
         let (age, size) =
             (copies::age(point.time, copies::now()), friendly_bytes(point.database_bytes));
         format!("{point}, {age} old: a database of {size} from {}", amount(files))
@@ -70,7 +71,7 @@ impl Chosen {
         let plan = self.plan.clone();
         let seconds =
             with(&self.catalog, move |catalog| catalog.estimate(&plan)).await?.as_secs() + 1;
-        let (Plan { point, files }, url) = (&self.plan, self.catalog.archive.to_string());
+        let (Plan { point, files, gap_until }, url) = (&self.plan, self.catalog.archive.to_string());
         let text = format!(
             "{}\nFetching takes about {seconds} s; writing and checking come on top. --at tx{} names this point\n",
             self.described(),
@@ -78,6 +79,7 @@ impl Chosen {
         );
         let data = json!({
             "kind": "archive", "url": url, "point": point, "files": files, "bytes": self.plan.bytes(), "seconds": seconds,
+            "gap_until": gap_until,
         });
         context.print(&Report {
             data,

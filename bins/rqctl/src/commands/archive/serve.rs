@@ -16,7 +16,9 @@ use crate::{
 /// `archive serve`.
 pub(super) async fn serve(context: &Context, args: &ArchiveServe) -> Result<(), Failure> {
     let (rqd, catalog, at) = (find_rqd(args.rqd.as_deref())?, list(&args.archive).await?, args.at);
-    let point = with(&catalog, move |catalog| catalog.plan(at)).await?.point;
+    let plan = with(&catalog, move |catalog| catalog.plan(at)).await?;
+    plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
+    let point = plan.point;
     // Check that the port is free, or another process listening there would be mistaken for the node.
     let address = TcpListener::bind(args.listen).and_then(|listener| listener.local_addr());
     let address = address
