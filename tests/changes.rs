@@ -226,14 +226,18 @@ fn a_leader_that_was_sent_the_database_fetches_what_is_undelivered() {
     fs::write(&config, keys.to_string()).unwrap();
     let builder = Node::builder().flags(["-cdc-config", config.to_str().unwrap()]);
     let first = builder.clone().flags(["-node-id=first"]).start();
-    let insert = |number| first.execute(&json!([format!("INSERT INTO t VALUES ({number})")]).to_string());
+    let insert =
+        |number| first.execute(&json!([format!("INSERT INTO t VALUES ({number})")]).to_string());
     first.execute(r#"["CREATE TABLE t (a)"]"#);
     (0..8).for_each(|number| drop(insert(number)));
     assert_eq!(first.post("/snapshot?trailing_logs=1", "").status, 200);
     let second = builder.flags(["-node-id=second", "-join", first.raft_addr()]).start();
     insert(8);
-    let has = |node: &Node, line: &str| node.get("/metrics").text().contains(&format!("\n{line}\n"));
-    wait("it does not learn where to begin", || second.directory().join("changes/delivered").exists());
+    let has =
+        |node: &Node, line: &str| node.get("/metrics").text().contains(&format!("\n{line}\n"));
+    wait("it does not learn where to begin", || {
+        second.directory().join("changes/delivered").exists()
+    });
     wait("it does not lead", || {
         first.post("/leader?wait", r#"{"id":"second"}"#);
         has(&second, "rq_leader 1")
@@ -243,7 +247,8 @@ fn a_leader_that_was_sent_the_database_fetches_what_is_undelivered() {
     endpoint_at(&address, &received);
     let arrived = || {
         let received = received.lock().unwrap();
-        let entries = received.iter().flat_map(|message: &Value| message["payload"].as_array().unwrap());
+        let entries =
+            received.iter().flat_map(|message: &Value| message["payload"].as_array().unwrap());
         entries.map(|entry| entry["events"][0]["after"]["a"].as_i64().unwrap()).collect::<Vec<_>>()
     };
     wait("the last change is missing", || arrived().contains(&8));

@@ -134,7 +134,8 @@ fn sqlite_vec() {
     let mut python = Command::new(place("sqlite_vec").join("venv/bin/python"));
     let ask = "import importlib.util as u; print(u.find_spec('sqlite_vec').submodule_search_locations[0], end='/vec0.so')";
     let library = String::from_utf8(python.args(["-c", ask]).output().unwrap().stdout).unwrap();
-    let mut cluster = Cluster::builder(3).flags(["-record-changes", "-extensions-path", &library]).start();
+    let mut cluster =
+        Cluster::builder(3).flags(["-record-changes", "-extensions-path", &library]).start();
     let node = cluster.node(cluster.a_follower());
     node.execute(r#"["CREATE VIRTUAL TABLE v USING vec0(e float[2])", "CREATE TABLE last(a)"]"#);
     node.execute(r#"["INSERT INTO v(rowid, e) VALUES(1, '[0,1]'), (2, '[1,0]')", "INSERT INTO last VALUES(1)"]"#);

@@ -283,7 +283,8 @@ fn a_script_of_sql_is_run_as_it_stands() {
     load("PRAGMA foreign_keys=OFF; INSERT INTO t VALUES(3); VACUUM; INSERT INTO t VALUES(4);");
     assert_eq!(node.value("SELECT count(*) FROM t"), json!(4));
     for middle in ["VACUUM", "BEGIN; ROLLBACK", "BEGIN; COMMIT"] {
-        let failed = node.post("/db/load", format!("DELETE FROM t;\n{middle};\nDELETE FROM nope;")).text();
+        let failed =
+            node.post("/db/load", format!("DELETE FROM t;\n{middle};\nDELETE FROM nope;")).text();
         assert!(failed.contains("line 3: no such table: nope"), "{middle}: {failed}");
         assert_eq!(node.value("SELECT count(*) FROM t"), json!(4), "{middle}");
     }

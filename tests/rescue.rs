@@ -56,7 +56,10 @@ fn a_lost_quorum_is_recovered_from_the_best_directory() {
     assert!(code == 0 && stderr.contains("-join"), "{code}: {stderr}");
     assert!(file.exists());
     let (_, stdout, _) = rqctl(&nodes, &["recover", "inspect", &second, &third, rqd[0], rqd[1]]);
-    assert!(stdout.contains("peers.json is waiting") && stdout.contains("remove that file, start"), "{stdout}");
+    assert!(
+        stdout.contains("peers.json is waiting") && stdout.contains("remove that file, start"),
+        "{stdout}"
+    );
     let copy = format!("{second}.before-recovery");
     assert!(!fs::exists(format!("{copy}/raft/peers.json")).unwrap());
     let kept = data(&nodes, &["recover", "inspect", &copy, rqd[0], rqd[1]]);

@@ -337,21 +337,35 @@ fn an_import_obeys_the_settings_of_the_session() {
 #[test]
 fn what_would_leave_a_transaction_or_count_nothing_is_refused() {
     let node = [Node::start()];
-    let counting = "CREATE TABLE t(a); CREATE TABLE changes(a); INSERT INTO changes(a) VALUES ('changes()');
+    let counting =
+        "CREATE TABLE t(a); CREATE TABLE changes(a); INSERT INTO changes(a) VALUES ('changes()');
         CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT changes(); END;
         BEGIN; INSERT INTO changes VALUES (2); SELECT last_insert_rowid() AS id; COMMIT;";
     assert_eq!(rqsh(&node, &[], counting), (0, "id\n2\n".to_owned(), String::new()));
     let file = ".once l.sql\n.print INSERT INTO t VALUES(1)\n";
     for (words, script, expected, said) in [
-        (&[][..], "INSERT INTO t VALUES (last_insert_rowid());", 2, "last_insert_rowid() would be 0"),
+        (
+            &[][..],
+            "INSERT INTO t VALUES (last_insert_rowid());",
+            2,
+            "last_insert_rowid() would be 0",
+        ),
         (&[], "BEGIN; INSERT INTO t SELECT Changes ( ); COMMIT;", 2, "changes() would be 0"),
-        (&["-1"], "INSERT INTO t VALUES (1); COMMIT; DELETE FROM nope;", 3, "must not begin or end"),
+        (
+            &["-1"],
+            "INSERT INTO t VALUES (1); COMMIT; DELETE FROM nope;",
+            3,
+            "must not begin or end",
+        ),
         (&["-1"], "ROLLBACK; INSERT INTO t VALUES (1);", 3, "must not begin or end"),
         (&["-1", "--yes"], &format!("{file}.load l.sql"), 2, "cannot be part of a transaction"),
         (&[], ".dump - nosuch", 9, "there is no table nosuch"),
     ] {
         let (code, printed, error) = rqsh(&node, words, script);
-        assert!(code == expected && printed.is_empty() && error.contains(said), "{script}: {code}: {error}");
+        assert!(
+            code == expected && printed.is_empty() && error.contains(said),
+            "{script}: {code}: {error}"
+        );
     }
     assert_eq!(node[0].value("SELECT count(*) FROM t"), 0);
 }
@@ -377,7 +391,9 @@ fn a_session_outlives_its_leader_between_two_statements() {
     typed.write_all(b"CREATE TABLE t (a); INSERT INTO t VALUES (1) RETURNING a;\n").unwrap();
     shell.stdout.as_mut().unwrap().read_exact(&mut [0; "1\n".len()]).unwrap();
     nodes[0].kill();
-    typed.write_all(b"SELECT count(*) FROM t; INSERT INTO t VALUES (2); SELECT sum(a) FROM t;\n").unwrap();
+    typed
+        .write_all(b"SELECT count(*) FROM t; INSERT INTO t VALUES (2); SELECT sum(a) FROM t;\n")
+        .unwrap();
     drop(typed);
     let (code, stdout, stderr) = end(shell);
     assert_eq!((code, stdout.as_str()), (0, "1\n3\n"), "{stderr}");

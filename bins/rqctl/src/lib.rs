@@ -73,7 +73,12 @@ impl Context {
 
     /// Gives what commands work with in another program, which has a connection already. `production` is the name of its
     /// profile, if the data there matters.
-    pub fn of_program(common: Common, client: Client, production: Option<String>, pragmas: Vec<Statement>) -> Self {
+    pub fn of_program(
+        common: Common,
+        client: Client,
+        production: Option<String>,
+        pragmas: Vec<Statement>,
+    ) -> Self {
         Self { client: Some(client), production, pragmas, ..Self::new(common) }
     }
 

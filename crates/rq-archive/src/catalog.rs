@@ -77,7 +77,9 @@ impl Plan {
     /// Says that the point may lack much of what was asked for, if that is so.
     pub fn warning(&self) -> Option<String> {
         let (point, next) = (self.point, self.gap_until?);
-        Some(format!("the archive has a gap there: {point} may lack changes from before what was asked for; the next point, {next}, has them"))
+        Some(format!(
+            "the archive has a gap there: {point} may lack changes from before what was asked for; the next point, {next}, has them"
+        ))
     }
 
     /// Bytes of all files.
@@ -202,7 +204,8 @@ impl Catalog {
     /// The point after `found`, if `at` lies in a gap between the two.
     fn end_of_gap(&self, found: u64, at: At) -> Result<Option<Point>, Error> {
         let gaps = self.head.as_ref().map_or(&[][..], |head| &head.gaps);
-        let Some((txid, _)) = self.steps.range(found + 1..).next().filter(|_| !gaps.is_empty()) else {
+        let Some((txid, _)) = self.steps.range(found + 1..).next().filter(|_| !gaps.is_empty())
+        else {
             return Ok(None);
         };
         let next = self.point(*txid)?;

@@ -97,8 +97,12 @@ fn judge(beginning: &[u8]) -> Result<(), String> {
 
 /// Reads a text, and makes one transaction of it. `None` if it cannot be one: it must run on a copy then, or an error would
 /// leave half of it done.
-fn one_transaction(call: &Call<'_>, body: &Spooled) -> Result<Option<Vec<rq_sql::Statement>>, Box<Reply>> {
-    let text = fs::read(body.file.path()).map_err(|error| error::failed(Code::Internal, &error.to_string()))?;
+fn one_transaction(
+    call: &Call<'_>,
+    body: &Spooled,
+) -> Result<Option<Vec<rq_sql::Statement>>, Box<Reply>> {
+    let text = fs::read(body.file.path())
+        .map_err(|error| error::failed(Code::Internal, &error.to_string()))?;
     let mut statements = decode_text(&text).map_err(|problem| error::bad_body(&problem))?;
     drop(text);
     let Some(only) = statements.last_mut() else { return Ok(Some(statements)) };

@@ -152,7 +152,9 @@ fn headline(cluster: &Cluster, problems: &[Problem]) -> String {
     let state = match votes.spare() {
         None => "Writes wait",
         Some(_) if cluster.refusal().is_some() => "Writes are refused",
-        Some(_) if leader.state.as_ref().is_ok_and(|state| state.hold_up().is_some()) => "Writes wait",
+        Some(_) if leader.state.as_ref().is_ok_and(|state| state.hold_up().is_some()) => {
+            "Writes wait"
+        }
         Some(_) if problems.is_empty() => "All is well",
         Some(_) => "It works, but see below",
     };

@@ -94,8 +94,12 @@ impl Copy {
     /// Whether it may be any file of SQL that somebody keeps there: no manifest and no time in its name say that it is a backup.
     fn may_be_script(&self) -> bool {
         let plain = self.path.strip_suffix(Compression::of_name(&self.path).ending());
-        let is_sql = Path::new(plain.unwrap_or(&self.path)).extension().is_some_and(|it| it == "sql");
-        is_sql && self.manifest.is_err() && self.damage().is_none() && time_in_name(&self.path).is_none()
+        let is_sql =
+            Path::new(plain.unwrap_or(&self.path)).extension().is_some_and(|it| it == "sql");
+        is_sql
+            && self.manifest.is_err()
+            && self.damage().is_none()
+            && time_in_name(&self.path).is_none()
     }
 
     /// Its details as JSON.
@@ -236,7 +240,9 @@ pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, F
     let newest = copies.iter().rfind(|copy| copy.may_be_complete()).or(copies.last());
     if let Some((copy, damage)) = newest.and_then(|copy| Some((copy, copy.damage()?))) {
         let older = copies.iter().rfind(|copy| copy.may_be_complete() && copy.damage().is_none());
-        let advice = older.map_or_else(String::new, |older| format!("; to use the copy before it, name {}", older.path));
+        let advice = older.map_or_else(String::new, |older| {
+            format!("; to use the copy before it, name {}", older.path)
+        });
         let message = format!("the newest copy, {}, is {damage}{advice}", copy.path);
         return Err(Failure::new(Exit::Invalid, message));
     }

@@ -254,7 +254,8 @@ fn a_folder_stands_for_its_newest_copy_whoever_made_it() {
     fs::write(home.path().join("cut.sqlite"), "co").unwrap();
     for words in [&words[..], &["backup", "verify", "./"], &["backup", "drill", "./"]] {
         let ended = run(&home, words);
-        let names_both = ["cut.sqlite, is damaged", "name ./node.sqlite"].map(|it| ended.stderr.contains(it));
+        let names_both =
+            ["cut.sqlite, is damaged", "name ./node.sqlite"].map(|it| ended.stderr.contains(it));
         assert_eq!((ended.code, names_both), (Some(8), [true; 2]), "{ended:?}");
     }
 }
@@ -308,7 +309,20 @@ fn cron_makes_one_copy_at_a_time_and_none_too_many() {
     let before = metrics();
     let ended = create(&[]);
     assert_eq!((ended.code, metrics()), (Some(10), before), "{ended:?}");
-    let unusable = run(&home, &["backup", "create", ".", "--lock", "none/lock", "--metrics", "other.prom", "--host", host]);
+    let unusable = run(
+        &home,
+        &[
+            "backup",
+            "create",
+            ".",
+            "--lock",
+            "none/lock",
+            "--metrics",
+            "other.prom",
+            "--host",
+            host,
+        ],
+    );
     let written = fs::read_to_string(home.path().join("other.prom")).unwrap();
     assert!(written.contains("rq_backup_success{destination=\".\"} 0\n"), "{unusable:?}");
     // What cannot get better is not tried again.

@@ -74,7 +74,10 @@ fn a_cluster_whose_writes_wait_for_a_long_entry_is_not_ready() {
     let server = cluster_with(1, slow);
     assert_eq!(changes(&server, &["health"]).0.code, Some(6));
     let (ended, _) = changes(&server, &["status"]);
-    assert!(ended.stdout.starts_with("Writes wait: ") && !ended.stdout.contains("full-disk"), "{ended:?}");
+    assert!(
+        ended.stdout.starts_with("Writes wait: ") && !ended.stdout.contains("full-disk"),
+        "{ended:?}"
+    );
 }
 
 #[test]

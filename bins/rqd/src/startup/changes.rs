@@ -46,7 +46,13 @@ impl Running {
     ///
     /// # Errors
     /// A sentence that says what is wrong with the certificates.
-    pub(super) fn start(push: PushConfig, config: &Config, users: &Users, node: &Node, slot: &NodeSlot) -> Result<Self, String> {
+    pub(super) fn start(
+        push: PushConfig,
+        config: &Config,
+        users: &Users,
+        node: &Node,
+        slot: &NodeSlot,
+    ) -> Result<Self, String> {
         for key in &push.unknown {
             tracing::warn!(
                 component = "cdc-service",
@@ -69,7 +75,8 @@ impl Running {
             sender,
             is_stopping: Arc::clone(&is_stopping),
             // Whatever is wrong with them is reported when the node joins.
-            credentials: super::cluster::credentials(&config.cluster.join_as, users).unwrap_or_default(),
+            credentials: super::cluster::credentials(&config.cluster.join_as, users)
+                .unwrap_or_default(),
             runtime: Handle::current(),
             waiting,
         };
@@ -135,7 +142,9 @@ impl Push {
                 self.lead();
                 continue;
             }
-            if asked.elapsed() >= self.sender.config().mark_interval || self.node.changes_delivered().is_none() {
+            if asked.elapsed() >= self.sender.config().mark_interval
+                || self.node.changes_delivered().is_none()
+            {
                 asked = Instant::now();
                 self.runtime.block_on(self.node.learn_changes_delivered(ANSWER_TIME));
             }
@@ -149,7 +158,8 @@ impl Push {
 
     /// Sends what was not delivered, and then what happens, as long as this node leads.
     fn lead(&self) {
-        let mut delivered = self.node.changes_delivered().unwrap_or_else(|| self.node.changes_begin());
+        let mut delivered =
+            self.node.changes_delivered().unwrap_or_else(|| self.node.changes_begin());
         // The next leader must know where to begin even if nothing was delivered yet.
         self.node.note_changes_delivered(delivered);
         let mut follower = self.node.follow_changes(Start::After(delivered));
@@ -183,7 +193,8 @@ impl Push {
                     last = Some(index);
                 }
                 Ok(Some(Recorded::Gap { index, reason })) => {
-                    let reached = self.close_gap(&mut batch, last.unwrap_or(delivered), index, &reason);
+                    let reached =
+                        self.close_gap(&mut batch, last.unwrap_or(delivered), index, &reason);
                     if reached < index {
                         *follower = self.node.follow_changes(Start::After(reached));
                     }

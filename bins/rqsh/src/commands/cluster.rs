@@ -48,7 +48,8 @@ pub(super) fn run(
     };
     let production = shell.access.production().map(str::to_owned);
     let pragmas = shell.settings.values().cloned().collect();
-    let context = Context::of_program(common, shell.connection.client().aside(), production, pragmas);
+    let context =
+        Context::of_program(common, shell.connection.client().aside(), production, pragmas);
     // From here on Ctrl-C no longer ends the program by itself, since such commands may listen to it.
     shell.connection.catch_interrupts();
     let minds_interrupts = matches!(&command, Command::Load(load) if load.table.is_some());

@@ -12,7 +12,8 @@ use rq_sqlite::Sums;
 
 use super::{Leadership, Shared, upload::FILES_AT_ONCE};
 use crate::{
-    Archive, At, Catalog, Error, Head, archive::SNAPSHOTS, download::Download, head::HEAD, ltx::read::Decoder,
+    Archive, At, Catalog, Error, Head, archive::SNAPSHOTS, download::Download, head::HEAD,
+    ltx::read::Decoder,
 };
 
 const SUMS: &str = "rq/sums";

@@ -15,7 +15,12 @@ use rq_backup::Version;
 use rq_sqlite::Sums;
 
 use super::{GLANCE, PAUSES, Shared, spool::Spooled};
-use crate::{Error, Head, archive::SNAPSHOTS, head::{Gap, HEAD}, lock};
+use crate::{
+    Error, Head,
+    archive::SNAPSHOTS,
+    head::{Gap, HEAD},
+    lock,
+};
 
 /// So many files that wait share one change of the head. Google replaces an object only once a second, and a backlog must
 /// shrink there too.

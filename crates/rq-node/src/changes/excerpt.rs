@@ -65,7 +65,8 @@ impl Changes {
                 Found::Record(index, payload) => (index, payload),
                 Found::Removed(_) | Found::Damaged(_) => break,
                 Found::End => {
-                    excerpt.reaches = recorded.map_or(0, |last| last.min(wanted.upto)).max(excerpt.reaches);
+                    excerpt.reaches =
+                        recorded.map_or(0, |last| last.min(wanted.upto)).max(excerpt.reaches);
                     break;
                 }
             };

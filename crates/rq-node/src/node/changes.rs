@@ -57,7 +57,9 @@ impl Node {
         let (client, members) = (&self.inner.client, self.members());
         let others = members.iter().filter(|member| member.id != self.id());
         let mut answers: FuturesUnordered<_> = others
-            .map(|member| client.ask(&member.raft_addr, Ask::Changes(wanted), credentials.cloned(), timeout))
+            .map(|member| {
+                client.ask(&member.raft_addr, Ask::Changes(wanted), credentials.cloned(), timeout)
+            })
             .collect();
         while let Some(answer) = answers.next().await {
             if let Ok(Answer::Changes(excerpt)) = answer

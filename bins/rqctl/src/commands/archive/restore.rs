@@ -71,7 +71,8 @@ impl Chosen {
         let plan = self.plan.clone();
         let seconds =
             with(&self.catalog, move |catalog| catalog.estimate(&plan)).await?.as_secs() + 1;
-        let (Plan { point, files, gap_until }, url) = (&self.plan, self.catalog.archive.to_string());
+        let (Plan { point, files, gap_until }, url) =
+            (&self.plan, self.catalog.archive.to_string());
         let text = format!(
             "{}\nFetching takes about {seconds} s; writing and checking come on top. --at tx{} names this point\n",
             self.described(),

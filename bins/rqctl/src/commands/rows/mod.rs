@@ -132,7 +132,14 @@ async fn prepare(
     let table = Table::find(client, table).await?;
     let form = form(path, &mut file, rows).map_err(|wrong| failure(&name, &wrong))?;
     let (is_quiet, progress) = (context.common.quiet, context.progress());
-    let job = Job { name, form, rows: rows.clone(), pragmas: context.pragmas.clone(), is_quiet, progress };
+    let job = Job {
+        name,
+        form,
+        rows: rows.clone(),
+        pragmas: context.pragmas.clone(),
+        is_quiet,
+        progress,
+    };
     let checked = spool::in_thread(move |is_wanted| {
         let checked = check::check(&job, &file, table, is_wanted)?;
         file.rewind().map_err(|error| failure(&job.name, &unreadable(&error)))?;
