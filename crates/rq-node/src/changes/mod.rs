@@ -82,8 +82,6 @@ struct RecorderState {
 pub enum Start {
     /// With what happens from now on.
     Now,
-    /// With the oldest changes that are recorded.
-    Oldest,
     /// With the changes after this entry.
     After(u64),
 }
@@ -212,7 +210,6 @@ impl Changes {
         self.wanted.store(true, Ordering::Relaxed);
         let after = match start {
             Start::After(index) => Some(index),
-            Start::Oldest => None,
             Start::Now => {
                 let has_history = state.store.as_ref().is_some_and(|store| !store.is_empty());
                 state.recorded.or(has_history.then_some(applied))
