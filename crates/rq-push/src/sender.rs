@@ -192,14 +192,13 @@ impl Sender {
 /// Waits for something as long as `is_wanted` says so.
 async fn while_wanted<T>(work: impl Future<Output = T>, is_wanted: impl Fn() -> bool) -> Option<T> {
     let mut work = std::pin::pin!(work);
-    loop {
+    // Asked first: refusals and pauses may all be shorter than one look.
+    while is_wanted() {
         if let Ok(done) = tokio::time::timeout(LOOK, work.as_mut()).await {
             return Some(done);
         }
-        if !is_wanted() {
-            return None;
-        }
     }
+    None
 }
 
 /// The error with its causes, which say what happened.
