@@ -27,6 +27,7 @@ mod restore;
 mod runtime_watchdog;
 mod signals;
 mod supervisor;
+mod undelivered;
 
 use std::{path::Path, process::ExitCode, sync::Arc, thread, time::Duration};
 

@@ -91,7 +91,10 @@ pub mod fuzzing;
 #[cfg(test)]
 mod testing;
 
-pub use changes::{Follower, Recorded, Start, excerpt::Wanted};
+pub use changes::{
+    Follower, Recorded, Start,
+    excerpt::{Fetched, Wanted},
+};
 pub use cluster::formation::{Directory, Formation, Lookup};
 pub use cluster::holding::{Holding, NextEntry};
 pub use copies::{Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256};

@@ -10,19 +10,17 @@ use std::{
 };
 
 use rq_http::{NodeSlot, ServiceShown};
-use rq_node::{Follower, Node, Recorded, Start, Wanted};
+use rq_node::{Node, Recorded};
 use rq_push::{Batch, Config as PushConfig, Sender, Sent};
 use rq_security::{Credentials, Users};
 use serde_json::json;
 use tokio::runtime::Handle;
 
+use super::undelivered::{ANSWER_TIME, Undelivered};
 use crate::config::Config;
 
 /// How often to check for a change of leader or a shutdown.
 const LOOK: Duration = Duration::from_millis(100);
-
-/// How long another member may take to answer.
-const ANSWER_TIME: Duration = Duration::from_secs(5);
 
 /// Reads the configuration, if there is one.
 ///
@@ -158,47 +156,43 @@ impl Push {
 
     /// Sends what was not delivered, and then what happens, as long as this node leads.
     fn lead(&self) {
-        let mut delivered =
-            self.node.changes_delivered().unwrap_or_else(|| self.node.changes_begin());
-        // The next leader must know where to begin even if nothing was delivered yet.
-        self.node.note_changes_delivered(delivered);
-        let mut follower = self.node.follow_changes(Start::After(delivered));
+        let mut changes = Undelivered::new(&self.node, &self.runtime, self.credentials.as_ref());
         while self.is_wanted() {
-            let Some((batch, last)) = self.gather(&mut follower, delivered) else { continue };
+            let Some((batch, last)) = self.gather(&mut changes) else { continue };
             self.waiting.store(batch.entries() as u64, Ordering::Relaxed);
             let is_empty = batch.entries() == 0;
             let sending = self.sender.send(batch, || self.is_wanted());
             let is_interrupted = !is_empty && self.runtime.block_on(sending) == Sent::Interrupted;
             self.waiting.store(0, Ordering::Relaxed);
-            if is_interrupted {
+            // A leader that was cut off cannot know what the others have.
+            if is_interrupted || is_empty && !self.is_wanted() {
                 return;
             }
-            delivered = last;
             self.node.note_changes_delivered(last);
         }
     }
 
     /// Waits for changes, and then for more that fit into the same message. Also returns the last entry in it; `None` if
     /// nothing has happened.
-    fn gather(&self, follower: &mut Follower, delivered: u64) -> Option<(Batch, u64)> {
+    fn gather(&self, changes: &mut Undelivered<'_>) -> Option<(Batch, u64)> {
         let config = self.sender.config();
         let (mut batch, mut last, mut deadline) = (Batch::default(), None, None);
         while batch.entries() < config.batch_entries_max && !batch.is_large() {
             let left = deadline.map_or(LOOK, |deadline: Instant| {
                 deadline.saturating_duration_since(Instant::now())
             });
-            match follower.next(left) {
+            match changes.next(left) {
                 Ok(Some(Recorded::Entry { index, clock_ms, changes })) => {
                     self.sender.add(&mut batch, index, clock_ms, changes);
                     last = Some(index);
                 }
                 Ok(Some(Recorded::Gap { index, reason })) => {
-                    let reached =
-                        self.close_gap(&mut batch, last.unwrap_or(delivered), index, &reason);
-                    if reached < index {
-                        *follower = self.node.follow_changes(Start::After(reached));
-                    }
-                    last = Some(reached);
+                    self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
+                    tracing::error!(
+                        component = "cdc-service",
+                        "changes are missing up to entry {index}, and cannot be sent: {reason}"
+                    );
+                    last = Some(index);
                 }
                 Ok(None) => break,
                 Err(error) => {
@@ -215,27 +209,5 @@ impl Push {
             deadline.get_or_insert_with(|| Instant::now() + config.batch_time_max);
         }
         last.map(|last| (batch, last))
-    }
-
-    /// Adds what another member has of the changes that this node lacks, or reports them as missing. Returns the last entry
-    /// that is dealt with.
-    fn close_gap(&self, batch: &mut Batch, after: u64, upto: u64, reason: &str) -> u64 {
-        let most = (self.sender.config().batch_entries_max - batch.entries()) as u64;
-        let wanted = Wanted { after, upto, most };
-        let asking = self.node.changes_of_members(wanted, self.credentials.as_ref(), ANSWER_TIME);
-        let Some((entries, reached)) = self.runtime.block_on(asking) else {
-            self.sender.counts.gaps.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(
-                component = "cdc-service",
-                "changes are missing up to entry {upto}, and cannot be sent: {reason}"
-            );
-            return upto;
-        };
-        for entry in entries {
-            if let Recorded::Entry { index, clock_ms, changes } = entry {
-                self.sender.add(batch, index, clock_ms, changes);
-            }
-        }
-        reached
     }
 }

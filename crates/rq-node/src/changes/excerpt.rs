@@ -8,7 +8,7 @@ use super::{
     Changes, Recorded, record,
     store::{Found, Store},
 };
-use crate::threads::lock;
+use crate::{Error, threads::lock};
 
 /// An excerpt ends with the record that takes it beyond this many bytes.
 const BYTES_MAX: usize = 1 << 20;
@@ -22,9 +22,25 @@ pub struct Wanted {
     /// They end with this entry at the latest.
     #[prost(uint64, tag = "2")]
     pub upto: u64,
-    /// How many at most.
-    #[prost(uint64, tag = "3")]
-    pub most: u64,
+}
+
+/// What the other members have of the wanted records.
+#[derive(Debug)]
+pub enum Fetched {
+    /// One has the first of them.
+    Entries {
+        /// The entries that changed rows.
+        entries: Vec<Recorded>,
+        /// None is missing up to this entry.
+        reaches: u64,
+    },
+    /// None that answered has the first.
+    Missing {
+        /// A member may have those after this entry.
+        upto: u64,
+        /// Why a member gave no answer.
+        failure: Option<Error>,
+    },
 }
 
 /// The first of the wanted records, without a gap.
@@ -35,6 +51,9 @@ pub(crate) struct Excerpt {
     pub(crate) reaches: u64,
     #[prost(message, repeated, tag = "2")]
     records: Vec<Record>,
+    /// If a gap follows, its last entry.
+    #[prost(uint64, optional, tag = "3")]
+    pub(crate) gap_upto: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -58,21 +77,25 @@ impl Changes {
         let state = lock(&self.state);
         let (view, recorded) = (state.store.as_ref().map(Store::view), state.recorded);
         drop(state);
-        let mut excerpt = Excerpt { reaches: wanted.after, records: Vec::new() };
+        let mut excerpt = Excerpt { reaches: wanted.after, ..Excerpt::default() };
         let (view, mut place, mut bytes) = (view.unwrap_or_default(), None, 0);
-        while bytes < BYTES_MAX && (excerpt.records.len() as u64) < wanted.most {
+        while bytes < BYTES_MAX {
             let (index, payload) = match view.next(excerpt.reaches, &mut place)? {
-                Found::Record(index, payload) => (index, payload),
-                Found::Removed(_) | Found::Damaged(_) => break,
+                Found::Record(index, payload)
+                    if matches!(record::decode(index, &payload), Ok(Recorded::Entry { .. })) =>
+                {
+                    (index, payload)
+                }
+                Found::Record(index, _) | Found::Removed(index) | Found::Damaged(index) => {
+                    excerpt.gap_upto = Some(index);
+                    break;
+                }
                 Found::End => {
                     excerpt.reaches =
                         recorded.map_or(0, |last| last.min(wanted.upto)).max(excerpt.reaches);
                     break;
                 }
             };
-            if !matches!(record::decode(index, &payload), Ok(Recorded::Entry { .. })) {
-                break;
-            }
             excerpt.reaches = index.min(wanted.upto);
             if index > wanted.upto {
                 break;

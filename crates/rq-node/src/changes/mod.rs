@@ -547,16 +547,16 @@ mod tests {
         changes.replaced(9);
         apply(&changes, 10);
         changes.committed(EntryId { term: 1, index: 11 });
-        for ([after, upto, most], expected) in [
-            ([2, 20, 9], (0, 2)),
-            ([3, 20, 9], (3, 6)),
-            ([3, 5, 9], (2, 5)),
-            ([3, 20, 1], (1, 4)),
-            ([6, 20, 9], (0, 6)),
-            ([9, 20, 9], (1, 11)),
+        for ([after, upto], expected) in [
+            ([2, 20], (0, 2, Some(3))),
+            ([3, 20], (3, 6, Some(9))),
+            ([3, 5], (2, 5, None)),
+            ([6, 20], (0, 6, Some(9))),
+            ([9, 20], (1, 11, None)),
         ] {
-            let found = changes.excerpt(excerpt::Wanted { after, upto, most }).unwrap();
-            assert_eq!((found.entries().unwrap().len(), found.reaches), expected, "after {after}");
+            let found = changes.excerpt(excerpt::Wanted { after, upto }).unwrap();
+            let found = (found.entries().unwrap().len(), found.reaches, found.gap_upto);
+            assert_eq!(found, expected, "after {after}");
         }
     }
 

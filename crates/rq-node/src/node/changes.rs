@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use rq_security::Credentials;
 
 use crate::{
-    Follower, Node, Recorded, Start, Wanted,
+    Fetched, Follower, Node, Start, Wanted,
     service::message::{Answer, Ask},
 };
 
@@ -46,14 +46,13 @@ impl Node {
         }
     }
 
-    /// Asks the other members for changes that this node lacks. Returns the first of them, and the entry up to which none
-    /// is missing; `None` if no member has the first.
+    /// Asks the other members for changes that this node lacks.
     pub async fn changes_of_members(
         &self,
         wanted: Wanted,
         credentials: Option<&Credentials>,
         timeout: Duration,
-    ) -> Option<(Vec<Recorded>, u64)> {
+    ) -> Fetched {
         let (client, members) = (&self.inner.client, self.members());
         let others = members.iter().filter(|member| member.id != self.id());
         let mut answers: FuturesUnordered<_> = others
@@ -61,14 +60,24 @@ impl Node {
                 client.ask(&member.raft_addr, Ask::Changes(wanted), credentials.cloned(), timeout)
             })
             .collect();
+        let (mut upto, mut failure) = (wanted.upto, None);
         while let Some(answer) = answers.next().await {
-            if let Ok(Answer::Changes(excerpt)) = answer
-                && excerpt.reaches > wanted.after
-                && let Some(entries) = excerpt.entries()
-            {
-                return Some((entries, excerpt.reaches));
+            match answer {
+                Ok(Answer::Changes(excerpt)) => match excerpt.entries() {
+                    Some(entries) if excerpt.reaches > wanted.after => {
+                        return Fetched::Entries { entries, reaches: excerpt.reaches };
+                    }
+                    _ => {
+                        upto = excerpt
+                            .gap_upto
+                            .filter(|end| *end > wanted.after)
+                            .map_or(upto, |end| end.min(upto));
+                    }
+                },
+                Ok(_) => {}
+                Err(error) => failure = Some(error),
             }
         }
-        None
+        Fetched::Missing { upto, failure }
     }
 }

@@ -1,0 +1,103 @@
+//! The changes that a leader has to deliver: its own records, and those of other members where it has a gap.
+
+use std::{
+    collections::VecDeque,
+    io, thread,
+    time::{Duration, Instant},
+};
+
+use rq_node::{Fetched, Follower, Node, Recorded, Start, Wanted};
+use rq_security::Credentials;
+use tokio::runtime::Handle;
+
+/// How long another member may take to answer.
+pub(super) const ANSWER_TIME: Duration = Duration::from_secs(5);
+
+/// How long a member that may have missing changes is waited for. No later change is delivered meanwhile.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Reads the changes in their order.
+pub(super) struct Undelivered<'a> {
+    node: &'a Node,
+    runtime: &'a Handle,
+    /// Presented to other members.
+    credentials: Option<&'a Credentials>,
+    follower: Follower,
+    /// Everything up to this entry was told, or is in `fetched`.
+    reached: u64,
+    fetched: VecDeque<Recorded>,
+    /// Where the gap in this node's records ends, and its reason.
+    gap: (u64, String),
+    /// Since when a member has not answered.
+    silent_since: Option<Instant>,
+}
+
+impl<'a> Undelivered<'a> {
+    /// Begins after the last entry that was delivered.
+    pub(super) fn new(
+        node: &'a Node,
+        runtime: &'a Handle,
+        credentials: Option<&'a Credentials>,
+    ) -> Self {
+        let reached = node.changes_delivered().unwrap_or_else(|| node.changes_begin());
+        // The next leader must know where to begin even if nothing was delivered yet.
+        node.note_changes_delivered(reached);
+        let follower = node.follow_changes(Start::After(reached));
+        let (fetched, gap, silent_since) = Default::default();
+        Self { node, runtime, credentials, follower, reached, fetched, gap, silent_since }
+    }
+
+    /// Waits for the next changes, up to `patience`. Tells a gap only if no member has its changes.
+    pub(super) fn next(&mut self, patience: Duration) -> io::Result<Option<Recorded>> {
+        while self.fetched.is_empty() {
+            if self.reached < self.gap.0 {
+                if !self.fetch() {
+                    thread::sleep(patience);
+                    return Ok(None);
+                }
+                continue;
+            }
+            match self.follower.next(patience)? {
+                Some(Recorded::Gap { index, reason }) => self.gap = (index, reason),
+                Some(entry @ Recorded::Entry { index, .. }) => {
+                    self.reached = index;
+                    return Ok(Some(entry));
+                }
+                None => return Ok(None),
+            }
+        }
+        Ok(self.fetched.pop_front())
+    }
+
+    /// Asks the members for the beginning of the gap. False if they must be asked again.
+    fn fetch(&mut self) -> bool {
+        let wanted = Wanted { after: self.reached, upto: self.gap.0 };
+        let asking = self.node.changes_of_members(wanted, self.credentials, ANSWER_TIME);
+        match self.runtime.block_on(asking) {
+            Fetched::Entries { entries, reaches } => {
+                (self.fetched, self.reached) = (entries.into(), reaches);
+            }
+            Fetched::Missing { upto, failure } => {
+                let is_silent = matches!(
+                    failure,
+                    Some(rq_node::Error::Unreachable(_) | rq_node::Error::NotOpen)
+                );
+                if is_silent
+                    && self.silent_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE
+                {
+                    return false;
+                }
+                let asked = failure.map_or_else(String::new, |error| {
+                    format!("; a member that may have them: {error}")
+                });
+                self.fetched.push_back(Recorded::Gap {
+                    index: upto,
+                    reason: format!("{}{asked}", self.gap.1),
+                });
+                self.reached = upto;
+            }
+        }
+        self.silent_since = None;
+        true
+    }
+}
