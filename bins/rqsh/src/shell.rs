@@ -179,7 +179,11 @@ impl Shell {
     pub(crate) fn look(&self) -> Look {
         let look = self.options.look.clone();
         let named = self.target.named_mode().filter(|_| !self.options.is_mode_chosen);
-        Look { mode: named.unwrap_or(look.mode), ..look }
+        // A separator that was chosen for another form must not get into the file.
+        match named.filter(|mode| *mode != look.mode) {
+            Some(mode) => Look { mode, separator: None, ..look },
+            None => look,
+        }
     }
 
     /// Does one item.

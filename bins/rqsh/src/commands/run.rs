@@ -166,7 +166,7 @@ fn rebind(shell: &Shell, before: &[Statement], edited: &str) -> Result<Vec<State
     for statement in before {
         by_text.entry(bare(&statement.sql)).or_default().0.push(statement);
     }
-    let mut statements = Vec::new();
+    let (mut statements, mut has_bound_anew) = (Vec::new(), false);
     for piece in split::statements(edited).filter(|piece| !piece.is_empty) {
         let text = piece.text.trim();
         if let Some((earlier, used)) = by_text.get_mut(bare(text)) {
@@ -174,10 +174,21 @@ fn rebind(shell: &Shell, before: &[Statement], edited: &str) -> Result<Vec<State
             *used += 1;
         } else {
             shell.ask_before(text)?;
-            statements.push(bind(text, &shell.parameters)?);
+            let statement = bind(text, &shell.parameters)?;
+            has_bound_anew |= !statement.parameters.is_empty();
+            statements.push(statement);
         }
     }
     for (text, (earlier, used)) in by_text {
+        let is_current = |one: &&Statement| {
+            bind(&one.sql, &shell.parameters).is_ok_and(|now| now.parameters == one.parameters)
+        };
+        if has_bound_anew && used == 0 && !earlier.iter().all(is_current) {
+            return Err(unfit(&format!(
+                "{text} was collected with other values than the parameters have now, and a changed statement would lose \
+                 them: write the values into it. Nothing was changed"
+            )));
+        }
         let differ = earlier.iter().any(|one| one.parameters != earlier[0].parameters);
         if differ && used != 0 && used != earlier.len() {
             return Err(unfit(&format!(
