@@ -69,12 +69,14 @@ impl Head {
         }
     }
 
-    /// Notes a gap. Beyond [`GAPS_MAX`] the two oldest become one, so that none is forgotten.
+    /// Notes a gap. Beyond [`GAPS_MAX`] the two closest become one, so that none is forgotten.
     pub(crate) fn add_gap(&mut self, gap: Gap) {
         self.gaps.push(gap);
         if self.gaps.len() > GAPS_MAX {
-            let oldest = self.gaps.remove(0);
-            self.gaps[0].since = oldest.since;
+            let between = |at: &usize| self.gaps[at + 1].since.duration_since(self.gaps[*at].until);
+            let closest = (0..GAPS_MAX).min_by_key(between).unwrap_or_default();
+            let later = self.gaps.remove(closest + 1);
+            self.gaps[closest].until = later.until;
         }
     }
 

@@ -25,6 +25,8 @@ use crate::{Error, Head, archive::SNAPSHOTS, head::Gap, lock};
 
 /// The minimum time between two points while a client waits for one.
 const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
+/// A time without points is noted as a gap if it is longer than this many intervals. A change of leaders takes less.
+const GAP_INTERVALS: u32 = 4;
 /// Checksums are stored again when the next leader would have to fetch this many files after them.
 const SUMS_AFTER_FILES: u64 = 300;
 /// Checksums are also stored again after this many bytes, or eight times their own size if that is more.
@@ -224,9 +226,12 @@ impl<'a> Recorder<'a> {
                 changes.get_or_insert_with(first).pages.add(&draft.pages);
             }
             // Nobody knows since when the database has differed from the last point of another writer.
-            let is_first = self.index.is_none() && self.tip.txid > 0;
+            let is_first = self.index.is_none() && self.tip.time > Timestamp::UNIX_EPOCH;
             let since = if is_first { Some(self.tip.time) } else { self.gap };
-            link.gap = since.map(|since| Gap { since, until: draft.to.time });
+            let least = self.shared.settings.interval * GAP_INTERVALS;
+            let is_long =
+                |since: &Timestamp| draft.to.time.duration_since(*since).unsigned_abs() > least;
+            link.gap = since.filter(is_long).map(|since| Gap { since, until: draft.to.time });
             self.tip = draft.to;
             self.note_level(level);
             link.sums = self.sums_if_due(spooled.file.bytes);

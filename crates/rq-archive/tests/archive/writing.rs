@@ -148,7 +148,7 @@ fn a_time_without_a_writer_is_a_gap_if_the_database_has_changed() {
     let plan = |time| world.catalog().plan(At::Time(time)).unwrap();
     let later = || {
         let newest = world.catalog().plan(At::Latest).unwrap().point.time;
-        wait(|| jiff::Timestamp::now() > newest);
+        wait(|| jiff::Timestamp::now() > newest + 10 * world.settings.interval);
         jiff::Timestamp::now()
     };
     world.program.execute_batch(INSERT).unwrap();
