@@ -288,6 +288,9 @@ fn a_script_of_sql_is_run_as_it_stands() {
         assert!(failed.contains("line 3: no such table: nope"), "{middle}: {failed}");
         assert_eq!(node.value("SELECT count(*) FROM t"), json!(4), "{middle}");
     }
+    load("CREATE TABLE gone AS SELECT zeroblob(100000); DROP TABLE gone;\nVACUUM; -- done\n");
+    assert_eq!(node.value("PRAGMA freelist_count"), json!(0));
+    assert_eq!(load("VACUUM").to_string().find("error"), None);
     assert_eq!(load("")["results"], json!([]));
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
     };
     if !is_sqlite(&body.beginning) && is_one_write(call, body.bytes) {
         match one_transaction(call, &body) {
-            Ok(Some(statements)) => return run(call, &body, statements).await,
+            Ok(Some(script)) => return run(call, &body, script).await,
             Ok(None) => {}
             Err(refusal) => return *refusal,
         }
@@ -95,30 +95,40 @@ fn judge(beginning: &[u8]) -> Result<(), String> {
     }
 }
 
+/// A text that is run as one write.
+struct Script {
+    /// One, or none for an empty text.
+    statements: Vec<rq_sql::Statement>,
+    /// Whether the database is vacuumed afterwards.
+    vacuums: bool,
+}
+
 /// Reads a text, and makes one transaction of it. `None` if it cannot be one: it must run on a copy then, or an error would
 /// leave half of it done.
-fn one_transaction(
-    call: &Call<'_>,
-    body: &Spooled,
-) -> Result<Option<Vec<rq_sql::Statement>>, Box<Reply>> {
+fn one_transaction(call: &Call<'_>, body: &Spooled) -> Result<Option<Script>, Box<Reply>> {
     let text = fs::read(body.file.path())
         .map_err(|error| error::failed(Code::Internal, &error.to_string()))?;
     let mut statements = decode_text(&text).map_err(|problem| error::bad_body(&problem))?;
     drop(text);
-    let Some(only) = statements.last_mut() else { return Ok(Some(statements)) };
-    let whole = text::as_one_transaction(&only.sql).map_err(error::bad_request)?;
+    let Some(only) = statements.last_mut() else {
+        return Ok(Some(Script { statements, vacuums: false }));
+    };
     if is_form(call) && kind(&only.sql) == Statement::Empty {
         return Err(Box::new(error::bad_request(
             "there is no statement in this: `curl -d` takes out line breaks, so that a comment never ends; use --data-binary",
         )));
     }
-    let Some(whole) = whole else { return Ok(None) };
+    let vacuums = text::take_vacuum(&mut only.sql);
+    let Some(whole) = text::as_one_transaction(&only.sql).map_err(error::bad_request)? else {
+        return Ok(None);
+    };
     only.sql = whole;
-    Ok(Some(statements))
+    Ok(Some(Script { statements, vacuums }))
 }
 
 /// Runs a text as one write.
-async fn run(call: &mut Call<'_>, body: &Spooled, statements: Vec<rq_sql::Statement>) -> Reply {
+async fn run(call: &mut Call<'_>, body: &Spooled, script: Script) -> Reply {
+    let Script { statements, vacuums } = script;
     let node = match call.service.node() {
         Ok(node) => node,
         Err(error) => return error::in_text(call, &error, ""),
@@ -135,9 +145,28 @@ async fn run(call: &mut Call<'_>, body: &Spooled, statements: Vec<rq_sql::Statem
             if let Some(result) = written.results.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
                 && let Ok(Some(sent)) = one_transaction(call, body)
-                && let Some(sent) = sent.first()
+                && let Some(sent) = sent.statements.first()
             {
                 text::place_error(result, &sent.sql);
+            }
+            if vacuums
+                && !written.results.iter().any(|result| matches!(result.outcome, Outcome::Error(_)))
+            {
+                let statements = vec![rq_sql::Statement::new("VACUUM")];
+                let write = Write { statements, transaction: false, timeout: None };
+                // The text is done, so the answer must not be that nothing was.
+                match node.execute(write, &call.route()).await {
+                    Ok(vacuumed) => written.results.extend(
+                        vacuumed
+                            .results
+                            .into_iter()
+                            .filter(|result| matches!(result.outcome, Outcome::Error(_))),
+                    ),
+                    Err(error) => tracing::warn!(
+                        component = "http",
+                        "a text was loaded, but the VACUUM at its end failed: {error}"
+                    ),
+                }
             }
             for result in &written.results {
                 result.outcome.replay(result.elapsed, &mut results);

@@ -19,6 +19,15 @@ const DUMPS: [(&str, &str); 6] = [
 /// How far into the text these lines are looked for, in bytes.
 const HEAD_BYTES: usize = 512;
 
+/// Takes a VACUUM off the end of a text, where scripts usually have it. True if there was one.
+pub(super) fn take_vacuum(text: &mut String) -> bool {
+    let last = statements(text).filter(|piece| !piece.is_empty).last();
+    let vacuum =
+        last.filter(|piece| matches!(kind(piece.text), Kind::Vacuum { schema: None, into: false }));
+    let start = vacuum.map(|piece| piece.start);
+    start.inspect(|start| text.truncate(*start)).is_some()
+}
+
 /// Turns a text into one transaction, by blanking its own BEGIN and COMMIT. `None` if it holds a statement that cannot
 /// run in one.
 ///
