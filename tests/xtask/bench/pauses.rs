@@ -20,6 +20,8 @@ use crate::{failure::Failure, output};
 const STEADY: &str = "-c 16 --rate 500";
 /// The time between two syncs of the disk.
 const DISK_PAUSE: Duration = Duration::from_millis(5);
+/// A calm disk syncs within so many microseconds.
+const CALM_US: f64 = 20_000.0;
 const SECOND: Duration = Duration::from_secs(1);
 /// Reads the whole table.
 const LONG_READ: &str = "/db/query?q=SELECT%20max(note)%20FROM%20t";
@@ -71,7 +73,7 @@ fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String,
         for ((name, flags, work), found) in cases.iter().zip(&mut found) {
             // What this program has written and removed is no work of the node.
             drop(fs::remove_dir_all(bench.directory.join("guests")));
-            rustix::fs::sync();
+            wait_until_calm(disk)?;
             let is_over = AtomicBool::new(false);
             let (report, sync, worked) = thread::scope(|scope| {
                 let working = scope.spawn(|| {
@@ -107,6 +109,19 @@ fn cases(bench: &Bench, disk: &Disk, node: &Node, title: &str) -> Result<String,
         "{}\nlongest plain sync while nodes rest and a plain program writes: {controls:.1?} ms\n",
         table.render()
     ))
+}
+
+/// Waits until the disk has had no slow sync for some seconds, at most a minute. Some disks stall long after heavy writes,
+/// which the next case would be blamed for.
+fn wait_until_calm(disk: &Disk) -> Result<(), Failure> {
+    rustix::fs::sync();
+    for _ in 0..10 {
+        let report = disk.measure(6 * SECOND, DISK_PAUSE);
+        if report.map_err(Failure::system("overwriting a file"))?.longest_us < CALM_US {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// In milliseconds.
