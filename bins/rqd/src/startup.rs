@@ -151,9 +151,7 @@ async fn serve(
         discovery::start(source, &config, &node, &slot);
     }
     let backups = backups.map(|backups| backups::Running::start(backups, &config, &node, &slot));
-    let changes = changes
-        .map(|push| changes::Running::start(push, &config, &users, &node, &slot))
-        .transpose()?;
+    let changes = changes::Running::start(changes, &config, &users, &node, &slot)?;
     let metrics = metrics::Running::start(&config, node.id(), &server, &slot)?;
     let network = internode.network;
     let running =

@@ -8,7 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_tests::cluster::{Cluster, Disk, Forming, NaiveLoad, Seen};
+use rq_tests::{
+    Request,
+    cluster::{Cluster, Disk, Forming, NaiveLoad, Seen},
+};
 use serde_json::json;
 
 use super::{Bench, figures::Figure};
@@ -111,7 +114,9 @@ fn lead(cluster: &mut Cluster, member: usize) -> Result<(), Failure> {
         }
         // Whoever is asked to stand may lose the election; what is answered does not matter.
         let body = json!({"id": Cluster::id(member)}).to_string();
-        cluster.node(leader).post("/leader?wait", body);
+        let request =
+            Request::post("/leader?wait", body).header("Content-Type", "application/json");
+        cluster.node(leader).request(&request);
     }
 }
 

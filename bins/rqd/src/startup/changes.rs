@@ -40,17 +40,18 @@ pub(super) struct Running {
 }
 
 impl Running {
-    /// Starts it, and has it shown.
+    /// Starts it if there is a configuration, and has it shown.
     ///
     /// # Errors
     /// A sentence that says what is wrong with the certificates.
     pub(super) fn start(
-        push: PushConfig,
+        push: Option<PushConfig>,
         config: &Config,
         users: &Users,
         node: &Node,
         slot: &NodeSlot,
-    ) -> Result<Self, String> {
+    ) -> Result<Option<Self>, String> {
+        let Some(push) = push else { return Ok(None) };
         for key in &push.unknown {
             tracing::warn!(
                 component = "cdc-service",
@@ -80,7 +81,7 @@ impl Running {
         };
         let thread = thread::Builder::new().name("rq-changes".to_owned()).spawn(move || push.run());
         let thread = thread.map_err(|error| format!("failed to create CDC Service: {error}"))?;
-        Ok(Self { is_stopping, thread })
+        Ok(Some(Self { is_stopping, thread }))
     }
 
     /// Ends it. What was not delivered is sent by the next leader, or after the next start.
