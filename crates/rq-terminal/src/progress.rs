@@ -150,7 +150,7 @@ impl Drop for Waiting {
     }
 }
 
-/// A reader whose progress is shown.
+/// A reader or writer whose progress is shown.
 pub struct Watched<R> {
     /// The underlying reader or writer.
     pub inner: R,

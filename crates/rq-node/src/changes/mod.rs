@@ -5,7 +5,8 @@
 //! the operator wants it always.
 //!
 //! Where changes are missing, followers get a [`Recorded::Gap`]: if nothing was recorded for a while, if the database was
-//! replaced as a whole, or if the oldest records had to be removed.
+//! replaced as a whole, or if the oldest records had to be removed. A leader that delivers changes first asks the other
+//! members for them (`excerpt`).
 
 pub(crate) mod excerpt;
 mod record;
