@@ -28,7 +28,7 @@ use std::{
 use super::{
     Health, LogOptions,
     batch::{Active, Batch, publish},
-    prepare::{self, Prepared, Preparer},
+    prepare::{self, Fill, Prepared, Preparer},
     reader,
     record::{Position, Record},
     segment::{self, Checkpoints, HEADER_BYTES},
@@ -86,7 +86,7 @@ impl Flusher {
     ) -> Self {
         let active =
             shared.lock().segments.last().map(|view| Active::new(view, opened.active_previous));
-        preparer.request(opened.newest_number + 1);
+        preparer.request(opened.newest_number + 1, Fill::Write);
         Self {
             files,
             directory: directory.to_owned(),
@@ -275,6 +275,10 @@ impl Flusher {
     /// Takes a new segment into use whose first record will be `first`.
     fn begin_segment(&mut self, first: &Record) -> Result<Step, Error> {
         self.drop_empty_active()?;
+        let fill =
+            self.shared.lock().segments.last().map_or(Fill::Write, |full| {
+                Fill::after(full.next_index - full.first_index, full.end)
+            });
         let mut prepared = match self.preparer.take(self.newest_number + 1) {
             Ok(prepared) => prepared,
             Err(error) if error.is_disk_full() => return Ok(Step::NoSpace),
@@ -291,7 +295,7 @@ impl Flusher {
             return Ok(Step::NoSpace);
         }
         self.set_health(Health::Working);
-        self.preparer.request(self.newest_number + 1);
+        self.preparer.request(self.newest_number + 1, fill);
         Ok(Step::Done)
     }
 

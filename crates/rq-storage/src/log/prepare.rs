@@ -5,6 +5,9 @@
 //! helper (a thread, or the caller of an inline log) creates it. If it is not ready when needed, the
 //! flusher waits for it or creates it itself: slower, but equally correct.
 //!
+//! Zeros that were really written make small appends cheap: their syncs change nothing in the file system. Large records
+//! gain nothing from that, and the disk would write twice as much. So for them the space is only allocated ([`Fill`]).
+//!
 //! A prepared file is complete, synced, and its name is durable, before anybody sees it here.
 
 use std::{
@@ -26,6 +29,32 @@ const ZEROS_BYTES: usize = 64 << 10;
 /// Zeros are synced each time this many bytes are written. With more at once, the flusher's own syncs would wait
 /// longer.
 const SYNCED_BYTES: u64 = 256 << 10;
+
+/// Records of this many bytes count as large.
+const LARGE_BYTES: u64 = 128 << 10;
+
+/// How a file gets its zeros.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fill {
+    Write,
+    Allocate,
+}
+
+impl Fill {
+    /// For the records that are expected after these many, of so many bytes in all.
+    pub(super) fn after(records: u64, bytes: u64) -> Self {
+        if records > 0 && bytes / records >= LARGE_BYTES { Self::Allocate } else { Self::Write }
+    }
+
+    /// Extends a file from one length to the other, durably.
+    fn extend(self, file: &dyn File, path: &Path, from: u64, to: u64) -> Result<(), Error> {
+        // If the disk is full or broken, writing the zeros says so.
+        if self == Self::Allocate && file.allocate(to).is_ok() {
+            return file.sync_data().map_err(|error| Error::sync(path, error));
+        }
+        zero(file, path, from, to)
+    }
+}
 
 /// A file full of zeros.
 #[derive(Debug)]
@@ -51,7 +80,7 @@ enum Slot {
     /// Nothing asked for.
     Idle,
     /// A segment of this number is asked for.
-    Wanted(u64),
+    Wanted(u64, Fill),
     /// The helper is making it.
     Working,
     /// It is made.
@@ -84,12 +113,12 @@ impl Preparer {
     }
 
     /// Asks the helper for a segment. It must not hold one already.
-    pub(super) fn request(&self, number: u64) {
+    pub(super) fn request(&self, number: u64, fill: Fill) {
         let mut slot = self.lock();
         match *slot {
             Slot::Stopped => return,
-            Slot::Idle => *slot = Slot::Wanted(number),
-            Slot::Wanted(_) | Slot::Working | Slot::Ready(_) | Slot::Failed { .. } => {
+            Slot::Idle => *slot = Slot::Wanted(number, fill),
+            Slot::Wanted(..) | Slot::Working | Slot::Ready(_) | Slot::Failed { .. } => {
                 panic!("one segment is prepared at a time")
             }
         }
@@ -103,17 +132,18 @@ impl Preparer {
         while matches!(*slot, Slot::Working) {
             slot = self.changed.wait(slot).unwrap_or_else(PoisonError::into_inner);
         }
-        let number = match std::mem::replace(&mut *slot, Slot::Idle) {
+        let (number, fill) = match std::mem::replace(&mut *slot, Slot::Idle) {
             Slot::Ready(prepared) => return Ok(prepared),
-            Slot::Failed { number, .. } | Slot::Wanted(number) => number,
+            Slot::Wanted(number, fill) => (number, fill),
+            Slot::Failed { number, .. } => (number, Fill::Write),
             Slot::Stopped => {
                 *slot = Slot::Stopped;
-                number
+                (number, Fill::Write)
             }
-            Slot::Idle | Slot::Working => number,
+            Slot::Idle | Slot::Working => (number, Fill::Write),
         };
         drop(slot);
-        self.make(number)
+        self.make(number, fill)
     }
 
     /// Returns the state of the next segment.
@@ -121,7 +151,7 @@ impl Preparer {
         match &*self.lock() {
             Slot::Ready(prepared) => Next::Ready(prepared.length),
             Slot::Failed { full: true, .. } => Next::NoSpace,
-            Slot::Idle | Slot::Wanted(_) | Slot::Working => Next::Coming,
+            Slot::Idle | Slot::Wanted(..) | Slot::Working => Next::Coming,
             Slot::Failed { full: false, .. } | Slot::Stopped => Next::Broken,
         }
     }
@@ -138,7 +168,7 @@ impl Preparer {
         }
         let mut slot = self.lock();
         if let Slot::Failed { number, full: true } = *slot {
-            *slot = Slot::Wanted(number);
+            *slot = Slot::Wanted(number, Fill::Write);
             self.changed.notify_all();
         }
     }
@@ -154,7 +184,12 @@ impl Preparer {
     /// Grows a prepared segment, for a record larger than segments are.
     pub(super) fn grow(&self, prepared: &mut Prepared, length: u64) -> Result<(), Error> {
         if length > prepared.length {
-            zero(&*prepared.file, &prepared.path, prepared.length, length)?;
+            Fill::after(1, length).extend(
+                &*prepared.file,
+                &prepared.path,
+                prepared.length,
+                length,
+            )?;
             prepared.length = length;
         }
         Ok(())
@@ -163,10 +198,10 @@ impl Preparer {
     /// Makes the segment asked for, if one is, and tells whether it did something.
     pub(super) fn work(&self) -> bool {
         let mut slot = self.lock();
-        let Slot::Wanted(number) = *slot else { return false };
+        let Slot::Wanted(number, fill) = *slot else { return false };
         *slot = Slot::Working;
         drop(slot);
-        let made = self.make(number);
+        let made = self.make(number, fill);
         let mut slot = self.lock();
         if !matches!(*slot, Slot::Stopped) {
             *slot = match made {
@@ -189,7 +224,7 @@ impl Preparer {
         loop {
             while self.work() {}
             let mut slot = self.lock();
-            while !matches!(*slot, Slot::Wanted(_) | Slot::Stopped) {
+            while !matches!(*slot, Slot::Wanted(..) | Slot::Stopped) {
                 slot = self.changed.wait(slot).unwrap_or_else(PoisonError::into_inner);
             }
             if matches!(*slot, Slot::Stopped) {
@@ -204,9 +239,9 @@ impl Preparer {
         self.changed.notify_all();
     }
 
-    fn make(&self, number: u64) -> Result<Prepared, Error> {
+    fn make(&self, number: u64, fill: Fill) -> Result<Prepared, Error> {
         let path = segment::path(&self.directory, number);
-        let made = self.fill(number, &path);
+        let made = self.create(number, &path, fill);
         if made.as_ref().is_err_and(Error::is_disk_full) {
             // Remove the partial file, which would take the last free space. If even this fails, the next
             // attempt or the next start removes it.
@@ -217,7 +252,7 @@ impl Preparer {
         made
     }
 
-    fn fill(&self, number: u64, path: &Path) -> Result<Prepared, Error> {
+    fn create(&self, number: u64, path: &Path, fill: Fill) -> Result<Prepared, Error> {
         let exists = self.files.exists(path).map_err(|error| Error::io("look for", path, error))?;
         if exists {
             self.files.remove(path).map_err(|error| Error::io("remove", path, error))?;
@@ -225,7 +260,7 @@ impl Preparer {
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
         let prepared = Prepared { number, path: path.to_owned(), file, length: self.segment_bytes };
         // A failed sync is harmless for a new file, because the file is created again.
-        zero(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
+        fill.extend(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
             Error::Io { operation, path, source } => {
                 Error::io(operation, &path, io::Error::new(source.kind(), source))
             }
