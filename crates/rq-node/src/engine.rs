@@ -138,7 +138,8 @@ impl Engine {
     }
 
     /// Runs a checkpoint if the WAL is larger than `due`, or if its file is larger than the size that is always kept.
-    /// If the file is still larger than that size and `cap` afterwards, cancels the oldest read.
+    /// If the file is still larger than that size and `cap` afterwards, cancels the oldest read. A writer that adds `cap`
+    /// to the WAL meanwhile waits.
     pub(crate) fn checkpoint_if_due(&self, cap: u64, due: u64) {
         let bytes = self.wal_bytes();
         if self.last_bytes.swap(bytes, Ordering::Relaxed) != bytes {
@@ -150,9 +151,8 @@ impl Engine {
         }
         let began = Instant::now();
         self.metrics.checkpoints.add(1);
-        if let Err(error) =
-            self.checkpoint(if is_idle { WAL_FILE_KEPT } else { cap.max(WAL_FILE_MOST) })
-        {
+        let file_bytes_max = if is_idle { WAL_FILE_KEPT } else { cap.max(WAL_FILE_MOST) };
+        if let Err(error) = self.checkpoint(cap.max(due), file_bytes_max) {
             self.durability.note_failure(&error);
             self.metrics.checkpoint_errors.add(1);
             tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
@@ -168,13 +168,12 @@ impl Engine {
         }
     }
 
-    fn checkpoint(&self, file_bytes_max: u64) -> Result<(), LocalError> {
+    fn checkpoint(&self, growth_max: u64, file_bytes_max: u64) -> Result<(), LocalError> {
         if self.is_shortening.swap(false, Ordering::Relaxed) {
             self.applier.with_writer(Writer::keep_wal_length).transpose()?;
         }
-        let Some(fold) = self.durability.with_checkpointer(Checkpointer::fold) else {
-            return Ok(());
-        };
+        let fold = |checkpointer: &mut Checkpointer| checkpointer.fold_within(growth_max);
+        let Some(fold) = self.durability.with_checkpointer(fold) else { return Ok(()) };
         let fold = fold?;
         self.is_pinned.store(fold.pinned, Ordering::Relaxed);
         if !fold.nearly_done {

@@ -7,6 +7,9 @@
 //! ones. To make such a moment likely, new readers are held for a few milliseconds. The writer never waits longer than
 //! that: the next attempt will succeed.
 //!
+//! Small entries can change many pages, so the writer can outrun the disk. It is then slowed, and at a limit it waits
+//! for the fold ([`Checkpointer::fold_within`]).
+//!
 //! SQLite never shortens a WAL by itself, and one statement may have made its file as large as its budget of pages. So
 //! the last step empties a file larger than [`WAL_FILE_KEPT`] if nobody reads from it; it does not wait for readers.
 //! While the writer is busy, the file is shortened little by little.
@@ -79,6 +82,8 @@ pub struct Checkpointer {
     connection: Guarded,
     notes: Notes,
     gauge: WalGauge,
+    /// The frames in the WAL when folding began, as long as it has not caught up with the writer.
+    behind_since: Option<u64>,
 }
 
 /// What [`Checkpointer::fold`] found and did.
@@ -117,6 +122,8 @@ struct Gauge {
     frames: AtomicU64,
     frame_bytes: AtomicU64,
     is_braking: AtomicBool,
+    /// With more frames than this, the writer waits for the running fold.
+    frames_max: AtomicU64,
     /// Whether the last call of [`finish`] found too much to copy.
     was_put_off: AtomicBool,
     file: PathBuf,
@@ -134,6 +141,7 @@ impl WalGauge {
         Self(Arc::new(Gauge {
             frames,
             is_braking,
+            frames_max: AtomicU64::new(u64::MAX),
             was_put_off,
             frame_bytes,
             file: file.into(),
@@ -168,6 +176,9 @@ impl WalGauge {
         Ok(listeners.follow(writer, move |frames| {
             gauge.frames.store(frames, Ordering::Relaxed);
             if gauge.is_braking.load(Ordering::Relaxed) {
+                std::thread::sleep(BRAKE);
+            }
+            while frames > gauge.frames_max.load(Ordering::Relaxed) {
                 std::thread::sleep(BRAKE);
             }
         })?)
@@ -211,7 +222,7 @@ impl Checkpointer {
         notes: &Notes,
     ) -> Result<Self, SqliteError> {
         let connection = connection::open_checkpointer(path, vfs)?;
-        Ok(Self { connection, notes: notes.clone(), gauge: gauge.clone() })
+        Ok(Self { connection, notes: notes.clone(), gauge: gauge.clone(), behind_since: None })
     }
 
     /// The size of the WAL, for callers that must not wait for a running checkpoint.
@@ -230,6 +241,15 @@ impl Checkpointer {
     /// # Errors
     /// A failure of this node (disk full, I/O). Nothing is lost: the frames are still in the WAL.
     pub fn fold(&mut self) -> Result<Fold, LocalError> {
+        self.fold_within(u64::MAX)
+    }
+
+    /// As [`Self::fold`], but the writer waits once it has added `growth_max` bytes to the WAL. They count from the first
+    /// of the folds that have not caught up with it.
+    ///
+    /// # Errors
+    /// As [`Self::fold`].
+    pub fn fold_within(&mut self, growth_max: u64) -> Result<Fold, LocalError> {
         let _folding = match self.gauge.0.rebuilding.try_lock() {
             Ok(guard) => guard,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
@@ -239,8 +259,16 @@ impl Checkpointer {
                 return Ok(Fold { frames, folded: 0, nearly_done: false, pinned: false });
             }
         };
+        let gauge = &self.gauge.0;
+        let frames = gauge.frames.load(Ordering::Relaxed);
+        let since = self.behind_since.map_or(frames, |since| since.min(frames));
+        let growth = growth_max / gauge.frame_bytes.load(Ordering::Relaxed).max(1);
+        gauge.frames_max.store(since.saturating_add(growth), Ordering::Relaxed);
         let fold = self.fold_in_rounds();
-        self.gauge.0.is_braking.store(false, Ordering::Relaxed);
+        gauge.frames_max.store(u64::MAX, Ordering::Relaxed);
+        gauge.is_braking.store(false, Ordering::Relaxed);
+        let is_behind = fold.as_ref().is_ok_and(|fold| !fold.nearly_done && !fold.pinned);
+        self.behind_since = is_behind.then_some(since);
         fold
     }
 

@@ -157,7 +157,7 @@ pub struct OwnFlags {
     /// go on
     #[arg(long, value_name = "uint", default_value = "67108864", value_parser = parse_uint)]
     pub limit_free_space: u64,
-    /// Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled
+    /// Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled, and writes that outrun the disk wait
     #[arg(long, value_name = "uint", default_value = "1073741824", value_parser = parse_uint)]
     pub limit_wal_bytes: u64,
     /// Most bytes of the Raft log. Beyond: a snapshot is due, whatever -raft-snap says

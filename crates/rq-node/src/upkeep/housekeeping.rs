@@ -10,7 +10,7 @@
 //! With inline execution there is no thread: the task does its work as well, in simulated time.
 //!
 //! # Invariants
-//! - Nothing here delays a write by more than the last step of a checkpoint does.
+//! - Nothing here delays a write by more than the last step of a checkpoint does, unless writes outrun the disk.
 //! - Nothing is purged that the database does not hold durably (`apply::durability`).
 
 use std::{

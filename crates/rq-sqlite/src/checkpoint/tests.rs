@@ -5,7 +5,11 @@ use std::thread;
 use rq_sql::Value;
 
 use super::*;
-use crate::testing::{Bare, read, set_applied, single};
+use crate::{
+    database::open_parts,
+    testing::{Bare, options_in, read, set_applied, single},
+    vfs::faults::{FaultDisk, FaultHook, FileOperation, OperationKind, Verdict},
+};
 
 const ROWS: &str = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 200)
                     INSERT INTO t (data) SELECT randomblob(1000) FROM c";
@@ -157,7 +161,7 @@ fn who_reads_from_a_large_wal_is_not_waited_for() {
 #[test]
 fn the_wal_stays_bounded_while_a_writer_and_readers_go_on() {
     const TRIGGER: u64 = 1 << 20;
-    /// At least and at most: a slow disk holds up folding, not the writer.
+    /// At least and at most: the reader may be in the way of many last steps.
     const TRANSACTIONS: std::ops::RangeInclusive<u64> = 200..=5000;
     let mut bare = Bare::with(
         "CREATE TABLE t (id INTEGER PRIMARY KEY, data BLOB);
@@ -179,7 +183,8 @@ fn the_wal_stays_bounded_while_a_writer_and_readers_go_on() {
         scope.spawn(move || {
             while !stop.load(Ordering::Relaxed) {
                 largest.fetch_max(checkpointer.wal_bytes(), Ordering::Relaxed);
-                if checkpointer.wal_bytes() > TRIGGER && checkpointer.fold().unwrap().nearly_done {
+                let is_due = checkpointer.wal_bytes() > TRIGGER;
+                if is_due && checkpointer.fold_within(4 * TRIGGER).unwrap().nearly_done {
                     want_finish.store(true, Ordering::Relaxed);
                 }
                 thread::sleep(Duration::from_millis(1));
@@ -206,6 +211,57 @@ fn the_wal_stays_bounded_while_a_writer_and_readers_go_on() {
     });
     assert!(is_bounded, "{restarts} restarts, the WAL held {largest:?} of {written} bytes");
     assert_eq!(bare.ask("PRAGMA integrity_check"), "ok");
+}
+
+/// A disk whose syncs hang while somebody holds the lock.
+#[derive(Default)]
+struct Hanging {
+    lock: Mutex<()>,
+    syncs: AtomicU64,
+}
+
+impl FaultHook for Hanging {
+    fn before(&self, operation: &FileOperation<'_>) -> Verdict {
+        if operation.kind == OperationKind::Sync && thread::current().name() == Some("folding") {
+            self.syncs.fetch_add(1, Ordering::Relaxed);
+            drop(self.lock.lock());
+        }
+        Verdict::Proceed
+    }
+}
+
+#[test]
+fn a_writer_that_outruns_the_disk_waits_at_the_limit() {
+    const GROWTH: u64 = 2 << 20;
+    let directory = tempfile::tempdir().unwrap();
+    let disk = Arc::new(Hanging::default());
+    let faults = Some(FaultDisk::new(Arc::<Hanging>::clone(&disk)));
+    let options = crate::Options { faults, ..options_in(&directory) };
+    let mut bare = Bare { parts: open_parts(&options).unwrap(), options, directory };
+    bare.apply(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, data BLOB)");
+    let size = bare.parts.checkpointer.wal_size();
+    let limit = size.bytes() + GROWTH;
+    let wait_until = |is_so: &dyn Fn() -> bool| {
+        while !is_so() {
+            thread::sleep(Duration::from_millis(1));
+        }
+    };
+    let reached = thread::scope(|scope| {
+        let crate::database::Parts { writer, checkpointer, .. } = &mut bare.parts;
+        let hang = disk.lock.lock().unwrap();
+        let folding = thread::Builder::new().name("folding".to_owned());
+        folding.spawn_scoped(scope, || checkpointer.fold_within(GROWTH).unwrap()).unwrap();
+        wait_until(&|| disk.syncs.load(Ordering::Relaxed) > 0);
+        scope.spawn(move || (0..40).for_each(|_| writer.connection.execute_batch(ROWS).unwrap()));
+        wait_until(&|| size.bytes() > limit);
+        // Time for a writer that does not wait to show it.
+        thread::sleep(Duration::from_millis(300));
+        let reached = size.bytes();
+        drop(hang);
+        reached
+    });
+    assert!(reached < limit + 300_000, "one transaction beyond {limit}, not {reached}");
+    assert_eq!(bare.ask("SELECT count(*) FROM t"), "8000");
 }
 
 #[test]
