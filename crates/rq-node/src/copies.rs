@@ -2,7 +2,9 @@
 //!
 //! A copy is written to `scratch/` in the data directory, at the speed of the disk, and sent from there. So a slow
 //! client never delays the running database. One copy is made at a time. It takes its size on disk until it is dropped.
-//! A small copy is removed before the system writes it to the disk.
+//! A small copy is removed before the system writes it to the disk. While clients write, a copy is made more slowly ([`pace`]).
+
+mod pace;
 
 use std::{
     fs::{self, File},
@@ -19,10 +21,12 @@ use flate2::{read::MultiGzDecoder, write::GzEncoder};
 use ring::digest::{self, SHA256};
 use rq_sqlite::{
     EntryId, ExportError, Journal, LocalError, OLDEST_RULES, PageReadError, Readers, SteadyFile,
+    WalSize,
 };
 use rq_storage::Disposable;
 use thiserror::Error;
 
+use self::pace::Paced;
 use crate::{
     Error, Limits, environment::Environment, identity::Paths, progress::Progress, threads::lock,
 };
@@ -30,6 +34,9 @@ use crate::{
 /// A copy may stay in the system's cache up to the memory for reads divided by this. Linux starts to write when a tenth
 /// of the free memory waits to be written.
 const CACHED_PART: u64 = 8;
+
+/// A copy is slowed for writers until the WAL has reached its limit divided by this.
+const PACED_WAL_PART: u64 = 4;
 
 /// How often a copy is begun while the database is being replaced, and the time between.
 const SWAP_ATTEMPTS: usize = 100;
@@ -138,6 +145,8 @@ pub enum CopyError {
 #[derive(Clone)]
 pub(crate) struct Copies {
     readers: Readers,
+    wal: WalSize,
+    wal_bytes_max: u64,
     environment: Environment,
     database: PathBuf,
     scratch: PathBuf,
@@ -153,12 +162,15 @@ pub(crate) struct Copies {
 impl Copies {
     pub(crate) fn new(
         readers: Readers,
+        wal: WalSize,
         environment: &Environment,
         paths: &Paths,
         limits: &Limits,
     ) -> Self {
         Self {
             readers,
+            wal,
+            wal_bytes_max: limits.wal_bytes_max,
             environment: environment.clone(),
             database: paths.database.clone(),
             scratch: paths.scratch.clone(),
@@ -197,7 +209,8 @@ impl Copies {
         let journal = if form == CopyForm::Wal { Journal::Wal } else { Journal::Rollback };
         let mut copy = self.new_file();
         let file = SteadyFile::create(copy.path(), self.cached);
-        let mut file = file.map_err(ExportError::Write)?;
+        let file = file.map_err(ExportError::Write)?;
+        let mut file = Paced::new(file, self.wal.clone(), self.wal_bytes_max / PACED_WAL_PART);
         let mut summed = Summed::new(&mut file);
         let made_at_ms = self.environment.clock.now_ms();
         let state = self.readers.export(journal, &mut summed)?;

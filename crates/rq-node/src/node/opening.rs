@@ -183,7 +183,8 @@ impl Base {
         let consensus =
             Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
                 .await?;
-        let copies = Copies::new(readers.clone(), environment, &paths, &options.limits);
+        let copies =
+            Copies::new(readers.clone(), engine.wal.clone(), environment, &paths, &options.limits);
         let (snapshots, repair) = (consensus.installer(Arc::clone(&cluster)), Awaited::default());
         let install = Box::new(Installers { snapshots, repair: Arc::clone(&repair) });
         let (files, replacer) = (Arc::clone(&environment.files), engine.applier.replacer().clone());

@@ -1,0 +1,92 @@
+//! Slows a copy while clients write, so that most syncs of the log find the disk idle.
+//!
+//! The WAL cannot start over during a copy. So the copy goes at full speed again once the WAL is large.
+
+use std::{
+    io::{self, Write},
+    thread,
+    time::{Duration, Instant},
+};
+
+use rq_sqlite::WalSize;
+
+/// A copy rests so many times as long as it has worked.
+const REST_FACTOR: u32 = 2;
+/// A disk that has stalled needs no rest in proportion.
+const REST_MAX: Duration = Duration::from_millis(20);
+/// For how long after a commit further ones are expected.
+const BUSY_FOR: Duration = Duration::from_millis(50);
+
+/// Passes bytes on, and rests after each write while the database is being changed.
+pub(super) struct Paced<W> {
+    out: W,
+    wal: WalSize,
+    pace: Pace,
+}
+
+impl<W> Paced<W> {
+    /// Never rests while the WAL has more than `wal_bytes_max`.
+    pub(super) fn new(out: W, wal: WalSize, wal_bytes_max: u64) -> Self {
+        Self { out, pace: Pace::new(Instant::now(), wal.bytes(), wal_bytes_max), wal }
+    }
+}
+
+impl<W: Write> Write for Paced<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.out.write(bytes)?;
+        thread::sleep(self.pace.rest(Instant::now(), self.wal.bytes()));
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+}
+
+struct Pace {
+    working_since: Instant,
+    busy_until: Instant,
+    /// Changes with each commit.
+    wal_bytes: u64,
+    wal_bytes_max: u64,
+}
+
+impl Pace {
+    fn new(now: Instant, wal_bytes: u64, wal_bytes_max: u64) -> Self {
+        Self { working_since: now, busy_until: now, wal_bytes, wal_bytes_max }
+    }
+
+    /// How long to rest after a piece of work that ends now.
+    fn rest(&mut self, now: Instant, wal_bytes: u64) -> Duration {
+        if std::mem::replace(&mut self.wal_bytes, wal_bytes) != wal_bytes {
+            self.busy_until = now + BUSY_FOR;
+        }
+        let rests = now < self.busy_until && wal_bytes <= self.wal_bytes_max;
+        let worked = now.saturating_duration_since(self.working_since);
+        let rest = if rests { (worked * REST_FACTOR).min(REST_MAX) } else { Duration::ZERO };
+        self.working_since = now + rest;
+        rest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_rests_while_clients_write_and_the_wal_is_small() {
+        let start = Instant::now();
+        let mut pace = Pace::new(start, 10, 100);
+        for (case, at_ms, wal_bytes, rest_ms) in [
+            ("nobody writes", 1, 10, 0),
+            ("a commit", 2, 20, 2),
+            ("soon after it; the rest was no work", 7, 20, 6),
+            ("long after it", 60, 20, 0),
+            ("the disk has stalled", 500, 30, 20),
+            ("the WAL is large", 521, 101, 0),
+        ] {
+            let rest = pace.rest(start + Duration::from_millis(at_ms), wal_bytes);
+            assert_eq!(rest.as_millis(), rest_ms, "{case}");
+        }
+    }
+}
