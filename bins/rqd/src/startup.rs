@@ -61,7 +61,7 @@ const NETWORK_GRACE: Duration = Duration::from_millis(200);
 const THREADS_BEYOND_CORES: usize = 2;
 /// The least threads of the runtime, for the same reason.
 const THREADS_LEAST: usize = 4;
-/// Exit code of a process that a panic ended, as upstream's.
+/// Exit code of a process that a panic ended, as rqlite's.
 const PANIC_CODE: i32 = 2;
 
 /// Gives the version of the SQLite library that is linked.

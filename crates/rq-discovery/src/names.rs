@@ -90,7 +90,7 @@ impl Names {
                 "mode": "dns-srv",
                 "name": name,
                 "service": service,
-                // With the colon, as upstream has it.
+                // With the colon, as rqlite has it.
                 "dns_name:": self.name(),
             }),
         })

@@ -1,6 +1,6 @@
 //! Tracks what each connection is doing, and enforces time limits from one task for all of them.
 //!
-//! No request arms a timer. Each connection keeps its [`Activity`] up to date with a few relaxed stores, and
+//! It needs no timer per request. Each connection keeps its [`Activity`] up to date with a few relaxed stores, and
 //! [`Watch::run`] checks every connection a few times a second, which is precise enough for limits of seconds. It
 //! delivers a verdict by waking the connection's task.
 //!

@@ -1,4 +1,4 @@
-//! Converts failures to answers: the only place where an error becomes a status, a body and `X-Rq-Error`.
+//! Converts failures to answers: a status, a body and `X-Rq-Error`. Only a refused load gets its status in `load`.
 //!
 //! Existing clients distinguish four kinds of errors, and so does this server:
 //!

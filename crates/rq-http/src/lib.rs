@@ -4,16 +4,17 @@
 //!
 //! 1. `server` accepts the connection, `connection` adds TLS and HTTP, `stream` and `activity` enforce time limits.
 //!    `target` accepts query strings that the HTTP library would refuse.
-//! 2. `exchange` handles one request; `service` makes the checks in the order clients know: query string, `routes`,
-//!    `authorize`, method.
-//! 3. The endpoint's own file (`execute`, `query`, …) reads `statements` from the `body`, calls the node, and returns a
-//!    `respond::Reply`. Only `error` turns failures into replies.
+//! 2. `exchange` handles one request; `service` makes the checks in the order clients know: admission, query string,
+//!    `routes`, `authorize`, origin, method.
+//! 3. The endpoint's own file (`execute`, `query`, …) reads `statements` from the `body` or from `q`, and calls the node.
+//!    `results` makes a `respond::Reply` of the outcome; all reads, short ones too, get there through `long_read`. `error`
+//!    turns failures into replies.
 //! 4. `respond` writes the headers; the connection sends one buffer, or an answer of unlimited length from `outgoing`.
 //!
-//! To add an endpoint: a row in `routes`, an arm in `service::dispatch`, a file. To add a limit: a documented field in
-//! `limits`, a test in `tests/http/limits.rs`.
+//! To add an endpoint: a row in `routes`, an arm in `service::dispatch` and in `exchange::timed_out`, a file. To add a limit:
+//! a documented field in `limits`, a test in `tests/http/limits.rs`.
 //!
-//! No state is global, no timer is armed per request, and nothing here decides what SQL means.
+//! No state is global, one task watches the time limits of all HTTP/1 requests, and nothing here decides what SQL means.
 
 mod limits;
 mod options;

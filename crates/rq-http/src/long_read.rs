@@ -11,7 +11,7 @@ use rq_api::{
     error::Outcome,
     results::{Envelope, Results},
 };
-use rq_node::{Error, LongRead, Progress, Served};
+use rq_node::{Error, LongRead, Served, StartedRead};
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, ValueRef};
 use tokio::sync::oneshot;
 
@@ -49,14 +49,14 @@ struct Sender {
 /// Replies with the results of a read, and waits for them if there are none yet.
 pub(crate) async fn reply(
     call: &Call<'_>,
-    progress: Progress<Results>,
+    started: StartedRead<Results>,
     served: Served,
     unit: Unit,
 ) -> Reply {
     let done = Done::served(served, unit);
-    let (read, results) = match progress {
-        Progress::Done(results) => return results::reply(call, results, done),
-        Progress::Long(read, results) => (read, results),
+    let (read, results) = match started {
+        StartedRead::Done(results) => return results::reply(call, results, done),
+        StartedRead::Long(read, results) => (read, results),
     };
     let (parts, stream) = Parts::new(read.cancel_on_drop());
     let (sender, progressed) = oneshot::channel();

@@ -26,7 +26,7 @@ pub struct Options {
     pub build: Build,
     /// How queued writes are gathered.
     pub queue: QueueOptions,
-    /// Whether an infinite number fails the whole answer, as upstream has it, instead of being `null`.
+    /// Whether an infinite number fails the whole answer, as rqlite has it, instead of being `null`.
     pub fail_on_infinity: bool,
     /// How much is taken on.
     pub limits: Limits,

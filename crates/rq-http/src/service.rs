@@ -1,11 +1,14 @@
 //! Turns a request into a reply: makes the checks in their fixed order and calls the endpoint.
 //!
 //! 1. `OPTIONS` is answered at once.
-//! 2. The query string is checked, on any path.
-//! 3. The path leads to a route.
-//! 4. The caller's permissions are checked.
-//! 5. The method is checked.
-//! 6. The endpoint reads the body and works.
+//! 2. The request is admitted, or refused if there are too many.
+//! 3. The query string is checked, on any path.
+//! 4. The path leads to a route.
+//! 5. The caller's permissions are checked.
+//! 6. A page of another site may change nothing, unless `-http-allow-origin` is set.
+//! 7. The method is checked.
+//! 8. A request with SQL waits a moment for a node that is opening.
+//! 9. The endpoint reads the body and works.
 //!
 //! Never change this order: clients rely on it.
 

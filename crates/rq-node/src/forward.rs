@@ -132,7 +132,7 @@ impl Router {
     }
 
     /// Whether to retry a failed request. If so, waits a moment first, so that this node may hear of a new leader.
-    pub(crate) async fn goes_on(&self, attempt: &mut Attempt<'_>, error: &Error) -> bool {
+    pub(crate) async fn wait_to_retry(&self, attempt: &mut Attempt<'_>, error: &Error) -> bool {
         const MOMENT: Duration = Duration::from_millis(25);
         if !attempt.may_go_on(error, self.consensus.leader(), self.election_patience()) {
             return false;
@@ -204,12 +204,14 @@ impl Router {
                     Leader::There(_) => self.unless_replaced(Duration::ZERO, asked).await,
                 }
             };
-            let found = match tokio::time::timeout(self.options.one_attempt(), asked).await {
+            let found = match tokio::time::timeout(self.options.leader_answer_timeout(), asked)
+                .await
+            {
                 Ok(found) => found,
                 Err(_) => Err(Error::Unreachable("the leader gives no index in time".to_owned())),
             };
             match found {
-                Err(error) if self.goes_on(&mut attempt, &error).await => {}
+                Err(error) if self.wait_to_retry(&mut attempt, &error).await => {}
                 found => return found,
             }
         }

@@ -5,22 +5,31 @@
 //! 1. `node/requests.rs`: [`Node::execute`] runs the write here, or forwards it to the leader.
 //! 2. `write/mod.rs` checks the request.
 //! 3. `write/batcher.rs` packs all waiting requests into one command, stamped with clock, seed and settings.
-//! 4. `write/in_flight.rs` proposes the command. After step 10, its `deliver` gives each request its result.
+//! 4. `write/in_flight.rs` proposes the command.
 //! 5. `raft/consensus.rs` hands the command to openraft, which sends it to the followers (`raft::network`).
 //! 6. `raft/log.rs` appends it. `rq-storage` makes it durable, with one fsync for everything that waits.
 //! 7. `raft/state_machine.rs` receives the committed entry from openraft.
 //! 8. `apply/mod.rs` hands it to the applier's thread.
 //! 9. `apply/worker.rs` applies the entry.
-//! 10. `rq-sqlite/src/apply/writer.rs` runs it as one SQLite transaction ([`rq_sqlite::Writer`]).
+//! 10. `rq-sqlite/src/apply/writer.rs` runs it as one SQLite transaction ([`rq_sqlite::Writer`]). That crate's
+//!     documentation has the steps inside it.
+//!
+//! The result goes back through callbacks. The applier's thread sends `Report::Answer`, and `Applier::apply` passes it to
+//! our responder for openraft (`Reply` in `raft/mod.rs`). That calls `deliver` in `write/in_flight.rs`, which wakes each
+//! request in `Batcher::submit`.
 //!
 //! # The walk of a read
-//! 1. `node/requests.rs`: [`Node::start_query`] serves the read here, or forwards it to the leader.
+//! 1. `node/requests.rs`: [`Node::start_query`] forwards weak and strong reads to the leader. Others run here, also on a
+//!    follower.
 //! 2. `read/mod.rs` establishes the consistency level. A weak read needs this node to lead and to have applied an entry
-//!    of its term. A linearizable read waits for a round that many reads share (`read::rounds`). The round gets an index
-//!    from the leader ([`forward::Router::read_index`]), which confirms its leadership first. The read then waits until
-//!    that index is applied here. A sole voter needs no round.
-//! 3. `rq-sqlite/src/read/query.rs` runs the statements on the async worker, with a pooled connection. A long read
-//!    starts over on a thread (`read::long`).
+//!    of its term. A linearizable read waits for a round that many reads share (`read/rounds.rs`). A sole voter needs no
+//!    round.
+//! 3. A round runs [`forward::Router::read_index`], as `node/wiring.rs` has arranged. A follower sends `Ask::ReadIndex`
+//!    (`service/client.rs`). The leader (`node/dispatch.rs`) joins a round of its own, in which a quorum confirms that it
+//!    leads (`Consensus::confirm`). The read then waits until that index is applied here (`progress.rs`).
+//! 4. `Reads::start` runs the statements on the async worker, with a pooled connection (`rq-sqlite/src/read/query.rs`). A
+//!    read that is long, or finds no permit (`worker_permits.rs`) or connection, is returned as a [`LongRead`];
+//!    `rq-http/src/long_read.rs` runs it on a thread.
 //!
 //! # The floor plan
 //! Modules import each other without a cycle (`tests/layers.rs` checks this). `node` is the top: it holds the public
@@ -47,7 +56,7 @@
 //! - Only `raft/` names openraft.
 //! - `command::Stamper` is the only place where clock and randomness enter the log.
 //! - An entry is purged from the log only after the database file holds it durably.
-//! - A request is proposed at most once.
+//! - A request is appended to the log at most once.
 //! - Clock, randomness, files and threads come through [`Environment`], so that a node can run in a simulation.
 
 mod apply;
@@ -106,7 +115,7 @@ pub use metrics::Counter;
 pub use node::Node;
 pub use node::peers::{Contact, Reached};
 pub use options::{Limits, Options, Reap, Recording, Sending, Snapshots, Timing};
-pub use read::long::{CancelOnDrop, LongRead, Progress};
+pub use read::long::{CancelOnDrop, LongRead, StartedRead};
 pub use read::running::RunningRead;
 pub use replacement::{LoadProgress, Replacement, ReplacementError};
 pub use request::{Level, Read, Served, Write, Written};

@@ -158,8 +158,8 @@ impl Options {
         Settings { foreign_keys: self.foreign_keys, budget: self.budget }
     }
 
-    /// How long one request for a read index may take. A leader that needs longer may no longer lead.
-    pub(crate) fn one_attempt(&self) -> Duration {
+    /// How long a leader may take to answer, or be silent. One that needs longer may no longer lead.
+    pub(crate) fn leader_answer_timeout(&self) -> Duration {
         self.timing.election_timeout.max(Duration::from_millis(500))
     }
 

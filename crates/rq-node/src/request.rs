@@ -42,7 +42,7 @@ pub struct Read {
     pub freshness: Option<Duration>,
     /// With `freshness`: the age of the data counts, not that of the contact.
     pub freshness_strict: bool,
-    /// How long a linearizable read may wait for the state machine.
+    /// How long a linearizable read may wait for the leader's read index and for the state machine.
     pub linearizable_timeout: Duration,
     /// How long connection and statements may take together (`db_timeout`); `None` is the node's own limit.
     pub timeout: Option<Duration>,
@@ -50,7 +50,7 @@ pub struct Read {
     pub min_index: Option<u64>,
 }
 
-/// How fresh a read must be. See `docs` of the HTTP API for what each promises.
+/// How fresh a read must be. `man/reading.md` says what each level promises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Level {
     /// This node's data, whatever its age.

@@ -20,8 +20,8 @@
 //! # One entry, from call to commit
 //!
 //! 1. [`Writer::apply`] checks that the entry is the next one, and sets clock and seed (`entry_context`).
-//! 2. `Writer::run_batch` begins the transaction and runs each request as an `Execution`. Each request finds the
-//!    connection in the state of a freshly opened one (`session`).
+//! 2. `Writer::run_batch` begins the transaction and runs each request as an `Execution` (`apply/execute.rs`). Each request
+//!    finds the connection in the state of a freshly opened one (`session`).
 //! 3. `Execution::run_string` takes each statement of a string from the cache, or compiles it with a client's rights
 //!    (`statements`); the authorizer allows or refuses it and records what it does (`facts`).
 //! 4. BEGIN and its like are mapped to savepoints (`transaction`). PRAGMAs with a lasting effect are executed by our
@@ -29,7 +29,7 @@
 //! 5. If a statement ended the whole transaction, or a deferred foreign key is violated, the `Plan` records it and the
 //!    entry is run again from step 2 with that knowledge (`plan`).
 //! 6. A [`ChangeListener`] learns which rows were changed (`changes`).
-//! 7. `State::set_applied`, COMMIT, and the outcomes are returned.
+//! 7. `State::set_applied` (`file/state.rs`) notes the entry, `Session::commit` commits, and the outcomes are returned.
 //!
 //! VACUUM cannot run inside a transaction, and it clears the header that holds the applied index. A note beside the
 //! file tells afterwards whether VACUUM was completed (`maintenance`, `notes`).

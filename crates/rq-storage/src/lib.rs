@@ -24,7 +24,7 @@
 //!
 //! # The walk of one append
 //!
-//! 1. [`Log::append`] checks that the records follow the last one (`State::check_append`), adds them
+//! 1. [`Log::append`] checks that the records follow the last one (`State::check_append` in `log/shared.rs`), adds them
 //!    to the in-memory tail, queues them under the same lock (`State::append`), and returns. From
 //!    now on [`Log::read`] returns them.
 //! 2. The flusher wakes (`driver::run`), takes *everything* queued (`Flusher::fetch`) and finds the

@@ -1,12 +1,12 @@
 //! The applier: owns the only writer connection, and applies committed entries to the database.
 //!
 //! # The walk of a committed entry
-//! 1. openraft's worker calls `raft::state_machine::apply` with a run of committed entries.
-//! 2. They become [`Job`]s, and go to the applier's thread in one message. The worker waits for the answer. So openraft's
-//!    applied index runs ahead of the database only while a local fault keeps an entry from being applied (step 4).
+//! 1. openraft's task calls `raft::state_machine::apply` with a run of committed entries.
+//! 2. They become [`Job`]s, and go to the applier's thread in one message. The task waits for the answer. So openraft's
+//!    applied index runs ahead of the database only after a local fault (step 4) or a pause for a repair (`pause`).
 //! 3. Each job is one SQLite transaction ([`rq_sqlite::Writer::apply`]). After its COMMIT the applied id
-//!    is published and its outcome goes back to openraft's worker, before the next job begins. The
-//!    worker wakes the clients: an entry has dozens of them, and waking them from an async worker is an order of
+//!    is published and its outcome goes back to openraft's task, before the next job begins. The
+//!    task wakes the clients: an entry has dozens of them, and waking them from an async worker is an order of
 //!    magnitude cheaper than from a thread of our own.
 //! 4. A local fault (full disk, I/O error, out of memory) is not a result. The entry is rolled back, the
 //!    fault is shown in status, and the same entry is retried until it works or the node stops. openraft does not wait
@@ -96,11 +96,11 @@ enum Message {
 
 /// What the thread reports about a run of jobs.
 enum Report {
-    /// A job is committed, and a client waits for its outcome.
+    /// A job is applied, and a client waits for its outcome.
     Answer(Respond, Applied),
     /// A job cannot be applied because of a local fault; it is being retried.
     Stalled,
-    /// All jobs are committed, or the applier cannot go on.
+    /// All jobs are applied, or the applier cannot go on.
     End(Result<(), String>),
 }
 
@@ -132,7 +132,7 @@ impl Applier {
         Ok(Self { driver, check_entries, replacer })
     }
 
-    /// Applies a run of entries. Returns when the last is committed, or when a local fault blocks one; at once if the
+    /// Applies a run of entries. Returns when the last is applied, or when a local fault blocks one; at once if the
     /// applier is already `behind`. Clients get their answers even if that is after the return.
     ///
     /// # Errors

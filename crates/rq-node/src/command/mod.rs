@@ -170,7 +170,7 @@ impl Payload {
         &self.bytes
     }
 
-    /// The command; decoded on first use.
+    /// The command. A payload made from bytes is decoded at every call.
     pub(crate) fn command(&self) -> Result<Arc<Command>, CommandError> {
         match &self.command {
             Some(command) => Ok(Arc::clone(command)),

@@ -40,7 +40,7 @@ impl Node {
 
     /// Whether this node takes no writes of clients while it leads, because [`Node::begin_with`] is to come.
     pub fn set_awaits_beginning(&self, awaits: bool) {
-        self.inner().writes.awaits_beginning.store(awaits, Ordering::Relaxed);
+        self.inner().writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
     }
 
     /// Puts a SQLite file in the place of the database as soon as this node leads, unless something was made in it by

@@ -197,7 +197,7 @@ impl Inner {
         let view = self.consensus.view();
         view.leader.is_some()
             && !view.pending
-            && !(view.leads && self.writes.awaits_beginning.load(Ordering::Relaxed))
+            && !(view.leads && self.writes.awaits_initial_database.load(Ordering::Relaxed))
             && self.has_caught_up(&view)
             && !self.receiver.is_needed(self.progress.applied().index)
             && self.progress.given_up().is_none()

@@ -5,7 +5,7 @@ use rq_sql::ResultSink;
 use crate::{
     Error, Level, Node, Read, RunningRead, Served, Write, Written,
     forward::{Leader, Route},
-    read::{ROUND_PATIENCE, RequestKind, long::Progress},
+    read::{ROUND_PATIENCE, RequestKind, long::StartedRead},
     request::refuse_disallowed,
     service::{
         client::unexpected,
@@ -48,7 +48,7 @@ impl Node {
                 Ok(written) => return Ok(written),
                 Err(error) => error,
             };
-            if !inner.router.goes_on(&mut attempt, &error).await {
+            if !inner.router.wait_to_retry(&mut attempt, &error).await {
                 if attempt.forwarded {
                     inner.metrics.remote_executions_failed.add(1);
                 }
@@ -79,7 +79,7 @@ impl Node {
         mut read: Read,
         sink: S,
         route: &Route,
-    ) -> Result<(Progress<S>, Served), Error> {
+    ) -> Result<(StartedRead<S>, Served), Error> {
         refuse_disallowed(&read.statements)?;
         let inner = self.open_inner()?;
         inner.metrics.queries.add(1);
@@ -87,6 +87,7 @@ impl Node {
             inner.metrics.query_transactions.add(1);
         }
         read.level = inner.reads.resolve(read.level);
+        // With `redirect` the client is sent to the leader, although a follower could serve this read.
         if read.level == Level::Linearizable && !route.forward && !inner.consensus.leads() {
             return Err(inner.consensus.not_leader(&inner.cluster));
         }
@@ -97,7 +98,7 @@ impl Node {
         match inner.reads.establish(&read, patience).await {
             Ok(served) => Ok((inner.reads.start(read, sink).await?, served)),
             // The read needs the leader, and this node does not lead (any more).
-            Err(error) if inner.reads.is_to_be_passed_on(&read, &error) => {
+            Err(error) if inner.reads.should_forward(&read, &error) => {
                 self.run_on_leader(read, sink, route, RequestKind::Query).await
             }
             Err(error) => Err(error),
@@ -126,7 +127,7 @@ impl Node {
         mut read: Read,
         sink: S,
         route: &Route,
-    ) -> Result<(Progress<S>, Served), Error> {
+    ) -> Result<(StartedRead<S>, Served), Error> {
         let inner = self.open_inner()?;
         if inner.consensus.leads() {
             if inner.consensus.is_alone() {
@@ -152,7 +153,7 @@ impl Node {
         if !(read_only && local) {
             return self.run_on_leader(read, sink, route, RequestKind::Unified).await;
         }
-        // For compatibility: upstream answers `auto` from any node's own data here, without asking the leader.
+        // For compatibility: rqlite answers `auto` from any node's own data here, without asking the leader.
         if read.level == Level::Auto {
             read.level = Level::None;
             read.freshness = None;
@@ -160,7 +161,7 @@ impl Node {
         inner.reads.count_request(&read);
         match inner.reads.establish(&read, route.timeout).await {
             Ok(served) => Ok((inner.reads.start(read, sink).await?, served)),
-            Err(error) if inner.reads.is_to_be_passed_on(&read, &error) => {
+            Err(error) if inner.reads.should_forward(&read, &error) => {
                 self.run_on_leader(read, sink, route, RequestKind::Unified).await
             }
             Err(error) => Err(error),
@@ -173,7 +174,7 @@ impl Node {
         mut sink: S,
         route: &Route,
         kind: RequestKind,
-    ) -> Result<(Progress<S>, Served), Error> {
+    ) -> Result<(StartedRead<S>, Served), Error> {
         let inner = self.open_inner()?;
         let mut attempt = inner.router.attempt(route);
         loop {
@@ -196,7 +197,10 @@ impl Node {
                     let asked = inner.router.ask_leader(&leader, ask, &attempt);
                     let asked = match kind {
                         RequestKind::Query => {
-                            inner.router.unless_replaced(inner.options.one_attempt(), asked).await
+                            inner
+                                .router
+                                .unless_replaced(inner.options.leader_answer_timeout(), asked)
+                                .await
                         }
                         RequestKind::Unified => asked.await,
                     };
@@ -213,10 +217,10 @@ impl Node {
                 }
             };
             let error = match result {
-                Ok(served) => return Ok((Progress::Done(sink), served)),
+                Ok(served) => return Ok((StartedRead::Done(sink), served)),
                 Err(error) => error,
             };
-            if !inner.router.goes_on(&mut attempt, &error).await {
+            if !inner.router.wait_to_retry(&mut attempt, &error).await {
                 match kind {
                     RequestKind::Query => inner.metrics.remote_queries_failed.add(1),
                     RequestKind::Unified => inner.metrics.remote_requests_failed.add(1),

@@ -107,7 +107,7 @@ impl Base {
         );
         Arc::new(Writes {
             batcher,
-            awaits_beginning: AtomicBool::new(false),
+            awaits_initial_database: AtomicBool::new(false),
             shapes: Arc::new(Shapes::new(self.options.slow_statement)),
             consensus: self.consensus.clone(),
             cluster: Arc::clone(&self.cluster),

@@ -1,4 +1,4 @@
-//! The rest of the node's interface to Raft: propose entries, confirm leadership, inspect the state, shut down.
+//! How the node uses Raft: propose entries, confirm leadership, inspect the state, shut down.
 //!
 //! openraft's types are converted to our own here, so that no code outside this folder depends on it.
 //!
@@ -202,7 +202,7 @@ impl Consensus {
     }
 
     /// Proposes an entry. `committed` is called when the entry is durable on a quorum, and dropped if that fails.
-    /// `end` is called exactly once with the outcome, on any thread. If Raft ends first, `end` is dropped and the
+    /// `end` is called at most once, with the outcome, on any thread. If Raft ends first, `end` is dropped and the
     /// outcome is unknown.
     pub(crate) async fn propose(
         &self,

@@ -170,7 +170,7 @@ fn configuration(timing: &Timing) -> Result<Config, String> {
     config.validate().map_err(|error| error.to_string())
 }
 
-/// Checks the timings as upstream's Raft library does, with its messages.
+/// Checks the timings as rqlite's Raft library does, with its messages.
 fn check(timing: &Timing) -> Result<(), String> {
     const MIN_MS: u128 = 5;
     let defaulted = |given: std::time::Duration, default_ms| {

@@ -13,7 +13,7 @@ use crate::{
 
 /// How far a read has come on the async worker that received it.
 #[derive(Debug)]
-pub enum Progress<S> {
+pub enum StartedRead<S> {
     /// It is done.
     Done(S),
     /// It has to run on a thread that may block. Its sink is empty again.
@@ -35,7 +35,7 @@ pub struct LongRead {
 #[derive(Debug)]
 pub struct CancelOnDrop(CancelFlag);
 
-impl<S: ResultSink + Send + 'static> Progress<S> {
+impl<S: ResultSink + Send + 'static> StartedRead<S> {
     /// Runs the read to its end, if it is not done.
     pub(crate) async fn finish(self) -> Result<S, Error> {
         let (long, mut sink) = match self {

@@ -42,7 +42,7 @@ use crate::{
     progress,
     raft::consensus::Consensus,
     read::{
-        long::{LongRead, Progress},
+        long::{LongRead, StartedRead},
         rounds::Rounds,
         running::RunningReads,
         stand_in::StandIn,
@@ -53,7 +53,7 @@ use crate::{
     write::{Writes, in_flight::Proposed},
 };
 
-/// How long a read without a timeout of its own waits for a round. Upstream waits as long for other nodes.
+/// How long a read without a timeout of its own waits for a round. rqlite waits as long for other nodes.
 pub(crate) const ROUND_PATIENCE: Duration = Duration::from_secs(30);
 /// How long a weak read waits for a new leader to apply its first entry.
 const NEW_LEADER_PATIENCE: Duration = Duration::from_secs(5);
@@ -187,7 +187,7 @@ impl Reads {
         &self,
         begun: Begun,
         mut sink: S,
-    ) -> Result<(Progress<S>, Served), Error> {
+    ) -> Result<(StartedRead<S>, Served), Error> {
         match begun {
             Begun::Reading(read, served) => Ok((self.start(read, sink).await?, served)),
             Begun::Written(proposed, level) => {
@@ -195,7 +195,7 @@ impl Reads {
                     result.outcome.replay(result.elapsed, &mut sink);
                 }
                 let served = Served { level, index: Some(proposed.index), served_by: None };
-                Ok((Progress::Done(sink), served))
+                Ok((StartedRead::Done(sink), served))
             }
         }
     }
@@ -303,8 +303,11 @@ impl Reads {
     async fn catch_up(&self, read: &Read, patience: Duration) -> Result<(), Error> {
         // On the leader the client's timeout is meant for the state machine, so the round gets a minimum time of its
         // own: it takes about a heartbeat if there is a quorum.
-        let least =
-            if self.consensus.leads() { self.options.one_attempt() } else { Duration::ZERO };
+        let least = if self.consensus.leads() {
+            self.options.leader_answer_timeout()
+        } else {
+            Duration::ZERO
+        };
         let limit = patience.max(least);
         let began = tokio::time::Instant::now();
         // The round runs `Router::read_index`.
@@ -336,7 +339,8 @@ impl Reads {
     /// Whether this node no longer hears what is committed: it was removed, or the leader does not reach it.
     fn is_left_out(&self) -> bool {
         let silent = self.progress.leader_silent_for();
-        !self.consensus.leads() && silent.is_none_or(|silent| silent > self.options.one_attempt())
+        !self.consensus.leads()
+            && silent.is_none_or(|silent| silent > self.options.leader_answer_timeout())
     }
 
     /// Refuses the read if this node does not lead and its last contact with the leader is too old.
@@ -368,7 +372,7 @@ impl Reads {
         &self,
         read: Read,
         mut sink: S,
-    ) -> Result<Progress<S>, Error> {
+    ) -> Result<StartedRead<S>, Error> {
         let deadline = self.deadline(&read);
         let cancel = CancelFlag::new();
         let inline = self.execution == Execution::Inline;
@@ -381,7 +385,7 @@ impl Reads {
             match self.readers.query(&query(&read, deadline, &cancel, allowance), &mut counting) {
                 Ok(QueryEnd::Done) => {
                     counting.finish();
-                    return Ok(Progress::Done(sink));
+                    return Ok(StartedRead::Done(sink));
                 }
                 Ok(QueryEnd::Yielded) => sink.reset(),
                 Err(error) => return Err(read_error(error)),
@@ -390,14 +394,15 @@ impl Reads {
         let (readers, shapes) =
             (stand_in.unwrap_or(&self.readers).clone(), Arc::clone(&self.shapes));
         let _listing = self.running.add(&read, &cancel);
-        Ok(Progress::Long(LongRead { readers, read, deadline, cancel, shapes, _listing }, sink))
+        Ok(StartedRead::Long(LongRead { readers, read, deadline, cancel, shapes, _listing }, sink))
     }
 
     /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
     /// already waited for one as long as allowed.
-    pub(crate) fn is_to_be_passed_on(&self, read: &Read, error: &Error) -> bool {
-        let has_looked = read.level == Level::Linearizable && self.consensus.leader().is_none();
-        error.leader_is_elsewhere() && !has_looked
+    pub(crate) fn should_forward(&self, read: &Read, error: &Error) -> bool {
+        let waited_for_leader =
+            read.level == Level::Linearizable && self.consensus.leader().is_none();
+        error.leader_is_elsewhere() && !waited_for_leader
     }
 
     /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is no member.

@@ -39,7 +39,7 @@ impl Loads {
             Err(_) => self.metrics.beginnings_failed.add(1),
         }
         if begun.is_ok() {
-            self.writes.awaits_beginning.store(false, Ordering::Relaxed);
+            self.writes.awaits_initial_database.store(false, Ordering::Relaxed);
         }
         begun
     }

@@ -8,7 +8,7 @@
 //! Smaller batches wait, because two small entries cost two fsyncs where one would do (measured at 64
 //! connections: twice the throughput of a pipeline that is always full).
 //!
-//! # The walk of a write
+//! # Inside the batcher
 //! 1. [`Batcher::propose`] waits for room in the backlog (bounded by bytes) and queues the request.
 //! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline, then takes
 //!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
@@ -25,7 +25,7 @@
 //! requests are answered with *outcome unknown*; requests still queued behind them were *not done*.
 //!
 //! # Invariants
-//! - A request is in at most one entry: nothing is ever proposed twice.
+//! - A request is in at most one entry. That is proposed again only if Raft refused it without appending it.
 //! - A request that fails before it is proposed was not done; one whose answer is lost afterwards is
 //!   *outcome unknown*.
 
@@ -81,7 +81,7 @@ pub(crate) struct Batcher {
     backlog_units: u32,
     enqueue_timeout: Duration,
     request_bytes_max: usize,
-    changes: WriteCount,
+    write_count: WriteCount,
     pub(crate) holds: Holds,
 }
 
@@ -140,9 +140,9 @@ impl Batcher {
         let backlog = Arc::new(Semaphore::new(backlog_units as usize));
         let pipeline = Arc::new(Pipeline::default());
         let count = Arc::new(AtomicU64::new(RandomState::new().hash_one(0_u8)));
-        let changes = WriteCount { count, consensus: consensus.clone() };
+        let write_count = WriteCount { count, consensus: consensus.clone() };
         let task = Task {
-            changes: changes.clone(),
+            write_count: write_count.clone(),
             waiting,
             consensus,
             stamper,
@@ -169,7 +169,7 @@ impl Batcher {
             backlog_units,
             enqueue_timeout,
             request_bytes_max,
-            changes,
+            write_count,
             holds: Holds::default(),
         }
     }
@@ -214,7 +214,7 @@ impl Batcher {
 
     /// A number that changes with each write this node proposes, and differs between leaders and terms.
     pub(crate) fn change_mark(&self) -> u64 {
-        self.changes.mark()
+        self.write_count.mark()
     }
 
     async fn submit(
@@ -252,7 +252,7 @@ impl Batcher {
         let claimed = claim.0.clone();
         let proposal = Proposal { item, bytes, since, deadline, alone, claim: claimed, waiter };
         // Counted before it is queued: the task may take it out at once, and the count must not fall below zero.
-        self.pipeline.came();
+        self.pipeline.request_queued();
         self.queue.send(proposal).map_err(|_| Error::ShuttingDown)?;
         let ended = match deadline {
             Some(deadline) => tokio::select! {
@@ -274,7 +274,7 @@ impl Batcher {
 }
 
 struct Task {
-    changes: WriteCount,
+    write_count: WriteCount,
     waiting: mpsc::UnboundedReceiver<Proposal>,
     consensus: Consensus,
     stamper: Stamper,
@@ -305,7 +305,7 @@ impl Task {
                 continue;
             };
             let batch = self.collect(first, &mut next);
-            self.pipeline.went(batch.len());
+            self.pipeline.requests_taken(batch.len());
             self.send(batch, slot).await;
         }
     }
@@ -329,7 +329,7 @@ impl Task {
         let rest = next.take().into_iter();
         let waiting = std::iter::from_fn(|| self.waiting.try_recv().ok());
         for Proposal { claim, waiter, .. } in std::iter::once(first).chain(rest).chain(waiting) {
-            self.pipeline.went(1);
+            self.pipeline.requests_taken(1);
             if claim.take() {
                 drop(waiter.answer.send(Err(Error::LeaderNotFound)));
             }
@@ -381,7 +381,7 @@ impl Task {
             match item {
                 Item::Request(request) => requests.push(request),
                 Item::Maintenance(maintenance) => work = Some(Work::Maintenance(maintenance)),
-                Item::Step(_, Some(mark)) if mark != self.changes.mark() => {
+                Item::Step(_, Some(mark)) if mark != self.write_count.mark() => {
                     drop(waiter.answer.send(Err(Error::Request(CHANGED.to_owned()))));
                     continue;
                 }
@@ -393,11 +393,12 @@ impl Task {
         if answers.is_empty() {
             return;
         }
+        // Every entry changes the database, except the steps of a replacement before its commit.
         let writes = !matches!(
             &work,
             Some(Work::Replace(step)) if !matches!(step.part, Part::Commit { .. })
         );
-        let changes = writes.then(|| self.changes.clone());
+        let write_count = writes.then(|| self.write_count.clone());
         self.metrics.batches.add(1);
         self.metrics.batched_requests.add(answers.len() as u64);
         let payload =
@@ -415,7 +416,7 @@ impl Task {
         let give_up = now + LEASE_PATIENCE;
         let answers = self.under_way.enter(answers);
         let metrics = Arc::clone(&self.metrics);
-        let entry = EntryToPropose { payload, answers, recorder, changes, metrics, give_up };
+        let entry = EntryToPropose { payload, answers, recorder, write_count, metrics, give_up };
         entry.propose(self.consensus.clone(), Some(slot)).await;
     }
 }

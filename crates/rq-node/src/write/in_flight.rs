@@ -72,7 +72,7 @@ pub(super) struct EntryToPropose {
     pub(super) answers: Arc<Waiters>,
     pub(super) recorder: DisruptionRecorder,
     /// Counts it each time it is proposed, if it writes to the database.
-    pub(super) changes: Option<WriteCount>,
+    pub(super) write_count: Option<WriteCount>,
     pub(super) metrics: Arc<Metrics>,
     /// Until when it is proposed again if Raft refuses it because the lease is unconfirmed.
     pub(super) give_up: Instant,
@@ -86,9 +86,9 @@ impl EntryToPropose {
         consensus: Consensus,
         slot: Option<Slot>,
     ) -> BoxFuture<'static, ()> {
-        let Self { payload, answers, recorder, changes, metrics, give_up } = self;
-        if let Some(changes) = &changes {
-            changes.count.fetch_add(1, Ordering::Relaxed);
+        let Self { payload, answers, recorder, write_count, metrics, give_up } = self;
+        if let Some(write_count) = &write_count {
+            write_count.count.fetch_add(1, Ordering::Relaxed);
         }
         let again = (consensus.clone(), payload.clone(), Handle::current());
         let (began, committed) = (Instant::now(), Arc::new(OnceLock::new()));
@@ -102,7 +102,7 @@ impl EntryToPropose {
             let (consensus, payload, runtime) = again;
             let refused = matches!(end, Err(Error::LeaderNotFound));
             if refused && consensus.leads() && Instant::now() < give_up {
-                let entry = Self { payload, answers, recorder, changes, metrics, give_up };
+                let entry = Self { payload, answers, recorder, write_count, metrics, give_up };
                 runtime.spawn(async move {
                     tokio::time::sleep(LEASE_RETRY).await;
                     entry.propose(consensus, None).await;
@@ -142,7 +142,7 @@ fn deliver(end: Result<(Applied, u64), Error>, waiters: &Waiters, recorder: &Dis
 #[derive(Default)]
 pub(super) struct Waiters(Mutex<Vec<Waiter>>);
 
-/// The entries in flight: proposed and not yet completed.
+/// The entries that are proposed and not yet answered. `Pipeline` counts them only until they are committed.
 #[derive(Clone, Default)]
 pub(super) struct UnderWay(Arc<Mutex<Vec<Weak<Waiters>>>>);
 
@@ -191,7 +191,7 @@ impl Watch {
             if end.upgrade().is_none() {
                 return;
             }
-            let anybody = self.pipeline.is_waited_for() || !self.under_way.is_empty();
+            let anybody = self.pipeline.has_queued_requests() || !self.under_way.is_empty();
             if anybody && self.consensus.has_lost_leadership().await {
                 self.under_way.give_up();
                 self.lost.notify_one();

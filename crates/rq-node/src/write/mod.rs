@@ -43,7 +43,7 @@ use crate::{
 pub(crate) struct Writes {
     pub(crate) batcher: Batcher,
     /// Whether the cluster still waits for its initial database to be put in place.
-    pub(crate) awaits_beginning: AtomicBool,
+    pub(crate) awaits_initial_database: AtomicBool,
 
     pub(crate) shapes: Arc<Shapes>,
     pub(crate) consensus: Consensus,
@@ -86,7 +86,7 @@ impl Writes {
         if !self.consensus.leads() {
             return Err(self.consensus.not_leader(&self.cluster));
         }
-        if self.awaits_beginning.load(Ordering::Relaxed) {
+        if self.awaits_initial_database.load(Ordering::Relaxed) {
             return Err(Error::NotReady);
         }
         let shapes = self.shapes.of(&request.statements);

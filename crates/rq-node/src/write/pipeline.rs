@@ -25,17 +25,17 @@ pub(super) struct Pipeline {
 pub(super) struct Slot(Arc<Pipeline>);
 
 impl Pipeline {
-    pub(super) fn came(&self) {
+    pub(super) fn request_queued(&self) {
         if self.waiting.fetch_add(1, Ordering::Relaxed) + 1 == EARLY_REQUESTS {
             self.changed.notify_one();
         }
     }
 
-    pub(super) fn went(&self, requests: usize) {
+    pub(super) fn requests_taken(&self, requests: usize) {
         self.waiting.fetch_sub(requests, Ordering::Relaxed);
     }
 
-    pub(super) fn is_waited_for(&self) -> bool {
+    pub(super) fn has_queued_requests(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 

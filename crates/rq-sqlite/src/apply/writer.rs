@@ -92,7 +92,7 @@ pub struct Writer {
     pub(crate) gauge: WalGauge,
     readers: Readers,
     applied: Option<EntryId>,
-    /// The newest by which an entry was applied.
+    /// The newest rules by which an entry was applied.
     rules: u32,
     options: WriterOptions,
     /// Who is told which rows entries change.
@@ -169,7 +169,7 @@ impl Writer {
     /// See [`ApplyError`]; nothing is changed then. An entry out of order is fatal.
     pub fn apply(&mut self, entry: &Entry<'_>, wants_results: bool) -> Result<Applied, ApplyError> {
         self.check_order(entry.id)?;
-        if self.is_first_of_its_kind(entry) {
+        if self.needs_preparing(entry) {
             self.prepare(entry)?;
         }
         self.session.entry_context.begin_entry(entry.clock_ms, entry.seed);
@@ -218,7 +218,7 @@ impl Writer {
     }
 
     /// Whether something must be durable, or changed in the file, before the entry is applied.
-    fn is_first_of_its_kind(&self, entry: &Entry<'_>) -> bool {
+    fn needs_preparing(&self, entry: &Entry<'_>) -> bool {
         let has_rules = matches!(entry.operation, Operation::Batch(_) | Operation::Maintenance(_));
         matches!(entry.operation, Operation::Membership(_))
             || self.applied.is_none_or(|applied| applied.term != entry.id.term)
@@ -345,10 +345,10 @@ impl Writer {
             self.abandon(entry.id)?;
             let Stop::Failed(error) = stop else { continue };
             let disk_is_full = disk_full::refused_writes() != refused_writes;
-            let is_guard =
+            let hit_page_guard =
                 error.primary() == ffi::SQLITE_FULL && !disk_is_full && !plan.exact_pages;
-            if is_guard && entry.settings.budget.pages > 0 {
-                // Our own statements write too; they are not limited when the limit is exact.
+            if hit_page_guard && entry.settings.budget.pages > 0 {
+                // Our own write hit the rough limit of pages. The exact one binds only the statements of clients.
                 plan.exact_pages = true;
                 continue;
             }
