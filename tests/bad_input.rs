@@ -174,7 +174,7 @@ fn dripping_headers_lose_their_connection_and_disturb_nobody() {
 
 #[test]
 fn a_body_that_does_not_arrive_is_408() {
-    let victim = Victim::with(&["-limit-request-time=500ms"]);
+    let victim = Victim::with(&["-limit-request-time=2s"]);
     let mut connection = victim.node.connect();
     connection
         .send_bytes(

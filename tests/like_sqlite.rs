@@ -35,8 +35,8 @@ mod difference;
 
 use std::{
     env, fs,
-    panic::{self, AssertUnwindSafe},
     path::{Path, PathBuf},
+    thread,
 };
 
 use rq_sql::split::statements;
@@ -98,6 +98,9 @@ fn a_new_database_is_empty() {
     assert_eq!(node.rows("SELECT type, name FROM sqlite_schema"), Vec::<Value>::new());
 }
 
+/// A case spends most of its time waiting for its node to start.
+const CASES_AT_ONCE: usize = 6;
+
 fn corpus() -> PathBuf {
     tests_root().join("like_sqlite")
 }
@@ -112,25 +115,28 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 /// Runs the files of a folder that are selected, prints what differs, and fails if anything does.
 fn judge(folder: &str, extension: &str, run: fn(&str) -> Vec<String>) {
     let filter = env::var("RQ_LIKE_SQLITE").unwrap_or_default();
+    let mut paths = entries(&corpus().join(folder));
+    paths.retain(|path| {
+        path.extension().is_some_and(|found| found == extension)
+            && path.to_str().unwrap().contains(&filter)
+    });
     let mut failed = Vec::new();
-    let mut count = 0;
-    for path in entries(&corpus().join(folder)) {
-        if path.extension().is_none_or(|found| found != extension)
-            || !path.to_str().unwrap().contains(&filter)
-        {
-            continue;
-        }
-        count += 1;
-        let name = path.strip_prefix(corpus()).unwrap().display().to_string();
-        let text = fs::read_to_string(&path).unwrap();
-        // Each file is judged, whatever became of the ones before it.
-        match panic::catch_unwind(AssertUnwindSafe(|| run(&text))) {
-            Ok(found) if found.is_empty() => continue,
-            Ok(found) => println!("== {name}\n{}\n", found.join("\n")),
-            Err(_) => println!("== {name}\n  the test panicked\n"),
-        }
-        failed.push(name);
+    for paths in paths.chunks(CASES_AT_ONCE) {
+        thread::scope(|scope| {
+            let start = |path| scope.spawn(move || run(&fs::read_to_string(path).unwrap()));
+            let running: Vec<_> = paths.iter().map(start).collect();
+            for (path, running) in paths.iter().zip(running) {
+                let name = path.strip_prefix(corpus()).unwrap().display().to_string();
+                match running.join() {
+                    Ok(found) if found.is_empty() => continue,
+                    Ok(found) => println!("== {name}\n{}\n", found.join("\n")),
+                    Err(_) => println!("== {name}\n  the test panicked\n"),
+                }
+                failed.push(name);
+            }
+        });
     }
+    let count = paths.len();
     assert!(count > 0 || !filter.is_empty(), "nothing to run in {folder}");
     assert!(failed.is_empty(), "{} of {count} differ from SQLite: {failed:#?}", failed.len());
 }

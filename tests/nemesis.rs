@@ -14,7 +14,7 @@ use rq_tests::{
     Connection, Node, Request,
     cluster::{
         Accounts, Caller, Cluster, Counter, Disk, Done, EndsClients, Environment, FakeClock, Fate,
-        Forming, Link, Lists, Nemesis, Network, Registers, Workload, assert_busy, run,
+        Forming, Link, Lists, Nemesis, Network, Registers, Workload, assert_busy, run, wait_busy,
     },
     linearizability::RegisterCall,
 };
@@ -470,10 +470,7 @@ fn increments() {
         scope.spawn(|| run(&counter, &followers, 8, ANSWER_TIME, seed, &ended));
         thread::sleep(Duration::from_secs(seconds(8)));
         // A single request may take seconds here: wait until each client has done something.
-        cluster.wait("clients do nothing", || {
-            let done = counter.done();
-            (done.len() == 8 && done.values().all(|done| done.writes >= 3)).then_some(())
-        });
+        wait_busy(&counter, 8, Done { reads: 0, writes: 3 });
         drop(ending);
     });
     println!("{} packets lost", cluster.network().unwrap().lost_packets());
@@ -519,6 +516,9 @@ fn everything(level: &'static str, seed: u64) {
         let done = Nemesis::new(seed, 3).run(&mut cluster, &environment, duration);
         println!("{} harms: {done:?}", done.len());
         thread::sleep(Duration::from_secs(2));
+        for workload in &workloads {
+            wait_busy(&**workload, CLIENTS, LEAST);
+        }
         drop(ending);
     });
     cluster.wait_all_ready();

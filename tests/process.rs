@@ -647,13 +647,16 @@ fn a_signal_stops_it_in_time_although_a_write_runs() {
     let mut node = Node::builder().flags(["-limit-write-steps=0"]).start();
     node.execute(r#"["CREATE TABLE t(a)"]"#);
     let mut writer = node.connect();
+    let committed = |node: &Node| node.get("/status?key=store.raft.commit_index").text();
+    let before = committed(&node);
     writer.send(&Request::post("/db/execute", json!([long]).to_string())).unwrap();
-    thread::sleep(Duration::from_millis(300));
+    wait_until(&node, || committed(&node) != before);
+    let before = committed(&node);
     // It waits behind the long one.
     let mut second = node.connect();
     let insert = json!(["INSERT INTO t VALUES(7)"]).to_string();
     second.send(&Request::post("/db/execute", insert)).unwrap();
-    thread::sleep(Duration::from_millis(200));
+    wait_until(&node, || committed(&node) != before);
     node.process().signal(Signal::TERM);
     let status = node.process().wait(Duration::from_secs(10));
     assert_eq!(status.code(), Some(0), "{}", node.log());
@@ -677,14 +680,10 @@ fn a_second_signal_stops_it_at_once() {
     let sql =
         "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c";
     endless.send(&Request::post("/db/query", json!([sql]).to_string())).unwrap();
-    thread::sleep(Duration::from_millis(100));
+    wait_until(&node, || node.get("/db/running").text().contains("RECURSIVE"));
     node.process().signal(Signal::TERM);
     // Two of a kind at the same moment would be one.
-    let start = Instant::now();
-    while !node.log().contains("received signal \"terminated\"") {
-        assert!(start.elapsed() < PATIENCE, "{}", node.log());
-        thread::sleep(Duration::from_millis(5));
-    }
+    wait_until(&node, || node.log().contains("received signal \"terminated\""));
     node.process().signal(Signal::INT);
     let status = node.process().wait(Duration::from_secs(10));
     assert_eq!(status.code(), Some(1), "not everything was finished: {}", node.log());
@@ -760,4 +759,12 @@ fn hammer(address: &str) -> bool {
         ready = request.target == "/readyz" && answer.status == 200;
     }
     ready
+}
+
+fn wait_until(node: &Node, is_so: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !is_so() {
+        assert!(start.elapsed() < PATIENCE, "{}", node.log());
+        thread::sleep(Duration::from_millis(5));
+    }
 }

@@ -11,6 +11,7 @@ use rq_tests::{
     Connection, Random, Request,
     cluster::{
         Cluster, Counter, Done, EndsClients, Fate, Forming, Workload as _, assert_busy, run,
+        wait_busy,
     },
 };
 
@@ -107,6 +108,7 @@ fn all_killed_at_once_under_load_and_started_again() {
         thread::scope(|scope| {
             let ending = EndsClients(&ended);
             scope.spawn(|| run(&counter, &addresses, 6, ANSWER_TIME, seed + round, &ended));
+            wait_busy(&counter, 6, Done { reads: 0, writes: 3 });
             thread::sleep(Duration::from_millis(500 + random.below(500)));
             (0..3).for_each(|member| cluster.kill(member));
             drop(ending);
@@ -184,10 +186,10 @@ fn a_dead_follower_fills_nobodys_disk_and_gets_the_database_when_it_is_back() {
     cluster.kill(dead);
     let others: Vec<_> = (0..3).filter(|member| *member != dead).collect();
     let (mut random, mut most) = (Random::new(1), 0);
-    for _ in 0..110 {
-        // Nothing that could be compressed, in a table that stays small: it is the log that grows.
-        let row: String = random.bytes(1 << 19).iter().map(|byte| format!("{byte:02x}")).collect();
-        let replace = format!(r#"["REPLACE INTO t VALUES(1, '{row}')"]"#);
+    // Nothing that could be compressed, in a table that stays small: it is the log that grows.
+    let row: String = random.bytes(1 << 19).iter().map(|byte| format!("{byte:02x}")).collect();
+    for number in 0..110 {
+        let replace = format!(r#"["REPLACE INTO t VALUES(1, '{number}{row}')"]"#);
         // With one follower left, a slow moment of its costs the leadership for a while.
         cluster.wait("nothing is written", || {
             let answer = cluster.node(leader).post("/db/execute", &replace).json();

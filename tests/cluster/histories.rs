@@ -5,7 +5,7 @@ use std::{sync::atomic::AtomicBool, thread, time::Duration};
 
 use rq_tests::cluster::{
     Accounts, Cluster, Done, EndsClients, Environment, Fault, Forming, Lists, Nemesis, Registers,
-    Workload, assert_busy, run,
+    Workload, assert_busy, run, wait_busy,
 };
 
 use super::{caller, number, seed};
@@ -66,6 +66,9 @@ fn histories(level: &'static str, voters: usize, replicas: usize) {
             .run(&mut cluster, &Environment::default(), Duration::from_secs(seconds));
         println!("{} harms", done.len());
         thread::sleep(Duration::from_secs(1));
+        for workload in &workloads {
+            wait_busy(&**workload, CLIENTS, LEAST);
+        }
         drop(ending);
     });
     cluster.wait_all_ready();

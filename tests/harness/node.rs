@@ -219,9 +219,25 @@ impl Node {
         self.request(&Request::post(target, body))
     }
 
+    /// A POST that is sent again while nothing was done for want of a leader: a slow moment of the machine can cost a
+    /// leader its lease.
+    fn post_to_leader(&self, target: &str, body: &str) -> Response {
+        let begin = Instant::now();
+        loop {
+            let answer = self.post(target, body);
+            let code = answer.header("x-rq-error").and_then(|error| error.split(';').next());
+            if !matches!(code, Some("leader_not_found" | "not_leader"))
+                || begin.elapsed() > PATIENCE
+            {
+                return answer;
+            }
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
     /// Runs statements, given as a JSON body, and panics unless every one succeeds.
     pub fn execute(&self, body: &str) -> Value {
-        let answer = self.post("/db/execute", body);
+        let answer = self.post_to_leader("/db/execute", body);
         let json = answer.json();
         let failed = json.get("error").is_some()
             || json["results"]
@@ -234,7 +250,7 @@ impl Node {
     /// The rows of one query.
     pub fn rows(&self, sql: &str) -> Vec<Value> {
         let body = Value::from(vec![sql]).to_string();
-        let json = self.post("/db/query", body).json();
+        let json = self.post_to_leader("/db/query", &body).json();
         assert!(
             json["results"][0].is_object() && json["results"][0].get("error").is_none(),
             "{sql}: {json}"

@@ -22,5 +22,5 @@ pub use naive::{NaiveLoad, Seen};
 pub use nemesis::{Environment, Fault, Nemesis};
 pub use network::{Link, Network};
 pub use workload::{
-    Accounts, Counter, Done, EndsClients, Lists, Registers, Workload, assert_busy, run,
+    Accounts, Counter, Done, EndsClients, Lists, Registers, Workload, assert_busy, run, wait_busy,
 };

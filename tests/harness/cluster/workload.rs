@@ -58,6 +58,18 @@ pub struct Done {
     pub writes: u64,
 }
 
+/// Lets running clients go on until each has got so much done, or for a minute: on a busy machine they are slow.
+pub fn wait_busy(workload: &dyn Workload, clients: usize, least: Done) {
+    let is_enough = |done: &Done| done.reads >= least.reads && done.writes >= least.writes;
+    for _ in 0..600 {
+        let done = workload.done();
+        if (0..clients as u64).all(|client| done.get(&client).is_some_and(is_enough)) {
+            return;
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
+}
+
 /// Makes sure that each of the clients got at least so much done: where nothing happens, nothing can contradict itself.
 pub fn assert_busy(workload: &dyn Workload, clients: usize, least: Done) {
     let done = workload.done();
@@ -183,10 +195,20 @@ fn execute(statement: &Value) -> Request {
 /// Sends requests that must be done, such as those that create tables.
 fn must(caller: &mut Caller, requests: &[Request]) {
     for request in requests {
-        match caller.call(request) {
-            Fate::Done(_) => {}
-            fate => panic!("{}: {fate:?}", String::from_utf8_lossy(&request.body)),
+        let mut fate = caller.call(request);
+        // A slow moment of the machine may have cost the leader its lease.
+        for _ in 0..500 {
+            if !matches!(fate, Fate::NotDone(_)) {
+                break;
+            }
+            thread::sleep(PAUSE_AFTER_REFUSAL);
+            fate = caller.call(request);
         }
+        assert!(
+            matches!(fate, Fate::Done(_)),
+            "{}: {fate:?}",
+            String::from_utf8_lossy(&request.body)
+        );
     }
 }
 

@@ -16,6 +16,15 @@ use crate::{INSERT, PATIENCE, World, content, content_of, random, store::Fate, w
 
 #[test]
 fn each_point_is_restored_followed_and_viewed() {
+    // Side by side: they wait for retries most of the time.
+    std::thread::scope(|scope| {
+        for shape in ["page_size = 512", "auto_vacuum = FULL", "page_size = 65536"] {
+            scope.spawn(move || restore_each_point(shape));
+        }
+    });
+}
+
+fn restore_each_point(shape: &str) {
     const WRITES: [&str; 7] = [
         INSERT,
         "INSERT INTO t (v) VALUES (randomblob(90000)), (zeroblob(200000))",
@@ -26,46 +35,40 @@ fn each_point_is_restored_followed_and_viewed() {
         "BEGIN; DELETE FROM t; ROLLBACK; PRAGMA wal_checkpoint",
     ];
     let mut random = random();
-    for shape in ["page_size = 512", "auto_vacuum = FULL", "page_size = 65536"] {
-        let mut world = World::new(&format!("PRAGMA {shape}"));
-        world.settings.levels = "100ms,400ms,1500ms".parse().unwrap();
-        let mut service = world.start();
-        let mut points = vec![world.write(&service, INSERT)];
-        let follow =
-            || Mirror::open(&world.archive, &world.path("mirror.db"), world.folder.path()).unwrap();
-        let (mut mirror, faults) = (follow(), Mutex::new(random.fork()));
-        world.store.set(move |_| match faults.lock().unwrap().u8(..40) {
-            0 => Fate::Refused,
-            1 => Fate::Unanswered,
-            _ => Fate::Done,
-        });
-        for round in 1..30 {
-            if round % 12 == 0 {
-                service.stop();
-                wait(|| service.has_ended());
-                world.program.execute_batch(WRITES[2]).unwrap();
-                (service, mirror) = (world.start(), follow());
-                points.push(world.write(&service, ""));
-            }
-            points.push(world.write(&service, random.choice(WRITES).unwrap()));
-            if random.bool() {
-                mirror.advance().unwrap();
-                assert_eq!(
-                    world.read_through(mirror.readers()),
-                    content(&world.program),
-                    "{shape}"
-                );
-            }
+    let mut world = World::new(&format!("PRAGMA {shape}"));
+    world.settings.levels = "100ms,400ms,1500ms".parse().unwrap();
+    let mut service = world.start();
+    let mut points = vec![world.write(&service, INSERT)];
+    let follow =
+        || Mirror::open(&world.archive, &world.path("mirror.db"), world.folder.path()).unwrap();
+    let (mut mirror, faults) = (follow(), Mutex::new(random.fork()));
+    world.store.set(move |_| match faults.lock().unwrap().u8(..40) {
+        0 => Fate::Refused,
+        1 => Fate::Unanswered,
+        _ => Fate::Done,
+    });
+    for round in 1..30 {
+        if round % 12 == 0 {
+            service.stop();
+            wait(|| service.has_ended());
+            world.program.execute_batch(WRITES[2]).unwrap();
+            (service, mirror) = (world.start(), follow());
+            points.push(world.write(&service, ""));
         }
-        let mut catalog = world.catalog();
-        for (txid, expected) in points {
-            let (point, readers) = catalog.view(At::Txid(txid), world.folder.path()).unwrap();
-            assert_eq!(world.read_through(&readers), expected, "{shape}: {point}");
-            assert_eq!(world.restored(At::Time(point.time)).unwrap(), expected, "{shape}: {point}");
+        points.push(world.write(&service, random.choice(WRITES).unwrap()));
+        if random.bool() {
+            mirror.advance().unwrap();
+            assert_eq!(world.read_through(mirror.readers()), content(&world.program), "{shape}");
         }
-        catalog.verify(Depth::Whole, &mut drop).unwrap();
-        assert_eq!((catalog.damaged.len(), catalog.losses().unwrap()), (0, vec![]));
     }
+    let mut catalog = world.catalog();
+    for (txid, expected) in points {
+        let (point, readers) = catalog.view(At::Txid(txid), world.folder.path()).unwrap();
+        assert_eq!(world.read_through(&readers), expected, "{shape}: {point}");
+        assert_eq!(world.restored(At::Time(point.time)).unwrap(), expected, "{shape}: {point}");
+    }
+    catalog.verify(Depth::Whole, &mut drop).unwrap();
+    assert_eq!((catalog.damaged.len(), catalog.losses().unwrap()), (0, vec![]));
 }
 
 #[test]

@@ -7,7 +7,11 @@ use rq_http::Limits;
 use crate::harness::{ENDLESS, Fixture, eventually, post};
 
 fn with_limits(adjust: impl FnOnce(&mut Limits)) -> Fixture {
-    Fixture::start_without_node(|options| adjust(&mut options.limits))
+    Fixture::start_without_node(|options| {
+        // No node will come.
+        options.limits.opening_time_max = Duration::ZERO;
+        adjust(&mut options.limits);
+    })
 }
 
 #[test]

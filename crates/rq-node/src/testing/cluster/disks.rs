@@ -311,13 +311,13 @@ async fn who_cannot_apply_votes_on_while_a_database_waits_to_be_installed() {
     let (leader, stalled) = (tight.node(0), tight.node(2));
     assert!(leader.is_leader());
     tight.world(2).fill_database(true);
-    insert(&leader, 2).await.unwrap();
+    insert_in_the_end(&leader, 2).await;
     let stands_still = |one: &Impairment| matches!(one, Impairment::ApplyStalled { .. });
     until("it stands still", || stalled.status().impairments.iter().any(stands_still)).await;
     let addresses = tight.cluster.addresses();
     tight.cluster.board.isolate(&address("c"), &addresses, true);
     for n in 3..100 {
-        insert(&leader, n).await.unwrap();
+        insert_in_the_end(&leader, n).await;
     }
     for node in [&leader, &tight.node(1)] {
         assert!(node.snapshot(Some(0)).await.unwrap());

@@ -289,7 +289,7 @@ fn after_the_deadline_this_and_all_later_statements_report_it() {
     let statements = ["SELECT 1", ENDLESS, "SELECT 2"].map(Statement::new);
     let mut query = Query {
         statements: &statements,
-        deadline: Some(Instant::now() + Duration::from_millis(50)),
+        deadline: Some(Instant::now() + Duration::from_secs(1)),
         ..Query::default()
     };
     let outcomes = collect(&bare.parts.readers, &query).unwrap();
@@ -345,7 +345,11 @@ fn a_cancelled_query_ends_soon_and_the_connection_goes_on() {
     let bare = library();
     let cancel = CancelFlag::new();
     let flag = cancel.clone();
+    let readers = bare.parts.readers.clone();
     let canceller = thread::spawn(move || {
+        while readers.status().busy == 0 {
+            thread::sleep(Duration::from_millis(1));
+        }
         thread::sleep(Duration::from_millis(30));
         flag.cancel();
     });
