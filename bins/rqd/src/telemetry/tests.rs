@@ -62,6 +62,7 @@ fn everything() {
     tracing::debug!(target: "rq_node::node", "detail");
     tracing::warn!(target: "openraft::core", "heartbeat timeout reached");
     tracing::info!(target: "openraft::core", "vote");
+    tracing::error!(target: "openraft::core::sm::worker", "the applier has stopped");
     tracing::info!(target: "hyper::server", "chatter");
     tracing::error!(target: "hyper::server", "broken");
 }
@@ -90,8 +91,8 @@ fn rafts_level_and_ours_are_two() {
             .filter(|line| line.starts_with(name))
             .count()
     };
-    assert_eq!(count(LogLevel::Off, LogLevel::Info, "[raft]"), 2);
-    assert_eq!(count(LogLevel::Off, LogLevel::Info, "["), 2, "and nothing else");
+    assert_eq!(count(LogLevel::Off, LogLevel::Info, "[raft]"), 3);
+    assert_eq!(count(LogLevel::Off, LogLevel::Info, "["), 3, "and nothing else");
     assert_eq!(count(LogLevel::Debug, LogLevel::Off, "[raft]"), 0);
     assert_eq!(count(LogLevel::Debug, LogLevel::Off, "[store]"), 3);
     assert_eq!(count(LogLevel::Trace, LogLevel::Off, "[hyper]"), 1, "others only warn");
