@@ -69,17 +69,18 @@ fn theirs() {
         format!("levels: [{{interval: 1s}}, {{interval: 2s}}]\ndbs: [{database}]\n"),
     )
     .unwrap();
+    fs::create_dir(folder.path().join("archive")).unwrap();
     let replicating = Process::start(
         Path::new("litestream"),
         &["replicate", "-config", config.to_str().unwrap()],
     );
-    let began = Instant::now();
-    for sql in WRITES.iter().cycle() {
-        program.execute_batch(sql).unwrap();
-        thread::sleep(Duration::from_millis(100));
-        if list(&url).files.iter().any(|file| file.level == 2 && file.max > 10) {
-            break;
+    let (began, mut writes) = (Instant::now(), WRITES.iter().cycle());
+    while !list(&url).files.iter().any(|file| file.level == 2 && file.max > 10) {
+        // A snapshot that Litestream takes during writes may hold later transactions than its name says.
+        if list(&url).files.iter().any(|file| file.level == 9) {
+            program.execute_batch(writes.next().unwrap()).unwrap();
         }
+        thread::sleep(Duration::from_millis(100));
         assert!(
             began.elapsed() < Duration::from_secs(120),
             "{:?} {:?}",

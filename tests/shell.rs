@@ -222,7 +222,12 @@ fn the_prompt_of_the_manual_is_a_real_one() {
     // Times differ, and so does how far the prompt of a further line is indented.
     let plain = |text: &str| {
         let parts = text.split(", ").filter(|part| !part.ends_with(" ms") && !part.ends_with(" s"));
-        let text = parts.collect::<Vec<_>>().join(", ");
+        // The shell learns the names of nodes in the background, and shows the address until then.
+        let named = format!("node {} (leader)", node.raft_addr());
+        let text = parts
+            .collect::<Vec<_>>()
+            .join(", ")
+            .replace(&format!("{} (leader)", node.http_addr()), &named);
         let lines = text.lines().map(|line| match line.trim_start() {
             further if further.starts_with(";> ") => further.to_owned(),
             _ => line.to_owned(),

@@ -80,7 +80,12 @@ fn insert(bytes: usize) -> Request {
 
 fn large_requests() {
     let container = Container::create().unwrap();
-    let mut node = Node::builder().program(&container.program()).start();
+    // The usual temporary folder may be in memory, where its files would count against the container.
+    let directory = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let mut node = Node::builder()
+        .program(&container.program())
+        .directory(&directory.path().join("data"))
+        .start();
     node.execute(r#"["CREATE TABLE t(a)"]"#);
     let mut connection = node.connect();
     let head = format!("POST /db/execute HTTP/1.1\r\nContent-Length: {}\r\n\r\n", 80 << 20);
