@@ -178,7 +178,14 @@ impl WalGauge {
             if gauge.is_braking.load(Ordering::Relaxed) {
                 std::thread::sleep(BRAKE);
             }
-            while frames > gauge.frames_max.load(Ordering::Relaxed) {
+            let is_ahead = || frames > gauge.frames_max.load(Ordering::Relaxed);
+            if is_ahead() {
+                tracing::warn!(
+                    component = "db-checkpoint",
+                    "writes change pages faster than the disk stores them: they wait for the checkpoint, because the WAL is at its limit"
+                );
+            }
+            while is_ahead() {
                 std::thread::sleep(BRAKE);
             }
         })?)

@@ -20,8 +20,7 @@
 //! # Invariants
 //! - Entries are applied in the order of the log, each exactly once.
 //! - Only the thread uses the writer connection. The checkpointer borrows the connection between two jobs, through
-//!   [`Applier::with_writer`]. It waits for the run in progress, which is bounded, but not for entries of
-//!   `apply_later`: the WAL would grow meanwhile.
+//!   [`Applier::with_writer`]. It waits for one job only, not for the rest of a run: the WAL would grow meanwhile.
 
 pub(crate) mod arrivals;
 mod check_entries;
@@ -33,7 +32,6 @@ mod stall;
 mod worker;
 
 use std::{
-    collections::VecDeque,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -79,16 +77,22 @@ enum Driver {
 /// A worker driven by the applier's thread.
 struct Threaded {
     queue: Mutex<Option<mpsc::Sender<Message>>>,
+    /// Overtakes the queue.
+    borrowers: mpsc::Sender<Borrower>,
     thread: Mutex<Option<JoinHandle<()>>>,
     /// Set before a [`Message::Pause`] is sent, until the pause is over.
     is_paused: AtomicBool,
 }
 
+/// Work on the writer connection between two jobs.
+type Borrower = Box<dyn FnOnce(&mut Writer) + Send>;
+
 enum Message {
     Apply(Vec<Job>, tokio_mpsc::UnboundedSender<Report>),
     Later(Arc<dyn Later>),
     Pause(oneshot::Sender<()>, mpsc::Receiver<pause::Repaired>),
-    Borrow(Box<dyn FnOnce(&mut Writer) + Send>),
+    /// Wakes the thread for a borrower.
+    Lend,
     Install(Arrival, oneshot::Sender<Result<StoredState, String>>),
     /// The last message of an orderly stop.
     Close,
@@ -123,11 +127,12 @@ impl Applier {
     /// The thread could not be started.
     pub(crate) fn start(core: Core, execution: Execution) -> std::io::Result<Self> {
         let replacer = core.replacer.clone();
-        let worker = Worker::new(core);
+        let (borrowers, waiting) = mpsc::channel();
+        let worker = Worker::new(core, waiting);
         let check_entries = Arc::clone(&worker.check_entries);
         let driver = match execution {
             Execution::Inline => Driver::Inline(Box::new(Mutex::new(Some(worker)))),
-            Execution::Threads => Driver::Thread(Threaded::start(worker)?),
+            Execution::Threads => Driver::Thread(Threaded::start(worker, borrowers)?),
         };
         Ok(Self { driver, check_entries, replacer })
     }
@@ -237,11 +242,10 @@ impl Applier {
             }
             Driver::Thread(threaded) => {
                 let (done, result) = mpsc::sync_channel(1);
-                let message = Message::Borrow(Box::new(move |writer| {
-                    // Sending fails if the caller has gone, which is fine.
-                    drop(done.send(work(writer)));
-                }));
-                threaded.send(message)?;
+                // Sending fails if the caller has gone, which is fine.
+                let borrower = move |writer: &mut Writer| drop(done.send(work(writer)));
+                threaded.borrowers.send(Box::new(borrower)).ok()?;
+                threaded.send(Message::Lend)?;
                 result.recv().ok()
             }
         }
@@ -265,14 +269,15 @@ impl Applier {
 }
 
 impl Threaded {
-    fn start(worker: Worker) -> std::io::Result<Self> {
+    fn start(mut worker: Worker, borrowers: mpsc::Sender<Borrower>) -> std::io::Result<Self> {
         let (queue, messages) = mpsc::channel();
         let thread = thread::Builder::new()
             .name("rq-applier".to_owned())
             .stack_size(STACK_BYTES)
-            .spawn(move || run(&messages, worker))?;
+            .spawn(move || messages.iter().for_each(|message| worker.handle(message)))?;
         Ok(Self {
             queue: Mutex::new(Some(queue)),
+            borrowers,
             thread: Mutex::new(Some(thread)),
             is_paused: AtomicBool::new(false),
         })
@@ -290,22 +295,6 @@ impl Threaded {
         }
         let thread = lock(&self.thread).take();
         thread.is_none_or(|thread| join_within(thread, patience))
-    }
-}
-
-/// The body of the applier's thread.
-fn run(messages: &mpsc::Receiver<Message>, mut worker: Worker) {
-    let mut put_off = VecDeque::new();
-    while let Some(message) = put_off.pop_front().or_else(|| messages.recv().ok()) {
-        let Some(message) = worker.handle(message) else { continue };
-        // The message was only handled in part: run queued `Borrow`s in between, and put everything else off.
-        while let Ok(message) = messages.try_recv() {
-            match message {
-                Message::Borrow(work) => worker.lend(work),
-                other => put_off.push_back(other),
-            }
-        }
-        put_off.push_front(message);
     }
 }
 

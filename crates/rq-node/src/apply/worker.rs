@@ -1,11 +1,11 @@
 //! Applies entries on the writer connection.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use rq_sqlite::{Applied, ApplyError, Replacer, RequestOutcome, Writer};
 
 use super::{
-    Core, Message, Report, answer_here,
+    Borrower, Core, Message, Report, answer_here,
     check_entries::CheckEntries,
     job::{Content, Job, Later},
     stall::Stalling,
@@ -34,6 +34,7 @@ pub(super) struct Worker {
     pub(super) skips_up_to: Option<u64>,
     /// An error if an entry could not be applied: no later entry may be applied then.
     going: Result<(), String>,
+    borrowers: mpsc::Receiver<Borrower>,
 }
 
 /// What to do with a local fault.
@@ -46,7 +47,7 @@ pub(super) enum Faults {
 }
 
 impl Worker {
-    pub(super) fn new(core: Core) -> Self {
+    pub(super) fn new(core: Core, borrowers: mpsc::Receiver<Borrower>) -> Self {
         let Core { writer, replacer, progress, clock, metrics, durability, arrivals, changes } =
             core;
         let writer = Some(writer);
@@ -63,6 +64,7 @@ impl Worker {
             check_entries,
             skips_up_to,
             going,
+            borrowers,
         }
     }
 
@@ -75,8 +77,7 @@ impl Worker {
         }
     }
 
-    /// Handles a message. Returns it if only a part was handled.
-    pub(super) fn handle(&mut self, message: Message) -> Option<Message> {
+    pub(super) fn handle(&mut self, message: Message) {
         match message {
             Message::Apply(jobs, reports) => {
                 // Sending fails if the runtime was shut down; then nobody waits any more.
@@ -91,19 +92,16 @@ impl Worker {
             }
             Message::Later(entries) => {
                 let going = self.going.clone();
-                match going.and_then(|()| self.apply_some(&*entries, Faults::Retry)) {
-                    Ok(true) => return Some(Message::Later(entries)),
-                    Ok(false) => {}
-                    Err(reason) => {
-                        if !self.progress.is_stopping() {
-                            self.progress.set_stopped(reason.clone());
-                        }
-                        self.going = Err(reason);
+                if let Err(reason) = going.and_then(|()| self.apply_later(&*entries, Faults::Retry))
+                {
+                    if !self.progress.is_stopping() {
+                        self.progress.set_stopped(reason.clone());
                     }
+                    self.going = Err(reason);
                 }
             }
             Message::Close => self.close(),
-            Message::Borrow(work) => self.lend(work),
+            Message::Lend => self.lend(),
             Message::Pause(begun, ended) => {
                 if self.going.is_ok() && begun.send(()).is_ok() {
                     self.pause(&ended);
@@ -119,12 +117,12 @@ impl Worker {
                 drop(done.send(result));
             }
         }
-        None
     }
 
-    pub(super) fn lend(&mut self, work: Box<dyn FnOnce(&mut Writer) + Send>) {
+    /// Lends the writer to the next borrower, if one waits.
+    fn lend(&mut self) {
         // Without a writer the work is dropped, which tells the waiting caller.
-        if let Some(writer) = &mut self.writer {
+        if let (Ok(work), Some(writer)) = (self.borrowers.try_recv(), &mut self.writer) {
             work(writer);
         }
     }
@@ -136,6 +134,7 @@ impl Worker {
         tell: &mut dyn FnMut(Report),
     ) -> Result<(), String> {
         for job in jobs {
+            self.lend();
             if Some(job.id.index) <= self.skips_up_to {
                 // A client that still waits here hears that the outcome is unknown.
                 self.note_applied(Job { respond: None, ..job }, Applied::default(), tell);

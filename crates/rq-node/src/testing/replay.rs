@@ -130,3 +130,23 @@ async fn the_writer_is_lent_while_much_is_applied_later() {
     let applied = borrower.join().unwrap();
     assert!(applied < MOST, "it was lent after all {applied}");
 }
+
+/// The entries of one run may change gigabytes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_writer_is_lent_in_the_middle_of_a_run() {
+    let (guard, _) = store().await;
+    let (applier, progress) = (Arc::clone(&guard.applier), Arc::clone(&guard.progress));
+    let borrower = thread::spawn(move || {
+        loop {
+            let progress = Arc::clone(&progress);
+            match applier.with_writer(move |_| progress.applied().index).unwrap() {
+                0 => {}
+                applied => return applied,
+            }
+        }
+    });
+    let blank =
+        |index| Job { id: EntryId { term: 1, index }, content: Content::Blank, respond: None };
+    guard.applier.apply((0..=MOST).map(blank).collect(), false).await.unwrap();
+    assert!(borrower.join().unwrap() < MOST, "it was lent after the whole run");
+}

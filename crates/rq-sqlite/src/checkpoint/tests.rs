@@ -242,7 +242,12 @@ fn a_writer_that_outruns_the_disk_waits_at_the_limit() {
     let size = bare.parts.checkpointer.wal_size();
     let limit = size.bytes() + GROWTH;
     let wait_until = |is_so: &dyn Fn() -> bool| {
+        let began = Instant::now();
         while !is_so() {
+            assert!(
+                began.elapsed() < Duration::from_secs(120),
+                "the fold or the writer stands still"
+            );
             thread::sleep(Duration::from_millis(1));
         }
     };
