@@ -300,7 +300,7 @@ impl Flusher {
     }
 
     fn write_header(&mut self, prepared: &Prepared, first_index: u64) -> Result<(), Error> {
-        let Prepared { number, path, file, length } = prepared;
+        let Prepared { number, path, file, length, fill } = prepared;
         let (number, length) = (*number, *length);
         assert!(number > self.newest_number, "segment numbers grow");
         let salt = self.options.salts.next();
@@ -326,7 +326,10 @@ impl Flusher {
             length,
             checkpoints: Checkpoints::default(),
         };
-        self.active = Some(Active::new(&view, self.last));
+        let active = self.active.insert(Active::new(&view, self.last));
+        if *fill == Fill::Allocate {
+            active.unwritten_from = 0;
+        }
         self.shared.lock().segments.push(view);
         Ok(())
     }

@@ -24,7 +24,7 @@ use crate::{
 
 /// Zeros are written in chunks of this many bytes. Linux caches the data of one write in chunks of the same size, and
 /// each later append has to process the whole chunk it falls into, so small ones make appends cheaper.
-const ZEROS_BYTES: usize = 64 << 10;
+pub(super) const ZEROS_BYTES: usize = 64 << 10;
 
 /// Zeros are synced each time this many bytes are written. With more at once, the flusher's own syncs would wait
 /// longer.
@@ -63,6 +63,8 @@ pub(super) struct Prepared {
     pub(super) path: PathBuf,
     pub(super) file: Arc<dyn File>,
     pub(super) length: u64,
+    /// How it got its zeros.
+    pub(super) fill: Fill,
 }
 
 /// Hands prepared segments from the helper to the flusher.
@@ -258,7 +260,8 @@ impl Preparer {
             self.files.remove(path).map_err(|error| Error::io("remove", path, error))?;
         }
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
-        let prepared = Prepared { number, path: path.to_owned(), file, length: self.segment_bytes };
+        let prepared =
+            Prepared { number, path: path.to_owned(), file, length: self.segment_bytes, fill };
         // A failed sync is harmless for a new file, because the file is created again.
         fill.extend(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
             Error::Io { operation, path, source } => {

@@ -311,9 +311,11 @@ fn zeros_are_written_ahead_of_small_records_only() {
     let (log, _) = open_with(&files, root.path(), options()).unwrap();
     let (large, small) = (records(1..81, 1, 250_000), records(81..2081, 1, 10_000));
     // Each are 20 MB.
-    for (records, megabytes) in [(&large, 19..23), (&small, 36..42)] {
+    for (records, megabytes) in [(&large, 19..23), (&small, 38..42)] {
         written.store(0, Ordering::SeqCst);
-        log.append(records.clone(), ok()).unwrap();
+        for record in records {
+            log.append(vec![record.clone()], ok()).unwrap();
+        }
         let written = written.load(Ordering::SeqCst) / MEGABYTE;
         assert!(megabytes.contains(&written), "{written} MB");
     }
