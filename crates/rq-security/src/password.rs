@@ -140,7 +140,7 @@ impl Verifier {
         else {
             return verdict;
         };
-        let Some(_turn) = self.gate.enter() else { return Verdict::Busy };
+        let Some(_permit) = self.gate.enter() else { return Verdict::Busy };
         // Check the cache again: another connection may have verified the same password while this one waited.
         let digest = self.digest(text, presented);
         let is_decoy = matches!(secret, Secret::Decoy(_));
@@ -184,10 +184,10 @@ struct Occupancy {
 }
 
 /// Leaves the gate when dropped.
-struct Turn<'a>(&'a Gate);
+struct Permit<'a>(&'a Gate);
 
 impl Gate {
-    fn enter(&self) -> Option<Turn<'_>> {
+    fn enter(&self) -> Option<Permit<'_>> {
         let mut state = lock(&self.state);
         if state.running >= HASHES_RUNNING_MAX {
             if state.waiting >= HASHES_WAITING_MAX {
@@ -200,11 +200,11 @@ impl Gate {
             state.waiting -= 1;
         }
         state.running += 1;
-        Some(Turn(self))
+        Some(Permit(self))
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
         lock(&self.0.state).running -= 1;
         self.0.left.notify_one();
@@ -322,13 +322,13 @@ mod tests {
     #[test]
     fn beyond_the_queue_attempts_are_turned_away() {
         let gate = Gate { state: Mutex::default(), left: Condvar::new() };
-        let turns: Vec<_> = (0..HASHES_RUNNING_MAX).map(|_| gate.enter().unwrap()).collect();
+        let permits: Vec<_> = (0..HASHES_RUNNING_MAX).map(|_| gate.enter().unwrap()).collect();
         lock(&gate.state).waiting = HASHES_WAITING_MAX;
         assert!(gate.enter().is_none());
         lock(&gate.state).waiting = 0;
         std::thread::scope(|scope| {
             let waiter = scope.spawn(|| gate.enter().is_some());
-            drop(turns);
+            drop(permits);
             assert!(waiter.join().unwrap(), "whoever waits gets its turn");
         });
         assert_eq!(lock(&gate.state).running, 0);

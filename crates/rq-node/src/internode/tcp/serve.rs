@@ -72,7 +72,7 @@ enum End {
 }
 
 /// An answer on its way, with the room it occupies until it is written.
-type Answer = (Frame, Option<Room>);
+type QueuedFrame = (Frame, Option<Room>);
 
 /// A call's share of what its connection may occupy.
 #[derive(Debug)]
@@ -252,7 +252,7 @@ async fn read(
     shared: &Shared,
     lane: Lane,
     source: impl AsyncRead + Unpin,
-    answers: mpsc::Sender<Answer>,
+    answers: mpsc::Sender<QueuedFrame>,
     meter: &Meter,
 ) -> Result<(), End> {
     let mut stop = shared.stop.subscribe();
@@ -315,7 +315,7 @@ async fn read(
     Ok(())
 }
 
-async fn send(answers: &mpsc::Sender<Answer>, answer: Answer) -> Result<(), End> {
+async fn send(answers: &mpsc::Sender<QueuedFrame>, answer: QueuedFrame) -> Result<(), End> {
     answers.send(answer).await.map_err(|_| End::Lost)
 }
 
@@ -332,7 +332,7 @@ fn answered(lane: Lane, call: u64, payload: Bytes) -> Frame {
 /// Writes answers until there can be no more.
 async fn write(
     mut sink: impl AsyncWrite + Unpin,
-    mut answers: mpsc::Receiver<Answer>,
+    mut answers: mpsc::Receiver<QueuedFrame>,
     meter: &Meter,
 ) -> Result<(), End> {
     let mut outgoing = Outgoing::default();

@@ -50,11 +50,11 @@ pub(super) struct Party {
 }
 
 /// Admits all but the header "stranger".
-struct Ground {
+struct TestInstaller {
     applier: Arc<Applier>,
 }
 
-impl Installer for Ground {
+impl Installer for TestInstaller {
     fn admit(&self, header: &[u8]) -> Result<(), String> {
         if header == b"stranger" { Err("it is a stranger".to_owned()) } else { Ok(()) }
     }
@@ -122,7 +122,7 @@ impl Party {
             changes: no_changes(),
         };
         let applier = Arc::new(Applier::start(core, execution).unwrap());
-        let ground = Ground { applier: Arc::clone(&applier) };
+        let ground = TestInstaller { applier: Arc::clone(&applier) };
         let replacer = applier.replacer().clone();
         let receiver =
             Receiver::new(disk.files, path("scratch"), replacer, execution, Box::new(ground));
