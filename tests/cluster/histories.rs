@@ -5,7 +5,7 @@ use std::{sync::atomic::AtomicBool, thread, time::Duration};
 
 use rq_tests::cluster::{
     Accounts, Cluster, Done, EndsClients, Environment, Fault, Forming, Lists, Nemesis, Registers,
-    Workload, assert_busy, run, wait_busy,
+    Workload, assert_busy, is_busy, run,
 };
 
 use super::{caller, number, seed};
@@ -61,13 +61,21 @@ fn histories(level: &'static str, voters: usize, replicas: usize) {
             let (addresses, ended) = (&addresses, &ended);
             scope.spawn(move || run(&**workload, addresses, CLIENTS, ANSWER_TIME, seed, ended));
         }
-        let done = Nemesis::new(seed, voters)
-            .only(&[Fault::Pause, Fault::Kill, Fault::KillAll, Fault::Restart])
-            .run(&mut cluster, &Environment::default(), Duration::from_secs(seconds));
-        println!("{} harms", done.len());
-        thread::sleep(Duration::from_secs(1));
-        for workload in &workloads {
-            wait_busy(&**workload, CLIENTS, LEAST);
+        let mut nemesis = Nemesis::new(seed, voters).only(&[
+            Fault::Pause,
+            Fault::Kill,
+            Fault::KillAll,
+            Fault::Restart,
+        ]);
+        // On a busy machine clients need several rounds to do enough.
+        for _ in 0..8 {
+            let done =
+                nemesis.run(&mut cluster, &Environment::default(), Duration::from_secs(seconds));
+            println!("{} harms", done.len());
+            thread::sleep(Duration::from_secs(1));
+            if workloads.iter().all(|workload| is_busy(&**workload, CLIENTS, LEAST)) {
+                break;
+            }
         }
         drop(ending);
     });

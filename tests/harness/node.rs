@@ -227,7 +227,7 @@ impl Node {
             let answer = self.post(target, body);
             let code = answer.header("x-rq-error").and_then(|error| error.split(';').next());
             if !matches!(code, Some("leader_not_found" | "not_leader"))
-                || begin.elapsed() > PATIENCE
+                || begin.elapsed() > Duration::from_secs(10)
             {
                 return answer;
             }

@@ -22,5 +22,6 @@ pub use naive::{NaiveLoad, Seen};
 pub use nemesis::{Environment, Fault, Nemesis};
 pub use network::{Link, Network};
 pub use workload::{
-    Accounts, Counter, Done, EndsClients, Lists, Registers, Workload, assert_busy, run, wait_busy,
+    Accounts, Counter, Done, EndsClients, Lists, Registers, Workload, assert_busy, is_busy, run,
+    wait_busy,
 };

@@ -58,12 +58,17 @@ pub struct Done {
     pub writes: u64,
 }
 
+/// Whether each of the clients has got so much done.
+pub fn is_busy(workload: &dyn Workload, clients: usize, least: Done) -> bool {
+    let is_enough = |done: &Done| done.reads >= least.reads && done.writes >= least.writes;
+    let done = workload.done();
+    (0..clients as u64).all(|client| done.get(&client).is_some_and(is_enough))
+}
+
 /// Lets running clients go on until each has got so much done, or for a minute: on a busy machine they are slow.
 pub fn wait_busy(workload: &dyn Workload, clients: usize, least: Done) {
-    let is_enough = |done: &Done| done.reads >= least.reads && done.writes >= least.writes;
     for _ in 0..600 {
-        let done = workload.done();
-        if (0..clients as u64).all(|client| done.get(&client).is_some_and(is_enough)) {
+        if is_busy(workload, clients, least) {
             return;
         }
         thread::sleep(Duration::from_millis(100));
