@@ -108,7 +108,7 @@ complete -c rqd -o limit-transfer-rate -x -d 'Most bytes a second that databases
 complete -c rqd -o limit-changes-bytes -x -d 'Most bytes of recorded changes of rows, in steps of 16777216. Beyond: the oldest are removed, and who still needs them is told that they are missing. Those that -cdc-config has still to deliver stay, until they take as much as is free'
 complete -c rqd -o limit-archive-bytes -x -d 'Most bytes of changes that wait on disk while the store of the archive is away. Beyond: further changes are stored as one point when it is back'
 complete -c rqd -o limit-free-space -x -d 'Free bytes the file system of the data directory must have. Below: writes get 507, reads go on'
-complete -c rqd -o limit-wal-bytes -x -d 'Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled'
+complete -c rqd -o limit-wal-bytes -x -d 'Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled, and writes that outrun the disk wait'
 complete -c rqd -o limit-log-bytes -x -d 'Most bytes of the Raft log. Beyond: a snapshot is due, whatever -raft-snap says'
 complete -c rqd -o compat-strict-infinity -d 'Fail an answer that contains an infinite number, as rqlited does, instead of writing null'
 
@@ -220,6 +220,6 @@ complete -c rqlited -o limit-transfer-rate -x -d 'Most bytes a second that datab
 complete -c rqlited -o limit-changes-bytes -x -d 'Most bytes of recorded changes of rows, in steps of 16777216. Beyond: the oldest are removed, and who still needs them is told that they are missing. Those that -cdc-config has still to deliver stay, until they take as much as is free'
 complete -c rqlited -o limit-archive-bytes -x -d 'Most bytes of changes that wait on disk while the store of the archive is away. Beyond: further changes are stored as one point when it is back'
 complete -c rqlited -o limit-free-space -x -d 'Free bytes the file system of the data directory must have. Below: writes get 507, reads go on'
-complete -c rqlited -o limit-wal-bytes -x -d 'Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled'
+complete -c rqlited -o limit-wal-bytes -x -d 'Most bytes of the SQLite WAL. Beyond: the oldest reads are cancelled, and writes that outrun the disk wait'
 complete -c rqlited -o limit-log-bytes -x -d 'Most bytes of the Raft log. Beyond: a snapshot is due, whatever -raft-snap says'
 complete -c rqlited -o compat-strict-infinity -d 'Fail an answer that contains an infinite number, as rqlited does, instead of writing null'
