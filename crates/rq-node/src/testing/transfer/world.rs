@@ -122,10 +122,10 @@ impl Party {
             changes: no_changes(),
         };
         let applier = Arc::new(Applier::start(core, execution).unwrap());
-        let ground = TestInstaller { applier: Arc::clone(&applier) };
+        let installer = TestInstaller { applier: Arc::clone(&applier) };
         let replacer = applier.replacer().clone();
         let receiver =
-            Receiver::new(disk.files, path("scratch"), replacer, execution, Box::new(ground));
+            Receiver::new(disk.files, path("scratch"), replacer, execution, Box::new(installer));
         let images = Mutex::default();
         Ok(Self { applier, durability, progress, receiver, wal, images, directory })
     }
