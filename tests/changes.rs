@@ -224,32 +224,56 @@ fn all_changes_are_delivered_although_leaders_die_and_the_endpoint_refuses() {
 
 #[test]
 fn a_leader_that_was_sent_the_database_fetches_what_is_undelivered() {
+    fetch_undelivered(false);
+}
+
+#[test]
+fn a_leader_waits_for_the_member_that_has_what_is_undelivered() {
+    fetch_undelivered(true);
+}
+
+/// Only the first node has the changes. It hands over its leadership, or dies and comes back.
+fn fetch_undelivered(dies: bool) {
     let (address, _) = rq_tests::free_addresses();
     let folder = TempDir::new().unwrap();
     let config = folder.path().join("cdc.json");
     let keys = json!({ "endpoint": format!("http://{address}/"), "transmit_min_backoff": "50ms", "max_batch_size": 3 });
     fs::write(&config, keys.to_string()).unwrap();
     let builder = Node::builder().flags(["-cdc-config", config.to_str().unwrap()]);
-    let first = builder.clone().flags(["-node-id=first"]).start();
+    let mut first = builder.clone().flags(["-node-id=first"]).start();
     let insert =
         |number| first.execute(&json!([format!("INSERT INTO t VALUES ({number})")]).to_string());
     first.execute(r#"["CREATE TABLE t (a)"]"#);
     (0..8).for_each(|number| drop(insert(number)));
     assert_eq!(first.post("/snapshot?trailing_logs=1", "").status, 200);
-    let second = builder.flags(["-node-id=second", "-join", first.raft_addr()]).start();
+    let others = ["second", "third"]
+        .map(|id| builder.clone().flags(["-node-id", id, "-join", first.raft_addr()]).start());
     insert(8);
     let has =
         |node: &Node, line: &str| node.get("/metrics").text().contains(&format!("\n{line}\n"));
-    wait("it does not learn where to begin", || {
-        second.directory().join("changes/delivered").exists()
+    wait("they do not learn where to begin", || {
+        others.iter().all(|node| node.directory().join("changes/delivered").exists())
     });
-    wait("it does not lead", || {
-        first.post("/leader?wait", r#"{"id":"second"}"#);
-        has(&second, "rq_leader 1")
+    wait("they do not vote", || first.get("/nodes").text().matches(r#""voter":true"#).count() == 3);
+    if dies {
+        first.kill();
+    }
+    wait("none of them leads", || {
+        if !dies {
+            first.post("/leader?wait", r#"{"id":"second"}"#);
+        }
+        others.iter().any(|node| has(node, "rq_leader 1"))
     });
-    wait("changes wait on a node that does not lead", || has(&first, "rq_changes_waiting 0"));
     let received = Arc::new(Mutex::new(Vec::new()));
-    endpoint_at(&address, &received);
+    if dies {
+        endpoint_at(&address, &received);
+        // Time for a leader that does not wait to show it.
+        thread::sleep(Duration::from_secs(2));
+        first.restart();
+    } else {
+        wait("changes wait on a node that does not lead", || has(&first, "rq_changes_waiting 0"));
+        endpoint_at(&address, &received);
+    }
     let arrived = || {
         let received = received.lock().unwrap();
         let entries =
@@ -258,7 +282,7 @@ fn a_leader_that_was_sent_the_database_fetches_what_is_undelivered() {
     };
     wait("the last change is missing", || arrived().contains(&8));
     assert_eq!(arrived(), (0..9).collect::<Vec<_>>());
-    assert!(has(&second, "rq_changes_gaps_total 0"));
+    assert!(others.iter().all(|node| has(node, "rq_changes_gaps_total 0")));
 }
 
 #[test]
