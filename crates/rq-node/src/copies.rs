@@ -205,10 +205,13 @@ impl Copies {
     /// Makes a copy; one at a time.
     pub(crate) fn make(&self, form: CopyForm) -> Result<DatabaseCopy, CopyError> {
         let _alone = lock(&self.making);
-        self.check_room(form)?;
+        let size = fs::metadata(&self.database).map_or(0, |file| file.len());
+        self.check_room(size, form)?;
         let journal = if form == CopyForm::Wal { Journal::Wal } else { Journal::Rollback };
         let mut copy = self.new_file();
-        let file = SteadyFile::create(copy.path(), self.cached);
+        // What a large copy kept in the cache would be written in one burst later.
+        let cached = if size > self.cached { 0 } else { self.cached };
+        let file = SteadyFile::create(copy.path(), cached);
         let file = file.map_err(ExportError::Write)?;
         let mut file = Paced::new(file, self.wal.clone(), self.wal_bytes_max / PACED_WAL_PART);
         let mut summed = Summed::new(&mut file);
@@ -232,8 +235,7 @@ impl Copies {
     }
 
     /// The database may grow meanwhile, and its WAL isn't counted: a write that finds no room fails all the same.
-    fn check_room(&self, form: CopyForm) -> Result<(), CopyError> {
-        let bytes = fs::metadata(&self.database).map_or(0, |file| file.len());
+    fn check_room(&self, bytes: u64, form: CopyForm) -> Result<(), CopyError> {
         let copies = if form == CopyForm::Vacuumed { 2 } else { 1 };
         let needed = bytes.saturating_mul(copies).saturating_add(self.free_bytes_min);
         match self.environment.files.free_space(&self.scratch) {
