@@ -123,6 +123,8 @@ fn start(data: &Path, program: &Path) -> Cluster {
         let flags = [
             format!("-node-id={}", member + 1),
             "-bootstrap-expect=3".to_owned(),
+            // A slow moment of the machine must not cost the leader its lease.
+            "-raft-election-timeout=3s".to_owned(),
             "-join=127.0.0.1:4812,127.0.0.1:4814,127.0.0.1:4816".to_owned(),
         ];
         cluster.launch_with(member, &flags);

@@ -71,10 +71,7 @@ pub struct Suite {
 }
 
 fn main() -> ExitCode {
-    let mut arguments = Arguments::from_args();
-    // As the ordinary harness does.
-    let threads = env::var("RUST_TEST_THREADS").ok().and_then(|text| text.parse().ok());
-    arguments.test_threads = arguments.test_threads.or(threads);
+    let arguments = Arguments::from_args();
     let suites = [
         clients::suites(),
         console::suites(),

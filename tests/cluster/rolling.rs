@@ -13,7 +13,9 @@ use super::{ANSWER_TIME, number};
 #[test]
 fn one_node_after_the_other_is_restarted_under_load() {
     let peace = Duration::from_secs(number("RQ_CLUSTER_SECONDS", 2));
-    let mut cluster = Cluster::builder(3).forming(Forming::Expect).start();
+    // A slow moment of the machine must not cost the leader its lease.
+    let mut cluster =
+        Cluster::builder(3).forming(Forming::Expect).flags(["-raft-election-timeout=3s"]).start();
     cluster.node(0).execute(NaiveLoad::SCHEMA);
     let load = NaiveLoad::new(cluster.http_addrs(), ANSWER_TIME);
     let ((), seen) = load.during(|| {

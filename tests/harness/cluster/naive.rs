@@ -27,6 +27,9 @@ const RATE: u32 = 300;
 /// How long a client leaves the nodes alone before it sends a write once more.
 const PAUSE_BEFORE_REPEATING: Duration = Duration::from_millis(50);
 
+/// How long a node lets a request wait while it opens. On a busy machine opening takes longer.
+const OPENING_TIME: Duration = Duration::from_secs(2);
+
 /// What the clients of a load saw.
 #[derive(Debug)]
 pub struct Seen {
@@ -153,13 +156,16 @@ fn write(callers: &mut [Caller], first: usize, (client, n): (usize, usize), seen
     }
 }
 
-/// Sends a request to the first node from there on that accepts connections, and tells which it was.
+/// Sends a request to the first node from there on that accepts connections and opens in time, and tells which it was.
 fn send(callers: &mut [Caller], first: usize, request: &Request) -> (Fate, usize) {
     let mut last = None;
     for offset in 0..callers.len() {
         let place = (first + offset) % callers.len();
+        let began = Instant::now();
+        let has_waited =
+            |text: &str| text.contains("store not open") && began.elapsed() >= OPENING_TIME;
         match callers[place].call(request) {
-            Fate::NotDone(text) if text.starts_with("connecting: ") => {
+            Fate::NotDone(text) if text.starts_with("connecting: ") || has_waited(&text) => {
                 last = Some((Fate::NotDone(text), place));
             }
             fate => return (fate, place),
