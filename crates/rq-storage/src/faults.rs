@@ -380,10 +380,6 @@ impl File for FaultFile {
         Ok(())
     }
 
-    fn allocate(&self, length: u64) -> io::Result<()> {
-        self.set_length(length)
-    }
-
     fn sync_data(&self) -> io::Result<()> {
         let admitted = self.files.admit(OperationKind::Sync, &self.path, Some(self.life));
         match admitted {

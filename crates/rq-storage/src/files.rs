@@ -25,11 +25,6 @@ pub trait File: Debug + Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Cuts the file, or extends it with zeros. Not durable yet.
     fn set_length(&self, length: u64) -> io::Result<()>;
-    /// Extends the file with zeros that take their space on disk but are not written. Not durable yet. Fails with
-    /// [`io::ErrorKind::Unsupported`] where that cannot be done.
-    fn allocate(&self, _length: u64) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
     /// Makes all earlier writes of this file durable, and its length. After an error it is unknown
     /// what is durable, and the caller must not retry.
     fn sync_data(&self) -> io::Result<()>;
@@ -149,11 +144,6 @@ impl File for fs::File {
 
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.set_len(length)
-    }
-
-    #[cfg(target_os = "linux")]
-    fn allocate(&self, length: u64) -> io::Result<()> {
-        Ok(rustix::fs::fallocate(self, rustix::fs::FallocateFlags::empty(), 0, length)?)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -6,7 +6,6 @@
 use std::{collections::VecDeque, path::PathBuf, sync::Arc};
 
 use super::{
-    prepare::ZEROS_BYTES,
     record::{self, Position, Record},
     shared::{Append, Operation, SegmentView, Shared},
 };
@@ -25,8 +24,6 @@ pub(super) struct Active {
     previous: Option<Position>,
     /// Where the next record goes.
     end: u64,
-    /// From here on the file's space is allocated, but was never written.
-    pub(super) unwritten_from: u64,
     pub(super) empty: bool,
 }
 
@@ -43,7 +40,6 @@ impl Active {
             first_index: view.first_index,
             previous,
             end: view.end,
-            unwritten_from: view.length,
             empty: view.next_index == view.first_index,
         }
     }
@@ -61,17 +57,11 @@ impl Active {
     /// Writes a batch behind the last record and syncs it.
     pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         assert!(self.end + bytes.len() as u64 <= self.length, "a batch stays in its segment");
-        let failed = |error| Error::io("write", &self.path, error);
-        self.file.write_at(bytes, self.end).map_err(failed)?;
-        let end = self.end + bytes.len() as u64;
-        // Small records have followed large ones. Zeros behind this batch make the next syncs cheap.
-        if end > self.unwritten_from && bytes.len() < ZEROS_BYTES {
-            let count = usize::try_from(self.length - end).unwrap_or(usize::MAX).min(ZEROS_BYTES);
-            self.file.write_at(&vec![0; count], end).map_err(failed)?;
-            self.unwritten_from = end + count as u64;
-        }
+        self.file
+            .write_at(bytes, self.end)
+            .map_err(|error| Error::io("write", &self.path, error))?;
         self.file.sync_data().map_err(|error| Error::sync(&self.path, error))?;
-        self.end = end;
+        self.end += bytes.len() as u64;
         self.empty = false;
         Ok(())
     }

@@ -28,7 +28,7 @@ use std::{
 use super::{
     Health, LogOptions,
     batch::{Active, Batch, publish},
-    prepare::{self, Fill, Prepared, Preparer},
+    prepare::{self, Prepared, Preparer},
     reader,
     record::{Position, Record},
     segment::{self, Checkpoints, HEADER_BYTES},
@@ -86,7 +86,7 @@ impl Flusher {
     ) -> Self {
         let active =
             shared.lock().segments.last().map(|view| Active::new(view, opened.active_previous));
-        preparer.request(opened.newest_number + 1, Fill::Write);
+        preparer.request(opened.newest_number + 1);
         Self {
             files,
             directory: directory.to_owned(),
@@ -275,10 +275,6 @@ impl Flusher {
     /// Takes a new segment into use whose first record will be `first`.
     fn begin_segment(&mut self, first: &Record) -> Result<Step, Error> {
         self.drop_empty_active()?;
-        let fill =
-            self.shared.lock().segments.last().map_or(Fill::Write, |full| {
-                Fill::after(full.next_index - full.first_index, full.end)
-            });
         let mut prepared = match self.preparer.take(self.newest_number + 1) {
             Ok(prepared) => prepared,
             Err(error) if error.is_disk_full() => return Ok(Step::NoSpace),
@@ -295,12 +291,12 @@ impl Flusher {
             return Ok(Step::NoSpace);
         }
         self.set_health(Health::Working);
-        self.preparer.request(self.newest_number + 1, fill);
+        self.preparer.request(self.newest_number + 1);
         Ok(Step::Done)
     }
 
     fn write_header(&mut self, prepared: &Prepared, first_index: u64) -> Result<(), Error> {
-        let Prepared { number, path, file, length, fill } = prepared;
+        let Prepared { number, path, file, length } = prepared;
         let (number, length) = (*number, *length);
         assert!(number > self.newest_number, "segment numbers grow");
         let salt = self.options.salts.next();
@@ -326,10 +322,7 @@ impl Flusher {
             length,
             checkpoints: Checkpoints::default(),
         };
-        let active = self.active.insert(Active::new(&view, self.last));
-        if *fill == Fill::Allocate {
-            active.unwritten_from = 0;
-        }
+        self.active = Some(Active::new(&view, self.last));
         self.shared.lock().segments.push(view);
         Ok(())
     }

@@ -5,9 +5,6 @@
 //! helper (a thread, or the caller of an inline log) creates it. If it is not ready when needed, the
 //! flusher waits for it or creates it itself: slower, but equally correct.
 //!
-//! Zeros that were really written make small appends cheap: their syncs change nothing in the file system. Large records
-//! gain nothing from that, and the disk would write twice as much. So for them the space is only allocated ([`Fill`]).
-//!
 //! A prepared file is complete, synced, and its name is durable, before anybody sees it here.
 
 use std::{
@@ -24,37 +21,11 @@ use crate::{
 
 /// Zeros are written in chunks of this many bytes. Linux caches the data of one write in chunks of the same size, and
 /// each later append has to process the whole chunk it falls into, so small ones make appends cheaper.
-pub(super) const ZEROS_BYTES: usize = 64 << 10;
+const ZEROS_BYTES: usize = 64 << 10;
 
 /// Zeros are synced each time this many bytes are written. With more at once, the flusher's own syncs would wait
 /// longer.
 const SYNCED_BYTES: u64 = 256 << 10;
-
-/// Records of this many bytes count as large.
-const LARGE_BYTES: u64 = 128 << 10;
-
-/// How a file gets its zeros.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fill {
-    Write,
-    Allocate,
-}
-
-impl Fill {
-    /// For the records that are expected after these many, of so many bytes in all.
-    pub(super) fn after(records: u64, bytes: u64) -> Self {
-        if records > 0 && bytes / records >= LARGE_BYTES { Self::Allocate } else { Self::Write }
-    }
-
-    /// Extends a file from one length to the other, durably.
-    fn extend(self, file: &dyn File, path: &Path, from: u64, to: u64) -> Result<(), Error> {
-        // If the disk is full or broken, writing the zeros says so.
-        if self == Self::Allocate && file.allocate(to).is_ok() {
-            return file.sync_data().map_err(|error| Error::sync(path, error));
-        }
-        zero(file, path, from, to)
-    }
-}
 
 /// A file full of zeros.
 #[derive(Debug)]
@@ -63,8 +34,6 @@ pub(super) struct Prepared {
     pub(super) path: PathBuf,
     pub(super) file: Arc<dyn File>,
     pub(super) length: u64,
-    /// How it got its zeros.
-    pub(super) fill: Fill,
 }
 
 /// Hands prepared segments from the helper to the flusher.
@@ -82,7 +51,7 @@ enum Slot {
     /// Nothing asked for.
     Idle,
     /// A segment of this number is asked for.
-    Wanted(u64, Fill),
+    Wanted(u64),
     /// The helper is making it.
     Working,
     /// It is made.
@@ -115,12 +84,12 @@ impl Preparer {
     }
 
     /// Asks the helper for a segment. It must not hold one already.
-    pub(super) fn request(&self, number: u64, fill: Fill) {
+    pub(super) fn request(&self, number: u64) {
         let mut slot = self.lock();
         match *slot {
             Slot::Stopped => return,
-            Slot::Idle => *slot = Slot::Wanted(number, fill),
-            Slot::Wanted(..) | Slot::Working | Slot::Ready(_) | Slot::Failed { .. } => {
+            Slot::Idle => *slot = Slot::Wanted(number),
+            Slot::Wanted(_) | Slot::Working | Slot::Ready(_) | Slot::Failed { .. } => {
                 panic!("one segment is prepared at a time")
             }
         }
@@ -134,18 +103,17 @@ impl Preparer {
         while matches!(*slot, Slot::Working) {
             slot = self.changed.wait(slot).unwrap_or_else(PoisonError::into_inner);
         }
-        let (number, fill) = match std::mem::replace(&mut *slot, Slot::Idle) {
+        let number = match std::mem::replace(&mut *slot, Slot::Idle) {
             Slot::Ready(prepared) => return Ok(prepared),
-            Slot::Wanted(number, fill) => (number, fill),
-            Slot::Failed { number, .. } => (number, Fill::Write),
+            Slot::Failed { number, .. } | Slot::Wanted(number) => number,
             Slot::Stopped => {
                 *slot = Slot::Stopped;
-                (number, Fill::Write)
+                number
             }
-            Slot::Idle | Slot::Working => (number, Fill::Write),
+            Slot::Idle | Slot::Working => number,
         };
         drop(slot);
-        self.make(number, fill)
+        self.make(number)
     }
 
     /// Returns the state of the next segment.
@@ -153,7 +121,7 @@ impl Preparer {
         match &*self.lock() {
             Slot::Ready(prepared) => Next::Ready(prepared.length),
             Slot::Failed { full: true, .. } => Next::NoSpace,
-            Slot::Idle | Slot::Wanted(..) | Slot::Working => Next::Coming,
+            Slot::Idle | Slot::Wanted(_) | Slot::Working => Next::Coming,
             Slot::Failed { full: false, .. } | Slot::Stopped => Next::Broken,
         }
     }
@@ -170,7 +138,7 @@ impl Preparer {
         }
         let mut slot = self.lock();
         if let Slot::Failed { number, full: true } = *slot {
-            *slot = Slot::Wanted(number, Fill::Write);
+            *slot = Slot::Wanted(number);
             self.changed.notify_all();
         }
     }
@@ -186,12 +154,7 @@ impl Preparer {
     /// Grows a prepared segment, for a record larger than segments are.
     pub(super) fn grow(&self, prepared: &mut Prepared, length: u64) -> Result<(), Error> {
         if length > prepared.length {
-            Fill::after(1, length).extend(
-                &*prepared.file,
-                &prepared.path,
-                prepared.length,
-                length,
-            )?;
+            zero(&*prepared.file, &prepared.path, prepared.length, length)?;
             prepared.length = length;
         }
         Ok(())
@@ -200,10 +163,10 @@ impl Preparer {
     /// Makes the segment asked for, if one is, and tells whether it did something.
     pub(super) fn work(&self) -> bool {
         let mut slot = self.lock();
-        let Slot::Wanted(number, fill) = *slot else { return false };
+        let Slot::Wanted(number) = *slot else { return false };
         *slot = Slot::Working;
         drop(slot);
-        let made = self.make(number, fill);
+        let made = self.make(number);
         let mut slot = self.lock();
         if !matches!(*slot, Slot::Stopped) {
             *slot = match made {
@@ -226,7 +189,7 @@ impl Preparer {
         loop {
             while self.work() {}
             let mut slot = self.lock();
-            while !matches!(*slot, Slot::Wanted(..) | Slot::Stopped) {
+            while !matches!(*slot, Slot::Wanted(_) | Slot::Stopped) {
                 slot = self.changed.wait(slot).unwrap_or_else(PoisonError::into_inner);
             }
             if matches!(*slot, Slot::Stopped) {
@@ -241,9 +204,9 @@ impl Preparer {
         self.changed.notify_all();
     }
 
-    fn make(&self, number: u64, fill: Fill) -> Result<Prepared, Error> {
+    fn make(&self, number: u64) -> Result<Prepared, Error> {
         let path = segment::path(&self.directory, number);
-        let made = self.create(number, &path, fill);
+        let made = self.fill(number, &path);
         if made.as_ref().is_err_and(Error::is_disk_full) {
             // Remove the partial file, which would take the last free space. If even this fails, the next
             // attempt or the next start removes it.
@@ -254,16 +217,15 @@ impl Preparer {
         made
     }
 
-    fn create(&self, number: u64, path: &Path, fill: Fill) -> Result<Prepared, Error> {
+    fn fill(&self, number: u64, path: &Path) -> Result<Prepared, Error> {
         let exists = self.files.exists(path).map_err(|error| Error::io("look for", path, error))?;
         if exists {
             self.files.remove(path).map_err(|error| Error::io("remove", path, error))?;
         }
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
-        let prepared =
-            Prepared { number, path: path.to_owned(), file, length: self.segment_bytes, fill };
+        let prepared = Prepared { number, path: path.to_owned(), file, length: self.segment_bytes };
         // A failed sync is harmless for a new file, because the file is created again.
-        fill.extend(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
+        zero(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
             Error::Io { operation, path, source } => {
                 Error::io(operation, &path, io::Error::new(source.kind(), source))
             }

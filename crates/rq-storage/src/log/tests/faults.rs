@@ -296,30 +296,3 @@ fn a_segment_that_could_not_be_made_ready_is_made_when_it_is_needed() {
     assert_eq!(log.health(), Health::Working);
     assert_eq!(all(&log), records(0..60, 1, 300));
 }
-
-#[test]
-fn zeros_are_written_ahead_of_small_records_only() {
-    const MEGABYTE: u64 = 1 << 20;
-    let root = tempfile::tempdir().unwrap();
-    let written = Arc::new(AtomicU64::new(0));
-    let counted = Arc::clone(&written);
-    let files = Arc::new(FaultFiles::new(Arc::new(Hook(move |operation: &Operation<'_>| {
-        counted.fetch_add(operation.length, Ordering::SeqCst);
-        Verdict::Proceed
-    }))));
-    let options = || LogOptions { segment_bytes: MEGABYTE, ..inline_options(1) };
-    let (log, _) = open_with(&files, root.path(), options()).unwrap();
-    let (large, small) = (records(1..81, 1, 250_000), records(81..2081, 1, 10_000));
-    // Each are 20 MB.
-    for (records, megabytes) in [(&large, 19..23), (&small, 38..42)] {
-        written.store(0, Ordering::SeqCst);
-        for record in records {
-            log.append(vec![record.clone()], ok()).unwrap();
-        }
-        let written = written.load(Ordering::SeqCst) / MEGABYTE;
-        assert!(megabytes.contains(&written), "{written} MB");
-    }
-    drop(log);
-    let (log, _) = open_with(&files, root.path(), options()).unwrap();
-    assert!(all(&log) == [large, small].concat());
-}
