@@ -59,7 +59,7 @@ const RAFT_PER_HEARTBEAT: [&str; 5] = [
     "openraft::replication",
 ];
 /// Parts of it that report an ordinary stop as an error. A Raft that ends by itself is reported by the node.
-/// Its task that applies entries outlives it, and may find the database closed.
+/// `sm::worker` applies entries; it outlives Raft, and may find the database closed.
 const RAFT_AT_STOP: [&str; 2] = ["openraft::raft::raft_inner", "openraft::core::sm::worker"];
 
 /// Installs the process's logger. Reads the time zone once, before `TZ` is changed for SQLite. A second call has no

@@ -1,6 +1,6 @@
 //! Copies of the database in files of their own, for backups.
 //!
-//! A copy is written to `scratch/` in the data directory, at the speed of the disk, and sent from there. So a slow
+//! A copy is written to `scratch/` in the data directory, and sent from there. So a slow
 //! client never delays the running database. One copy is made at a time. It takes its size on disk until it is dropped.
 //! A small copy is removed before the system writes it to the disk. While clients write, a copy is made more slowly ([`pace`]).
 
@@ -209,7 +209,7 @@ impl Copies {
         self.check_room(size, form)?;
         let journal = if form == CopyForm::Wal { Journal::Wal } else { Journal::Rollback };
         let mut copy = self.new_file();
-        // What a large copy kept in the cache would be written in one burst later.
+        // A large copy goes to the disk from its first byte. Otherwise its cached beginning would be written in one burst.
         let cached = if size > self.cached { 0 } else { self.cached };
         let file = SteadyFile::create(copy.path(), cached);
         let file = file.map_err(ExportError::Write)?;

@@ -120,7 +120,7 @@ pub struct Limits {
     /// Free bytes of the data's file system below which writes are refused.
     pub free_bytes_min: u64,
     /// Bytes of the WAL's file beyond which the oldest reads are cancelled; at least 256 MiB are
-    /// always kept of a file that is not in use.
+    /// always kept of a file that is not in use. Writes wait once they have added this much during a checkpoint.
     pub wal_bytes_max: u64,
 }
 

@@ -4,7 +4,7 @@
 //! When the WAL has grown past a size that the caller chooses, [`Checkpointer::fold`] copies frames on its own
 //! connection and thread until few are left. Then the writer itself copies the rest, between two entries ([`finish`]).
 //! The next commit starts the WAL over only if that last step copies all frames at a moment when no reader uses older
-//! ones. To make such a moment likely, new readers are held for a few milliseconds. The writer never waits longer than
+//! ones. To make such a moment likely, new readers are held for a few milliseconds. The last step never waits longer than
 //! that: the next attempt will succeed.
 //!
 //! Small entries can change many pages, so the writer can outrun the disk. It is then slowed, and at a limit it waits
@@ -82,7 +82,7 @@ pub struct Checkpointer {
     connection: Guarded,
     notes: Notes,
     gauge: WalGauge,
-    /// The frames in the WAL when folding began, as long as it has not caught up with the writer.
+    /// How many frames the WAL had when folding fell behind the writer; `None` once it has caught up.
     behind_since: Option<u64>,
 }
 
@@ -182,7 +182,7 @@ impl WalGauge {
             if is_ahead() {
                 tracing::warn!(
                     component = "db-checkpoint",
-                    "writes change pages faster than the disk stores them: they wait for the checkpoint, because the WAL is at its limit"
+                    "writes wait for a checkpoint: they change pages faster than the disk stores them, and the WAL has reached -limit-wal-bytes. Write less, or use a faster disk"
                 );
             }
             while is_ahead() {

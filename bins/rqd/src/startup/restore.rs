@@ -38,7 +38,7 @@ pub(super) fn read(config: &Config) -> Result<Option<RestoreConfig>, String> {
 /// Keeps an empty node that is to be restored from taking writes, and from archiving, while it leads.
 pub(super) fn expect(config: &Config, node: &Node) {
     let is_wanted = config.auto_restore.is_some() || config.archive.restore.is_some();
-    node.set_awaits_beginning(is_wanted && node.is_untouched().unwrap_or(true));
+    node.set_awaits_initial_database(is_wanted && node.is_untouched().unwrap_or(true));
 }
 
 /// Unlike `scratch/` this folder outlives a restart, so that an interrupted restore goes on.
@@ -64,7 +64,7 @@ pub(super) async fn from_archive(
     let skip = |reason| {
         remove_interrupted(node);
         tracing::info!(component = "archive", "{reason}: -restore-from is skipped");
-        node.set_awaits_beginning(false);
+        node.set_awaits_initial_database(false);
         Ok(None)
     };
     if !node.is_untouched().map_err(|error| error.to_string())? {
@@ -115,7 +115,7 @@ pub(super) async fn fetch(
     let Some(config) = config else { return Ok(None) };
     if !node.is_untouched().map_err(|error| error.to_string())? {
         tracing::info!("this node has data: auto-restore is skipped");
-        node.set_awaits_beginning(false);
+        node.set_awaits_initial_database(false);
         return Ok(None);
     }
     let file = node.scratch_file();
@@ -138,7 +138,7 @@ pub(super) async fn fetch(
                 "failed to download auto-restore file: {}, continuing with node startup anyway",
                 Chain(&error)
             );
-            node.set_awaits_beginning(false);
+            node.set_awaits_initial_database(false);
             Ok(None)
         }
         Err(error) => Err(format!("failed to download auto-restore file: {}", Chain(&error))),
@@ -162,7 +162,7 @@ impl Restore {
             Ok(false) => tracing::info!("the cluster has data: auto-restore is skipped"),
             Err(error) if self.goes_on => {
                 tracing::error!("auto-restore failed, the database stays empty: {error}");
-                node.set_awaits_beginning(false);
+                node.set_awaits_initial_database(false);
             }
             Err(error) => return Err(format!("auto-restore failed: {error}")),
         }

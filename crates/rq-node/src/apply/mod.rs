@@ -77,7 +77,7 @@ enum Driver {
 /// A worker driven by the applier's thread.
 struct Threaded {
     queue: Mutex<Option<mpsc::Sender<Message>>>,
-    /// Overtakes the queue.
+    /// A queue of their own, so that borrowers do not wait behind entries.
     borrowers: mpsc::Sender<Borrower>,
     thread: Mutex<Option<JoinHandle<()>>>,
     /// Set before a [`Message::Pause`] is sent, until the pause is over.

@@ -12,9 +12,9 @@ use rq_sqlite::WalSize;
 
 /// A copy rests so many times as long as it has worked.
 const REST_FACTOR: u32 = 2;
-/// A disk that has stalled needs no rest in proportion.
+/// The longest rest, so that one stall of the disk does not cause a long one.
 const REST_MAX: Duration = Duration::from_millis(20);
-/// For how long after a commit further ones are expected.
+/// The database counts as busy for this long after each commit.
 const BUSY_FOR: Duration = Duration::from_millis(50);
 
 /// Passes bytes on, and rests after each write while the database is being changed.

@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Whether this node takes no writes of clients while it leads, because [`Node::begin_with`] is to come.
-    pub fn set_awaits_beginning(&self, awaits: bool) {
+    pub fn set_awaits_initial_database(&self, awaits: bool) {
         self.inner().writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
     }
 

@@ -25,7 +25,7 @@ pub(crate) struct ClientTransaction {
 }
 
 /// The answer to a statement that controls transactions. The outer error is a failure of this node.
-type Verdict = Result<Result<(), SqlError>, SqliteError>;
+type ControlResult = Result<Result<(), SqlError>, SqliteError>;
 
 impl ClientTransaction {
     /// For a request that begins.
@@ -61,7 +61,7 @@ impl ClientTransaction {
     ///
     /// # Errors
     /// A failure of this node; an error of the statement is a result.
-    pub(crate) fn control(&mut self, control: &Control, session: &mut Session) -> Verdict {
+    pub(crate) fn control(&mut self, control: &Control, session: &mut Session) -> ControlResult {
         match control {
             Control::Begin => self.begin(session),
             Control::Commit => self.commit(session),
@@ -85,14 +85,14 @@ impl ClientTransaction {
         Ok(())
     }
 
-    fn begin(&mut self, session: &mut Session) -> Verdict {
+    fn begin(&mut self, session: &mut Session) -> ControlResult {
         if self.is_within_unit || self.is_open() {
             return refuse("cannot start a transaction within a transaction");
         }
         self.open(None, session)
     }
 
-    fn open(&mut self, name: Option<String>, session: &mut Session) -> Verdict {
+    fn open(&mut self, name: Option<String>, session: &mut Session) -> ControlResult {
         if self.frames.len() >= OPEN_SAVEPOINTS_MAX {
             return Ok(Err(SqlError {
                 kind: ErrorKind::Budget,
@@ -105,7 +105,7 @@ impl ClientTransaction {
         Ok(Ok(()))
     }
 
-    fn commit(&mut self, session: &mut Session) -> Verdict {
+    fn commit(&mut self, session: &mut Session) -> ControlResult {
         if self.is_within_unit {
             return refuse("cannot commit - the request as a whole is one transaction");
         }
@@ -115,7 +115,7 @@ impl ClientTransaction {
         self.close(0, session)
     }
 
-    fn roll_back(&mut self, session: &mut Session) -> Verdict {
+    fn roll_back(&mut self, session: &mut Session) -> ControlResult {
         if self.is_within_unit {
             return refuse("cannot rollback - the request as a whole is one transaction");
         }
@@ -127,14 +127,14 @@ impl ClientTransaction {
         Ok(Ok(()))
     }
 
-    fn release(&mut self, name: &str, session: &mut Session) -> Verdict {
+    fn release(&mut self, name: &str, session: &mut Session) -> ControlResult {
         match self.find(name) {
             Some(depth) => self.close(depth, session),
             None => refuse(format!("no such savepoint: {name}")),
         }
     }
 
-    fn roll_back_to(&mut self, name: &str, session: &mut Session) -> Verdict {
+    fn roll_back_to(&mut self, name: &str, session: &mut Session) -> ControlResult {
         let Some(depth) = self.find(name) else {
             return refuse(format!("no such savepoint: {name}"));
         };
@@ -145,7 +145,7 @@ impl ClientTransaction {
 
     /// Closes the frames from `depth` on. Closing the outermost one commits, unless the request is a
     /// unit: then deferred foreign keys must hold, and everything stays open if they do not.
-    fn close(&mut self, depth: usize, session: &mut Session) -> Verdict {
+    fn close(&mut self, depth: usize, session: &mut Session) -> ControlResult {
         if depth == 0 && !self.is_within_unit && session.has_deferred_violations() {
             return Ok(Err(foreign_key_violation()));
         }
@@ -193,7 +193,7 @@ pub(crate) fn left_open() -> SqlError {
     }
 }
 
-fn refuse(message: impl Into<String>) -> Verdict {
+fn refuse(message: impl Into<String>) -> ControlResult {
     Ok(Err(SqlError {
         kind: ErrorKind::Transaction,
         message: message.into(),
