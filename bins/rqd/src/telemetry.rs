@@ -51,16 +51,20 @@ const OWN: [&str; 12] = [
 const RAFT: &str = "openraft";
 
 /// Its modules that warn several times a second while a member is unreachable. The node logs that itself, once.
-const RAFT_PER_HEARTBEAT: [&str; 5] = [
-    "openraft::core::heartbeat",
+const RAFT_PER_HEARTBEAT: [&str; 3] = [
     "openraft::core::raft_core",
     "openraft::engine::handler::replication_handler",
-    "openraft::raft",
     "openraft::replication",
 ];
-/// Parts of it that report an ordinary stop as an error. A Raft that ends by itself is reported by the node.
-/// `sm::worker` applies entries; it outlives Raft, and may find the database closed.
-const RAFT_AT_STOP: [&str; 2] = ["openraft::raft::raft_inner", "openraft::core::sm::worker"];
+/// Its modules that log an ordinary stop or a change of leader as an error. Their real errors also reach the node, which
+/// logs them.
+const RAFT_FALSE_ALARMS: [&str; 5] = [
+    "openraft::core::heartbeat",
+    "openraft::core::sm",
+    "openraft::raft",
+    "openraft::replication::snapshot_transmitter",
+    "openraft::storage::callback",
+];
 
 /// Installs the process's logger. Reads the time zone once, before `TZ` is changed for SQLite. A second call has no
 /// effect.
@@ -101,7 +105,7 @@ fn filter(config: LogConfig) -> Targets {
     }
     targets
         .with_targets(RAFT_PER_HEARTBEAT.map(|target| (target, raft.min(LevelFilter::ERROR))))
-        .with_targets(RAFT_AT_STOP.map(|target| (target, LevelFilter::OFF)))
+        .with_targets(RAFT_FALSE_ALARMS.map(|target| (target, LevelFilter::OFF)))
 }
 
 fn level_filter(level: LogLevel) -> LevelFilter {

@@ -118,3 +118,16 @@ fn json_lines_are_objects() {
     assert_eq!(objects[4]["level"], "warn");
     assert_eq!(objects[0]["component"], "rqlited");
 }
+
+#[test]
+fn a_stop_or_a_new_leader_is_no_error_of_raft() {
+    let events = || {
+        tracing::error!(target: "openraft::raft::api::management", "the first step error");
+        tracing::error!(target: "openraft::raft::stream_append", "RaftCore stopped");
+        tracing::error!(target: "openraft::core::heartbeat::worker", "failed to send");
+        tracing::error!(target: "openraft::core::raft_core", "RaftCore::main error");
+    };
+    let lines = |raft_level| logged(LogFormat::Text, LogLevel::Info, raft_level, events);
+    assert_eq!(lines(LogLevel::Warn), ["[raft] 2026/07/24 12:54:16 [ERROR] RaftCore::main error"]);
+    assert_eq!(lines(LogLevel::Info).len(), 4);
+}
