@@ -10,7 +10,7 @@ use ring::digest::{Context, SHA256};
 use rq_terminal::failure::{Exit, Failure};
 use zstd::stream::{raw::Decoder as ZstdDecoder, zio::Writer as ZstdWriter};
 
-use crate::{copies::Compression, source::GZIP_MAGIC};
+use crate::{copies::Compression, source::GZIP_MAGIC, spare::Spare};
 
 /// How a SQLite file begins.
 pub(crate) const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
@@ -53,12 +53,12 @@ pub(crate) struct Finding {
 }
 
 impl Inspector {
-    /// Begins.
+    /// Begins. `spare` gets the unpacked content.
     ///
     /// # Errors
     /// The decompressor cannot be allocated.
-    pub(crate) fn new(compression: Compression) -> Result<Self, Failure> {
-        let content = Content::default();
+    pub(crate) fn new(compression: Compression, spare: Option<Spare>) -> Result<Self, Failure> {
+        let content = Content { spare, ..Content::default() };
         let content = match compression {
             Compression::None => Packed::Plain(content),
             Compression::Gzip => Packed::Gzip(Box::new(GzDecoder::new(content))),
@@ -91,11 +91,11 @@ impl Inspector {
         .map_err(|error| damaged(&format!("it cannot be unpacked: {error}")))
     }
 
-    /// Judges the whole.
+    /// Judges the whole, and gives the spare back.
     ///
     /// # Errors
     /// It is not whole, or not of the kind.
-    pub(crate) fn finish(self, kind: Kind) -> Result<Finding, Failure> {
+    pub(crate) fn finish(self, kind: Kind) -> Result<(Finding, Option<Spare>), Failure> {
         let unpacked = match self.content {
             Packed::Plain(content) => Ok(content),
             Packed::Gzip(decoder) => decoder.finish(),
@@ -104,7 +104,7 @@ impl Inspector {
         let content =
             unpacked.map_err(|error| damaged(&format!("its compression is cut off: {error}")))?;
         content.check(kind).map_err(|reason| damaged(&reason))?;
-        Ok(Finding::of(self.digest, self.bytes))
+        Ok((Finding::of(self.digest, self.bytes), content.spare))
     }
 }
 
@@ -146,6 +146,7 @@ struct Content {
     head: Vec<u8>,
     tail: Vec<u8>,
     length: u64,
+    spare: Option<Spare>,
 }
 
 impl Content {
@@ -166,6 +167,9 @@ impl Write for Content {
         let surplus = self.tail.len().saturating_sub(TAIL_BYTES);
         self.tail.drain(..surplus);
         self.length += piece.len() as u64;
+        if let Some(spare) = &mut self.spare {
+            spare.write(piece);
+        }
         Ok(piece.len())
     }
 
@@ -220,11 +224,11 @@ mod tests {
     }
 
     fn inspect(pieces: &[&[u8]], packed: Compression, kind: Kind) -> Result<Finding, Failure> {
-        let mut inspector = Inspector::new(packed)?;
+        let mut inspector = Inspector::new(packed, None)?;
         for piece in pieces {
             inspector.pass(piece)?;
         }
-        inspector.finish(kind)
+        Ok(inspector.finish(kind)?.0)
     }
 
     #[test]

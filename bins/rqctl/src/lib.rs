@@ -26,6 +26,7 @@ mod inspect;
 mod problems;
 mod signals;
 mod source;
+mod spare;
 mod spool;
 mod target;
 #[cfg(feature = "examine")]

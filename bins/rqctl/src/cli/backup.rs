@@ -22,7 +22,10 @@ pub enum Backup {
     /// file, the whole new one, or none. Only its owner may read it. Beside it a small file, NAME.manifest.json, says what it is, so that
     /// the other commands know it again.
     ///
-    /// A run that is killed leaves a file `.NAME.….partial`, which may be removed.
+    /// To check a database that is packed or goes elsewhere, SQLite needs room for it in the folder for temporary files
+    /// (`TMPDIR`). Without that room the copy is made unchecked, with a warning.
+    ///
+    /// A run that is killed leaves a file `.NAME.….partial`, and one named `rqctl-…` in that folder. Both may be removed.
     ///
     /// For cron: `rqctl backup create /backups/ --quiet --max-age 20h --retries 5 --lock /run/lock/rq-backup`
     ///
@@ -94,6 +97,9 @@ pub struct BackupCreate {
     /// Replace the file if it is there
     #[arg(long)]
     pub force: bool,
+    /// Leave out SQLite's check of the database, which takes longest; length and checksum are compared in any case
+    #[arg(long)]
+    pub no_check: bool,
     /// Do nothing while there is a copy, made with the same --tables, that is younger
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub max_age: Option<Duration>,

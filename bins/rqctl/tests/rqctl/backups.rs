@@ -560,3 +560,32 @@ fn prune_goes_on_past_a_copy_that_is_locked() {
     assert!(ended.code == Some(4) && ended.stderr.contains("s3://vault/a: "), "{ended:?}");
     assert!(ended.stderr.contains("1 of 2 copies were removed"), "{ended:?}");
 }
+
+#[test]
+fn sqlite_checks_a_copy_wherever_it_goes() {
+    let (home, temporary) = (home(), home());
+    let mut file = sqlite("CREATE TABLE t(a); INSERT INTO t VALUES(1);");
+    file[4096..].fill(7);
+    let plain = answer("200 OK", &file);
+    let zstd = answer("200 OK", zstd::encode_all(file.as_slice(), 0).unwrap());
+    let server = Server::start(move |seen| match seen.line.as_str() {
+        "GET /db/backup" => plain.clone(),
+        "GET /db/backup?compress=zstd" => zstd.clone(),
+        _ => Fake::new(1, &[]).play(seen),
+    });
+    let create = |words: &[&str], folder: &Path| -> Ended {
+        let words = [&["backup", "create", "--host", &server.address], words].concat();
+        program(home.path(), &words).env("TMPDIR", folder).output().unwrap().into()
+    };
+    for name in ["plain", "packed.zst", "-"] {
+        let ended = create(&[name], temporary.path());
+        assert!(ended.code == Some(8) && ended.stderr.contains("--no-check"), "{ended:?}");
+        assert_eq!((names(&home).len(), names(&temporary).len()), (0, 0), "{name}");
+    }
+    for name in ["plain", "packed.zst"] {
+        assert_eq!(create(&[name, "--no-check"], temporary.path()).code, Some(0), "{name}");
+    }
+    // A copy that is not checked is better than none.
+    let ended = create(&["other.zst"], &temporary.path().join("missing"));
+    assert!(ended.code == Some(0) && ended.stderr.contains("has not checked"), "{ended:?}");
+}

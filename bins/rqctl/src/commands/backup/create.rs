@@ -32,6 +32,7 @@ use crate::{
     copies::{self, Compression, Manifest},
     inspect::{Finding, Inspector, Kind},
     signals::unless_stopped,
+    spare::Spare,
     target::Target,
 };
 
@@ -187,29 +188,33 @@ async fn attempt(
     find_tables(client, &args.tables).await?;
     let opening = Target::open(&path, args.force);
     let mut target = unless_stopped(opening, "there is no copy").await?;
-    let mut inspector = Inspector::new(compression(args))?;
     let kind = if args.format == CopyFormat::Sql { Kind::Sql } else { Kind::Sqlite };
+    let asks_sqlite = cfg!(feature = "examine") && kind == Kind::Sqlite && !args.no_check;
+    let plain =
+        target.file().filter(|_| compression(args) == Compression::None).map(Path::to_owned);
+    let spare = (asks_sqlite && plain.is_none()).then(Spare::new);
+    let mut inspector = Inspector::new(compression(args), spare)?;
     let copying = async {
         let client = match &args.node {
             Some(name) => &Cluster::list(client).await?.member(name)?.client(client)?,
             None => client,
         };
         let progress = Progress::begin("copying", None, context.progress());
-        copy(client, params, &mut inspector, &mut target, progress).await
-    };
-    let copied = unless_stopped(copying, "there is no copy").await;
-    let checked =
-        copied.and_then(|told| Ok((check(inspector, kind, told.sha256.as_deref())?, told)));
-    #[cfg(feature = "examine")]
-    let checked = match (checked, target.file()) {
-        (Ok(checked), Some(file))
-            if kind == Kind::Sqlite && compression(args) == Compression::None =>
-        {
-            let looking = crate::examine::look_through(file, context.progress());
-            unless_stopped(looking, "there is no copy").await.map(|()| checked)
+        let told = copy(client, params, &mut inspector, &mut target, progress).await?;
+        let (finding, spare) = inspector.finish(kind)?;
+        compare_checksums(&finding, &told)?;
+        match (spare.as_ref().map(|spare| &spare.file), &plain) {
+            (Some(Ok(file)), _) => check_database(context, file.path()).await?,
+            (Some(Err(error)), _) => warn(&format!(
+                "SQLite has not checked the copy: the folder for temporary files: {error}; TMPDIR names another one, and \
+                 --no-check does without"
+            )),
+            (None, Some(file)) if asks_sqlite => check_database(context, file).await?,
+            (None, _) => {}
         }
-        (checked, _) => checked,
+        Ok((finding, told))
     };
+    let checked = unless_stopped(copying, "there is no copy").await;
     let (finding, told) = match checked {
         Ok(checked) => checked,
         Err(failure) => {
@@ -307,15 +312,29 @@ fn compression(args: &BackupCreate) -> Compression {
     }
 }
 
-/// Looks whether the copy is whole, before it gets its name.
-fn check(inspector: Inspector, kind: Kind, told: Option<&str>) -> Result<Finding, Failure> {
-    let finding = inspector.finish(kind)?;
-    if told.is_some_and(|told| told != finding.sha256) {
+/// Checks that the copy is what the server sent.
+fn compare_checksums(finding: &Finding, told: &Told) -> Result<(), Failure> {
+    if told.sha256.as_ref().is_some_and(|told| *told != finding.sha256) {
         let message =
             "the copy is damaged, do not use it: its SHA-256 is not the one the server names";
         return Err(Failure::new(Exit::Invalid, message));
     }
-    Ok(finding)
+    Ok(())
+}
+
+/// Has SQLite check the copy.
+#[cfg(feature = "examine")]
+async fn check_database(context: &Context, file: &Path) -> Result<(), Failure> {
+    crate::examine::look_through(file, context.progress()).await.map_err(|failure| Failure {
+        message: format!("{}; --no-check makes the copy all the same", failure.message),
+        ..failure
+    })
+}
+
+/// The shell has no SQLite.
+#[cfg(not(feature = "examine"))]
+async fn check_database(_: &Context, _: &Path) -> Result<(), Failure> {
+    Ok(())
 }
 
 /// The metadata that the server sends with a backup.
