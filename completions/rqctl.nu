@@ -964,6 +964,7 @@ module completions {
   # Send any request to the HTTP API
   export extern "rqctl api" [
     --data(-d): string        # Body; @FILE takes it from a file, @- from standard input
+    --jq: string              # Print what this expression of jq makes of the answer: a line for each result, strings without quotes
     --show-curl               # Send nothing, but print the same request as a command for curl, which asks for the password itself
     --host: string            # Host of the cluster: host:port or a URL with http, https or rq; several, with commas, are tried in turn
     --user(-u): string        # User, whose password is asked for on a terminal unless a file, a command or the keyring gives it
@@ -1069,6 +1070,7 @@ module completions {
     --tables: string          # Copy these tables alone, separated by commas; only with --format=sql
     --node: string@"nu-complete rqctl node"            # Node whose data is copied, as it has them; without it the leader's
     --force                   # Replace the file if it is there
+    --no-check                # Leave out SQLite's check of the database, which takes longest; length and checksum are compared in any case
     --max-age: string         # Do nothing while there is a copy, made with the same --tables, that is younger
     --retries: string         # Begin anew so many times if it fails and may yet succeed, after 1 s, 2 s, 4 s and so on up to 5 minutes
     --lock: path              # Do nothing while another run holds this file, which is made if it is missing; exit code 10

@@ -23,6 +23,8 @@ mod data_directory;
 #[cfg(feature = "examine")]
 mod examine;
 mod inspect;
+#[cfg(feature = "jq")]
+mod jq;
 mod problems;
 mod signals;
 mod source;

@@ -256,6 +256,10 @@ pub struct Api {
     /// Body; @FILE takes it from a file, @- from standard input
     #[arg(short, long, value_name = "TEXT")]
     pub data: Option<String>,
+    /// Print what this expression of jq makes of the answer: a line for each result, strings without quotes
+    #[cfg(feature = "jq")]
+    #[arg(long, value_name = "EXPRESSION", conflicts_with = "show_curl")]
+    pub jq: Option<String>,
     /// Send nothing, but print the same request as a command for curl, which asks for the password itself
     #[arg(long)]
     pub show_curl: bool,

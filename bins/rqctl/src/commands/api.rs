@@ -27,6 +27,8 @@ pub(super) async fn run(context: &Context, args: &cli::Api) -> Result<(), Failur
     if args.show_curl {
         return print(format!("{}\n", curl(context, &method, args)?).as_bytes());
     }
+    #[cfg(feature = "jq")]
+    let filter = args.jq.as_deref().map(crate::jq::Filter::new).transpose()?;
     let reads = matches!(method, Method::GET | Method::HEAD | Method::OPTIONS)
         || args.path.trim_start_matches('/').starts_with("db/query");
     let line = format!("{method} {}", args.path);
@@ -44,14 +46,44 @@ pub(super) async fn run(context: &Context, args: &cli::Api) -> Result<(), Failur
     client.prefer_ready_host().await;
     let mut answer = client.send(request).await?.accept().await?;
     let is_terminal = io::stdout().is_terminal();
-    while let Some(chunk) = answer.chunk().await? {
+    let show = |bytes: &[u8]| {
         if is_terminal {
-            print(printable(&String::from_utf8_lossy(&chunk)).as_bytes())?;
+            print(printable(&String::from_utf8_lossy(bytes)).as_bytes())
         } else {
-            print(&chunk)?;
+            print(bytes)
         }
+    };
+    #[cfg(feature = "jq")]
+    if let Some(filter) = filter {
+        return show_filtered(answer, &filter, show).await.map_err(|failure| {
+            let sent = if reads { "" } else { "; the node has taken the request" };
+            Failure { message: format!("{}{sent}", failure.message), ..failure }
+        });
+    }
+    while let Some(chunk) = answer.chunk().await? {
+        show(&chunk)?;
     }
     if is_terminal { print(b"\n") } else { Ok(()) }
+}
+
+/// Shows what a filter makes of an answer. Lines of JSON are filtered as they arrive, for they may never end.
+#[cfg(feature = "jq")]
+async fn show_filtered(
+    mut answer: rq_client::Response,
+    filter: &crate::jq::Filter,
+    show: impl Fn(&[u8]) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let kind = answer.headers().get("content-type");
+    if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/x-ndjson")) {
+        return filter.run(&answer.bytes().await?, show);
+    }
+    let mut rest = Vec::new();
+    while let Some(chunk) = answer.chunk().await? {
+        let whole = chunk.iter().rposition(|byte| *byte == b'\n').map(|at| rest.len() + at + 1);
+        rest.extend_from_slice(&chunk);
+        filter.run(rest.drain(..whole.unwrap_or(0)).as_slice(), &show)?;
+    }
+    filter.run(&rest, show)
 }
 
 fn body(data: Option<&str>) -> Result<Upload, Failure> {

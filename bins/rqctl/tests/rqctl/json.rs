@@ -57,3 +57,37 @@ fn the_version_of_a_node_is_told_if_it_answers() {
         assert_eq!((ended.code, &lines(&ended.stdout)[0]["server"]), (Some(0), &version));
     }
 }
+
+#[test]
+fn jq_picks_from_any_answer() {
+    let home = home();
+    let server = Server::start(|seen| match seen.line.as_str() {
+        "GET /lines" => {
+            answer("200 OK\nContent-Type: application/x-ndjson", "{\"a\":1}\n{\"a\":2}")
+        }
+        "GET /text" => answer("200 OK", "ready"),
+        _ => answer("200 OK", r#"{"a":9007199254740993,"b":[{"n":"Zoë"},{"n":"x","m":null}]}"#),
+    });
+    let api = |method, path, filter| {
+        run(&home, &["api", method, path, "--jq", filter, "--host", &server.address])
+    };
+    for (path, filter, expected) in [
+        ("/status", ".a", "9007199254740993\n"),
+        ("/status", ".b[].n", "Zoë\nx\n"),
+        ("/status", r#".b | map(select(.n | test("^x")))"#, "[{\"n\":\"x\",\"m\":null}]\n"),
+        ("/lines", ".a + 1", "2\n3\n"),
+    ] {
+        let ended = api("GET", path, filter);
+        assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), expected), "{ended:?}");
+    }
+    for (method, path, filter, code, text) in [
+        ("POST", "/never", ".a[", 2, "at the end"),
+        ("POST", "/never", "lenght", 2, "there is no filter lenght"),
+        ("GET", "/text", ".", 1, "no JSON"),
+        ("POST", "/snapshot", ".a[]", 1, "the node has taken the request"),
+    ] {
+        let ended = api(method, path, filter);
+        assert!(ended.code == Some(code) && ended.stderr.contains(text), "{ended:?}");
+    }
+    assert!(!server.lines().contains(&"POST /never".to_owned()));
+}
