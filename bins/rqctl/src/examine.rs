@@ -62,9 +62,12 @@ pub(crate) async fn examine(copy: &Copy, shown: Shown) -> Result<Examined, Failu
         let looking = tokio::task::spawn_blocking(move || look(&of, &stored, &folder, shown));
         looking.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
     };
-    let (database, kind, finding) =
-        unless_stopped(work, "the copy was not read to its end").await?;
-    Ok(Examined { database, kind, finding, _scratch: scratch })
+    match unless_stopped(work, "the copy was not read to its end").await {
+        Ok((database, kind, finding)) => {
+            Ok(Examined { database, kind, finding, _scratch: scratch })
+        }
+        Err(failure) => Err(copy.with_advice(failure).await),
+    }
 }
 
 /// Makes a temporary folder.

@@ -177,7 +177,7 @@ async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<Timest
     if finding.sha256 == manifest.sha256 {
         return Ok(Some(copy.time()));
     }
-    Err(damaged("damaged: its SHA-256 is not the one its manifest names"))
+    Err(copy.with_advice(damaged("damaged: its SHA-256 is not the one its manifest names")).await)
 }
 
 /// Whether a text can begin so, the last character perhaps cut off.

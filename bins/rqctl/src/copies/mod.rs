@@ -7,7 +7,10 @@ mod manifest;
 mod place;
 mod verified;
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::HashSet,
+    path::{Path, PathBuf},
+};
 
 use futures_util::{StreamExt as _, stream};
 use jiff::Timestamp;
@@ -27,7 +30,7 @@ const ENDING: &str = ".manifest.json";
 const KNOWN_ENDINGS: &[&str] = &[".sqlite", ".sqlite3", ".db", ".sql"];
 
 /// Manifests that are read at once.
-pub(crate) const READS_AT_ONCE: usize = 16;
+const READS_AT_ONCE: usize = 16;
 
 /// A backup and its metadata.
 #[derive(Clone, Debug)]
@@ -40,6 +43,8 @@ pub(crate) struct Copy {
     pub(crate) modified: Timestamp,
     /// Its manifest, or why it has no reliable one.
     pub(crate) manifest: Result<Manifest, Doubt>,
+    /// What was found when it was last read, if that is known.
+    pub(crate) verified: Option<verified::Verified>,
 }
 
 /// Why a manifest does not count.
@@ -66,7 +71,9 @@ impl Copy {
         let file = File::of(path)?;
         let (bytes, modified) = file.look().await?;
         let manifest = read_manifest(&file, bytes).await?;
-        Ok(Self { path: path.display().to_string(), bytes, modified, manifest })
+        let copy =
+            Self { path: path.display().to_string(), bytes, modified, manifest, verified: None };
+        Ok(Self { verified: copy.read_verified().await, ..copy })
     }
 
     /// When the database was as it is in there, as far as that is known.
@@ -76,9 +83,20 @@ impl Copy {
         self.manifest.as_ref().map_or_else(|_| unsaid(), |manifest| manifest.time)
     }
 
+    /// What orders the copies of a folder.
+    fn rank(&self) -> (Timestamp, Option<&str>) {
+        (self.time(), self.path.rsplit('/').next())
+    }
+
+    /// Its manifest, unless it has none or is known to be damaged.
+    pub(crate) fn trusted(&self) -> Result<&Manifest, String> {
+        let manifest = self.manifest.as_ref().map_err(|doubt| doubt.reason.clone())?;
+        self.damage().map_or(Ok(manifest), Err)
+    }
+
     /// Whether it was checked and has all tables.
     pub(crate) fn is_complete(&self) -> bool {
-        self.manifest.as_ref().is_ok_and(|manifest| manifest.tables.is_empty())
+        self.trusted().is_ok_and(|manifest| manifest.tables.is_empty())
     }
 
     /// Whether nothing says that it has only some tables. Nodes write no manifest.
@@ -87,8 +105,25 @@ impl Copy {
     }
 
     /// Why it cannot be whole, if that is known without reading it.
-    fn damage(&self) -> Option<&str> {
-        self.manifest.as_ref().err().filter(|doubt| doubt.is_damaged).map(|doubt| &*doubt.reason)
+    fn damage(&self) -> Option<String> {
+        match (&self.manifest, self.verified) {
+            (Err(doubt), _) if doubt.is_damaged => Some(doubt.reason.clone()),
+            (_, Some(found)) if !found.is_sound => {
+                Some(format!("damaged, as was found at {}", whole_seconds(found.time)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Adds to a failure that says that this copy is damaged which copy of its folder to use instead.
+    pub(crate) async fn with_advice(&self, failure: Failure) -> Failure {
+        let folder = self.path.rfind('/').map_or("./", |slash| &self.path[..=slash]);
+        let others = match Folder::of(Path::new(folder)) {
+            Ok(folder) if failure.exit == Exit::Invalid => list(&folder).await.unwrap_or_default(),
+            _ => return failure,
+        };
+        let older = others.iter().rfind(|other| other.is_complete() && other.rank() < self.rank());
+        Failure { message: format!("{}{}", failure.message, advice(older)), ..failure }
     }
 
     /// Whether it may be any file of SQL that somebody keeps there: no manifest and no time in its name say that it is a backup.
@@ -108,11 +143,18 @@ impl Copy {
             "path": self.path,
             "time": whole_seconds(self.time()),
             "bytes": self.bytes,
-            "checked": self.manifest.is_ok(),
+            "checked": self.trusted().is_ok(),
             "manifest": self.manifest.as_ref().ok(),
-            "reason": self.manifest.as_ref().err().map(|doubt| &doubt.reason),
+            "reason": self.trusted().err(),
+            "verified_at": self.sound_at().map(whole_seconds),
         })
     }
+}
+
+fn advice(older: Option<&Copy>) -> String {
+    older.map_or_else(String::new, |older| {
+        format!("; to use the copy before it, name {}", older.path)
+    })
 }
 
 /// Reads the manifest of a copy of this length.
@@ -153,7 +195,7 @@ pub(crate) async fn remove(copy: &Copy) -> Result<(), Failure> {
     let path = Path::new(&copy.path);
     File::of(path)?.remove().await?;
     // Ignore errors: a leftover verification record has no effect without the manifest.
-    drop(copy.set_verified(false).await);
+    drop(copy.note()?.remove().await);
     remove_manifest(path).await
 }
 
@@ -163,13 +205,11 @@ pub(crate) async fn remove(copy: &Copy) -> Result<(), Failure> {
 /// It cannot be read.
 pub(crate) async fn list(folder: &Folder) -> Result<Vec<Copy>, Failure> {
     let entries = folder.entries().await?;
-    let has_manifest = |name: &str| {
-        let manifest = format!("{name}{ENDING}");
-        entries.iter().any(|entry| entry.name == manifest)
-    };
+    let names: HashSet<_> = entries.iter().map(|entry| entry.name.as_str()).collect();
+    let has = |name: &str, ending: &str| names.contains(format!("{name}{ending}").as_str());
     let mut found = Vec::new();
     for entry in &entries {
-        let is_known = has_manifest(&entry.name);
+        let is_known = has(&entry.name, ENDING);
         if is_known || is_named_as_copy(&entry.name) {
             found.push((entry, is_known));
         }
@@ -182,11 +222,15 @@ pub(crate) async fn list(folder: &Folder) -> Result<Vec<Copy>, Failure> {
             Err(Doubt::none("no manifest"))
         };
         let (bytes, modified) = (entry.bytes, entry.modified);
-        Ok(Copy { path: file.to_string(), bytes, modified, manifest })
+        let mut copy = Copy { path: file.to_string(), bytes, modified, manifest, verified: None };
+        if has(&entry.name, verified::ENDING) {
+            copy.verified = copy.read_verified().await;
+        }
+        Ok(copy)
     });
     let read: Vec<_> = stream::iter(read).buffered(READS_AT_ONCE).collect().await;
     let mut copies = read.into_iter().collect::<Result<Vec<_>, Failure>>()?;
-    copies.sort_by(|a, b| (a.time(), &a.path).cmp(&(b.time(), &b.path)));
+    copies.sort_by(|a, b| a.rank().cmp(&b.rank()));
     Ok(copies)
 }
 
@@ -240,10 +284,7 @@ pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, F
     let newest = copies.iter().rfind(|copy| copy.may_be_complete()).or(copies.last());
     if let Some((copy, damage)) = newest.and_then(|copy| Some((copy, copy.damage()?))) {
         let older = copies.iter().rfind(|copy| copy.may_be_complete() && copy.damage().is_none());
-        let advice = older.map_or_else(String::new, |older| {
-            format!("; to use the copy before it, name {}", older.path)
-        });
-        let message = format!("the newest copy, {}, is {damage}{advice}", copy.path);
+        let message = format!("the newest copy, {}, is {damage}{}", copy.path, advice(older));
         return Err(Failure::new(Exit::Invalid, message));
     }
     newest.map(|copy| copy.path.clone().into()).ok_or_else(|| {

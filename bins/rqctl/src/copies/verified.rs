@@ -1,4 +1,5 @@
-//! When a copy was last read and found sound: a line with its SHA-256 and the time, in a file beside it.
+//! What was found when a copy was last read: a line with its SHA-256 and the time, in a file beside it. For a damaged copy
+//! the word `damaged` stands between them.
 //!
 //! The manifest is not rewritten for this: a new copy of the same name may have replaced it while the old one was read.
 
@@ -12,27 +13,41 @@ use super::{Copy, File, now, whole_seconds};
 /// Appended to a backup's name to name this file.
 pub(super) const ENDING: &str = ".verified";
 
+const DAMAGED: &str = " damaged";
+
+/// What was found, and when.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Verified {
+    pub(crate) is_sound: bool,
+    pub(crate) time: Timestamp,
+}
+
 impl Copy {
-    fn note(&self) -> Result<File, Failure> {
+    pub(super) fn note(&self) -> Result<File, Failure> {
         File::of(Path::new(&self.path))?.beside(ENDING)
     }
 
-    /// When it was last found sound, if that is known.
-    pub(crate) async fn verified(&self) -> Option<Timestamp> {
+    /// Reads the file. One that cannot be read, or is of another copy, counts as none.
+    pub(super) async fn read_verified(&self) -> Option<Verified> {
         let sha256 = &self.manifest.as_ref().ok()?.sha256;
-        let line = self.note().ok()?.read().await.ok()??;
-        String::from_utf8_lossy(&line).strip_prefix(sha256)?.trim().parse().ok()
+        let line = String::from_utf8(self.note().ok()?.read().await.ok()??).ok()?;
+        let rest = line.strip_prefix(sha256)?;
+        let time = rest.trim_start_matches(DAMAGED).trim().parse().ok()?;
+        Some(Verified { is_sound: !rest.starts_with(DAMAGED), time })
     }
 
-    /// Records or clears a successful verification. Does nothing for a backup without a valid manifest.
+    /// When it was found sound, if that is the last result.
+    pub(crate) fn sound_at(&self) -> Option<Timestamp> {
+        self.verified.filter(|it| it.is_sound).map(|it| it.time)
+    }
+
+    /// Records the result of a verification. Does nothing for a backup without a valid manifest.
     ///
     /// # Errors
     /// The place cannot be written.
     pub(crate) async fn set_verified(&self, is_sound: bool) -> Result<(), Failure> {
         let Ok(manifest) = &self.manifest else { return Ok(()) };
-        if !is_sound {
-            return self.note()?.remove().await;
-        }
-        self.note()?.write(format!("{} {}\n", manifest.sha256, whole_seconds(now())).into()).await
+        let (word, time) = (if is_sound { "" } else { DAMAGED }, whole_seconds(now()));
+        self.note()?.write(format!("{}{word} {time}\n", manifest.sha256).into()).await
     }
 }

@@ -589,3 +589,30 @@ fn sqlite_checks_a_copy_wherever_it_goes() {
     let ended = create(&["other.zst"], &temporary.path().join("missing"));
     assert!(ended.code == Some(0) && ended.stderr.contains("has not checked"), "{ended:?}");
 }
+
+#[test]
+fn a_copy_that_was_found_damaged_displaces_no_sound_one() {
+    let mut file = database(4);
+    let (home, server) = (home(), server(&file));
+    let run = |line: &str| {
+        run(&home, &line.split(' ').chain(["--host", &server.address]).collect::<Vec<_>>())
+    };
+    let [old, new] = [(); 2].map(|()| run("backup create ./ -o name").stdout.trim().to_owned());
+    *file.last_mut().unwrap() ^= 1;
+    fs::write(home.path().join(&new), &file).unwrap();
+    for line in ["restore run ./", "restore plan ./", "backup verify ./", "backup show ./"] {
+        let ended = run(line);
+        assert_eq!(ended.code, Some(8), "{line}: {ended:?}");
+        assert!(ended.stderr.contains(&format!("before it, name {old}")), "{line}: {ended:?}");
+    }
+    assert_eq!(data(&run("backup list ./ -o json"))[1]["checked"], false);
+    assert_eq!(run("backup prune ./ --keep-last 1 --yes -o name").stdout, "");
+    fs::remove_file(home.path().join(&old)).unwrap();
+    assert_eq!(data(&run("backup create ./ --max-age 1h -o json"))["created"], true);
+    // It is believed again once it is found sound.
+    *file.last_mut().unwrap() ^= 1;
+    fs::write(home.path().join(&new), &file).unwrap();
+    assert_eq!(run(&format!("backup verify {new}")).code, Some(0));
+    assert_eq!(data(&run("backup list ./ -o json"))[0]["checked"], true);
+    assert!(run("backup create dump.sql").stderr.contains("--format=sql"));
+}

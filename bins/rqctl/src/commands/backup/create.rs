@@ -45,7 +45,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5 * 60);
 /// `backup create`.
 pub(super) async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
     let params = params(args)?;
-    warn_if_like_scp(&args.destination);
+    warn_of_name(args);
     if context.common.dry_run {
         return plan(context, args, &params).await;
     }
@@ -56,9 +56,14 @@ pub(super) async fn create(context: &Context, args: &BackupCreate) -> Result<(),
     cron::follow_up(args, ended).await
 }
 
-/// Warns that `USER@HOST:FILE` names a local file, not a remote one as with `scp`.
-fn warn_if_like_scp(destination: &Path) {
-    let name = destination.to_string_lossy();
+/// Warns of a name that promises something else: a text of SQL, or a file elsewhere, as `USER@HOST:FILE` does for `scp`.
+fn warn_of_name(args: &BackupCreate) {
+    let name = args.destination.to_string_lossy();
+    let plain = name.trim_end_matches(Compression::of_name(&name).ending());
+    if Path::new(plain).extension().is_some_and(|it| it == "sql") && args.format != CopyFormat::Sql
+    {
+        warn(&format!("{name} gets a SQLite file; --format=sql makes a text of SQL"));
+    }
     if name.split_once(':').is_some_and(|(before, _)| before.contains('@') && !before.contains('/'))
     {
         warn(&format!(

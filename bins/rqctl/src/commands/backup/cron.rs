@@ -72,8 +72,7 @@ pub(super) async fn younger(args: &BackupCreate, age: Duration) -> Result<Option
             copy => vec![copy?],
         }
     };
-    let is_like =
-        |copy: &Copy| copy.manifest.as_ref().is_ok_and(|manifest| manifest.tables == args.tables);
+    let is_like = |copy: &Copy| copy.trusted().is_ok_and(|manifest| manifest.tables == args.tables);
     let newest = found.into_iter().rfind(is_like);
     let now = copies::now();
     Ok(newest.filter(|copy| {

@@ -2,14 +2,12 @@
 
 use std::path::Path;
 
-use futures_util::{StreamExt as _, stream};
 use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
     failure::Failure,
     report::{Report, table},
 };
-use serde_json::Value;
 
 use crate::{
     Context,
@@ -22,12 +20,9 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
     if copies.is_empty() {
         context.say(&format!("there is no copy in {}", place.display()));
     }
-    let verified: Vec<_> =
-        stream::iter(&copies).map(Copy::verified).buffered(copies::READS_AT_ONCE).collect().await;
-    let all = copies.iter().zip(verified);
     let now = copies::now();
-    let row = |(copy, verified): (&Copy, _)| {
-        let (form, index, state) = match &copy.manifest {
+    let row = |copy: &Copy| {
+        let (form, index, state) = match copy.trusted() {
             Ok(manifest) => {
                 let index =
                     manifest.applied_index.map_or_else(|| "?".to_owned(), |it| it.to_string());
@@ -37,7 +32,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
                 };
                 (form(manifest), index, state)
             }
-            Err(doubt) => ("?".to_owned(), "?".to_owned(), doubt.reason.clone()),
+            Err(reason) => ("?".to_owned(), "?".to_owned(), reason),
         };
         let (time, size) = (copies::whole_seconds(copy.time()), friendly_bytes(copy.bytes));
         vec![
@@ -47,22 +42,25 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
             size,
             form,
             index,
-            ago(verified),
+            ago(copy.sound_at()),
             state,
         ]
     };
     let header = ["COPY", "TIME", "AGE", "SIZE", "FORM", "INDEX", "VERIFIED", "STATE"];
     context.print(&Report {
-        data: all.clone().map(|(copy, verified)| data(copy, verified)).collect(),
+        data: copies.iter().map(Copy::data).collect(),
         names: copies.iter().map(|copy| copy.path.clone()).collect(),
-        text: if copies.is_empty() { String::new() } else { table(&header, all.map(row)) },
+        text: if copies.is_empty() {
+            String::new()
+        } else {
+            table(&header, copies.iter().map(row))
+        },
     })
 }
 
 /// `backup show`.
 pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> {
     let copy = Copy::find(&copies::resolve(path).await?).await?;
-    let verified = copy.verified().await;
     let row = |name: &str, value: String| vec![name.to_owned(), value];
     let time = copies::whole_seconds(copy.time());
     let mut rows = vec![
@@ -70,7 +68,7 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
         row("time", format!("{time}, {} ago", copies::age(copy.time(), copies::now()))),
         row("size", friendly_bytes(copy.bytes)),
     ];
-    match &copy.manifest {
+    match copy.trusted() {
         Ok(manifest) => {
             let index =
                 manifest.applied_index.map_or_else(|| "not known".to_owned(), |it| it.to_string());
@@ -79,28 +77,20 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
                 row("applied index", index),
                 row("node", manifest.node.clone()),
                 row("SHA-256", manifest.sha256.clone()),
-                row("verified", ago(verified)),
+                row("verified", ago(copy.sound_at())),
                 row("made by", manifest.tool.clone()),
             ]);
             if !manifest.tables.is_empty() {
                 rows.push(row("only tables", manifest.tables.join(", ")));
             }
         }
-        Err(doubt) => {
-            rows.push(row("state", format!("{}; rqctl backup verify reads it", doubt.reason)));
-        }
+        Err(reason) => rows.push(row("state", format!("{reason}; rqctl backup verify reads it"))),
     }
     context.print(&Report {
-        data: data(&copy, verified),
+        data: copy.data(),
         names: vec![copy.path.clone()],
         text: table(&[], rows),
     })
-}
-
-fn data(copy: &Copy, verified: Option<Timestamp>) -> Value {
-    let mut data = copy.data();
-    data["verified_at"] = verified.map(copies::whole_seconds).into();
-    data
 }
 
 fn ago(time: Option<Timestamp>) -> String {

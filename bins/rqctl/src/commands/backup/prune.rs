@@ -66,14 +66,11 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     context.end_dry_run(context.common.dry_run && !old.is_empty())
 }
 
-/// Applies the rules to the copies of each set of tables. The newest copy with all tables always stays, and so does what has no manifest or is not as it says.
+/// Applies the rules to the copies of each set of tables. The newest copy with all tables always stays, and so does what has no manifest or is damaged.
 fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
     let mut judged: Vec<_> = copies
         .into_iter()
-        .map(|copy| {
-            let doubt = copy.manifest.as_ref().err();
-            Judged { reasons: doubt.iter().map(|doubt| doubt.reason.clone()).collect(), copy }
-        })
+        .map(|copy| Judged { reasons: copy.trusted().err().into_iter().collect(), copy })
         .collect();
     if let Some(newest) = judged.iter_mut().rfind(|judged| judged.copy.is_complete()) {
         newest.reasons.push("newest".to_owned());
@@ -86,7 +83,7 @@ fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
     // Group by set of tables, so that a partial backup never displaces a fuller one.
     let mut sets = BTreeMap::<Vec<String>, Vec<&mut Judged>>::new();
     for judged in judged.iter_mut().rev() {
-        if let Ok(manifest) = &judged.copy.manifest {
+        if let Ok(manifest) = judged.copy.trusted() {
             let mut tables = manifest.tables.clone();
             tables.sort();
             sets.entry(tables).or_default().push(judged);
@@ -153,7 +150,7 @@ mod tests {
         } else {
             Err(Doubt { reason: "no manifest".to_owned(), is_damaged: false })
         };
-        Copy { path: time.to_string(), bytes: 1, modified: time, manifest }
+        Copy { path: time.to_string(), bytes: 1, modified: time, manifest, verified: None }
     }
 
     fn reasons(copies: Vec<Copy>, rules: [Option<usize>; 3]) -> Vec<String> {
