@@ -1,7 +1,7 @@
 //! Reads the JSON files that configure backups and the restore of a new cluster.
 //!
 //! References to environment variables are replaced before the text is parsed, so put a secret that contains a `$` into
-//! a variable. Unknown keys are ignored.
+//! a variable. Unknown keys are ignored, with a warning.
 //!
 //! | key | for | meaning |
 //! |---|---|---|
@@ -20,7 +20,7 @@
 //!
 //! | `type` | `sub` |
 //! |---|---|
-//! | `s3` | `access_key_id`, `secret_access_key`, `region`, `bucket`, `path`, `endpoint`, `force_path_style` |
+//! | `s3` | `access_key_id`, `secret_access_key`, `region`, `bucket`, `path`, `endpoint`, `force_path_style`, `server_side_encryption`, `sse_kms_key_id` |
 //! | `gcs` | `bucket`, `name`, `credentials_path`, `endpoint` |
 //! | `azure` | `account`, `access_key`, `container`, `name`, `endpoint` |
 //! | `file` | `dir`, `name` |
@@ -32,7 +32,7 @@ use std::{fmt, time::Duration};
 
 use rq_text::{duration::GoDuration, expand};
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::error::Category;
+use serde_json::{Value, error::Category};
 
 use crate::{error::ConfigError, keep::Keep, store::Store};
 
@@ -44,6 +44,14 @@ const DOWNLOAD_TIMEOUT: GoDuration = GoDuration::from_seconds(30);
 
 /// How long a failing request of a backup is retried. Its signature is valid for some minutes.
 const BACKUP_PATIENCE: Duration = Duration::from_secs(180);
+
+/// The keys of both files.
+const KEYS: &str = "version type sub interval vacuum no_compress timestamp keep keep_daily keep_weekly verify timeout \
+                    continue_on_failure";
+
+/// The keys of `sub`, of all types.
+const SUB_KEYS: &str = "access_key_id secret_access_key region bucket path endpoint force_path_style server_side_encryption \
+                        sse_kms_key_id project_id name credentials_path account access_key container dir";
 
 /// How backups are made, and where they go.
 #[derive(Debug)]
@@ -156,6 +164,8 @@ pub(crate) struct S3 {
     pub(crate) path: String,
     pub(crate) endpoint: String,
     pub(crate) force_path_style: bool,
+    pub(crate) server_side_encryption: String,
+    pub(crate) sse_kms_key_id: String,
 }
 
 /// `sub` for Google Cloud Storage. (`project_id`, which other programs ask for, is not needed to store objects.)
@@ -253,8 +263,24 @@ impl RestoreConfig {
 impl Keys {
     fn read(text: &str) -> Result<Self, ConfigError> {
         let keys: Self = parse(text)?;
+        for key in unknown_keys(&parse(text)?) {
+            tracing::warn!(
+                component = "uploader",
+                "the key {key:?} is not known, and is ignored; see rqctl manual backups"
+            );
+        }
         if keys.version > NEWEST_VERSION { Err(ConfigError::Version) } else { Ok(keys) }
     }
+}
+
+/// Lists the keys that mean nothing here. Such a key may be a misspelt one that was to keep or protect backups.
+fn unknown_keys(file: &Value) -> Vec<&str> {
+    let objects = [(file, KEYS), (&file["sub"], SUB_KEYS)].into_iter();
+    let unknown = objects.flat_map(|(object, known)| {
+        let keys = object.as_object().into_iter().flat_map(|object| object.keys());
+        keys.filter(move |key| !known.split(' ').any(|known| known == *key))
+    });
+    unknown.map(String::as_str).collect()
 }
 
 fn object_store(kind: &str, text: &str, patience: Duration) -> Result<Store, ConfigError> {
@@ -276,4 +302,17 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, ConfigError> {
         line: error.line(),
         column: error.column(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn misspelt_keys_are_found() {
+        let file = serde_json::json!({
+            "vaccum": true, "timeout": 1, "continue_on_failure": true, "sub": { "sse_kms_key_id": "", "keep": 1 },
+        });
+        assert_eq!(unknown_keys(&file), ["vaccum", "keep"]);
+    }
 }

@@ -64,6 +64,14 @@ impl Objects {
         if !region.is_empty() {
             builder = builder.with_region(region);
         }
+        for (key, value) in [
+            ("server_side_encryption", config.server_side_encryption),
+            ("sse_kms_key_id", config.sse_kms_key_id),
+        ] {
+            if !value.is_empty() {
+                builder = builder.with_config(key.parse().map_err(ConfigError::Client)?, value);
+            }
+        }
         // A certificate for `*.host` is not one for a bucket with a point in its name.
         let mut in_host = !config.force_path_style && !bucket.contains('.');
         let mut destination = format!("s3://{bucket}/{path}");

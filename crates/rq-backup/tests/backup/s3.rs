@@ -200,3 +200,16 @@ async fn what_cannot_be_restored_leaves_no_file_and_shows_no_secret() {
     );
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
+
+#[tokio::test]
+async fn the_store_is_asked_to_encrypt() {
+    let server = Server::start().await;
+    let keys = r#""server_side_encryption": "aws:kms", "sse_kms_key_id": "mine", "region""#;
+    let node = Node::start(&config(&server, "").replace(r#""region""#, keys), &Data::at(12));
+    node.until(|counts| counts.num_uploads_ok > 0).await;
+    node.stop().await;
+    assert!(
+        server.has_seen("POST", r#"[Some("aws:kms"), Some("mine")]"#)
+            || server.has_seen("POST", r#"[Some("aws:kms"), Some(Sensitive)]"#)
+    );
+}

@@ -144,7 +144,9 @@ async fn answer(
     mut request: Request<Incoming>,
 ) -> Result<Response<Body>, HttpError> {
     let (method, target) = (request.method().to_string(), request.uri().to_string());
-    shared.seen.lock().unwrap().push(format!("{method} {target}"));
+    let encryption = ["", "-aws-kms-key-id"]
+        .map(|more| request.headers().get(format!("x-amz-server-side-encryption{more}")));
+    shared.seen.lock().unwrap().push(format!("{method} {target} {encryption:?}"));
     let fault = {
         let mut planned = shared.planned.lock().unwrap();
         let fits = |(of, part, _): &Planned| method == *of && target.contains(part);
