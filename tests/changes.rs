@@ -345,3 +345,15 @@ fn changes_may_go_to_standard_output() {
     let printed: Value = serde_json::from_str(&process.stdout()[0]).unwrap();
     assert_eq!(rows(&printed["payload"][0]), ["INSERT \"t\" null>1"]);
 }
+
+#[test]
+fn the_password_of_an_endpoint_stays_out_of_the_log() {
+    let url = format!("http://bob:pearl@{}/hook", rq_tests::free_addresses().0);
+    let mut node = Node::builder().flags(["-cdc-config", &url]).start();
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    let status = node.get("/status").text().to_owned();
+    assert_eq!(node.stop(), 0);
+    let log = node.log();
+    assert!(log.contains("-cdc-config http://[removed]@"), "{log}");
+    assert!(!log.contains("pearl") && !status.contains("pearl"), "{log}{status}");
+}

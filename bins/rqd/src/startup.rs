@@ -373,7 +373,7 @@ fn tell_start(invocation: &Invocation, config: &Config) {
         version::operating_system()
     );
     let words: Vec<_> = invocation.words.iter().map(|word| word.to_string_lossy()).collect();
-    tracing::info!("launch command: {}", words.join(" "));
+    tracing::info!("launch command: {}", rq_text::without_credentials(&words.join(" ")));
     for warning in &config.warnings {
         tracing::warn!("{warning}");
     }

@@ -1,11 +1,13 @@
 //! Text from outside, in bodies and files: UTF-8, with or without a byte-order mark at its beginning; and the
-//! durations and environment variables in it.
+//! durations, environment variables and credentials in it.
 
+mod credentials;
 pub mod duration;
 mod expand;
 
 use std::fmt;
 
+pub use credentials::{REMOVED, without_credentials};
 pub use expand::expand;
 
 /// Why bytes are no text. Displays as what is wrong, where, and what to do.

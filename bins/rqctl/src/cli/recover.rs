@@ -95,7 +95,8 @@ pub enum Tls {
 pub enum Diag {
     /// Collect what every member says of itself in one file, without data of users and without secrets
     ///
-    /// The file is JSON, compressed with gzip: zcat FILE | jq .index
+    /// A name that ends in .tar.zst, .tar.gz or .tar gives a tar file, with index.json and a file for each node. Any other
+    /// gives one document of JSON, compressed with gzip: zcat FILE | jq .index
     Bundle {
         /// Where it goes: a file, or - for standard output
         #[arg(value_hint = ValueHint::FilePath)]

@@ -1,12 +1,17 @@
 //! `diag bundle`: what every member says of itself, in one file that may be given away.
 
-use std::{io::Write as _, path::Path, time::Duration};
+use std::{
+    io::{self, Write as _},
+    path::Path,
+    time::Duration,
+};
 
 use flate2::{Compression, write::GzEncoder};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_client::{Client, Request};
 use rq_terminal::failure::{Exit, Failure};
+use rq_text::{REMOVED, without_credentials};
 use serde_json::{Map, Value, json};
 use tokio::time::timeout;
 
@@ -21,9 +26,6 @@ const PATHS: [&str; 5] = ["/status", "/nodes?nonvoters&ver=2", "/readyz", "/lead
 
 /// How long each answer may take.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
-
-/// The placeholder for a redacted secret.
-const REMOVED: &str = "[removed]";
 
 /// A value is redacted if its name contains one of these.
 const SECRETS: [&str; 6] = ["password", "passwd", "secret", "token", "credential", "access_key"];
@@ -44,7 +46,8 @@ pub(super) async fn bundle(context: &Context, path: &Path, force: bool) -> Resul
         let id = &member.node.id;
         for (path, answer) in PATHS.iter().zip(&answers) {
             if let Err(error) = answer {
-                missing.push(json!({ "node": id, "path": path, "error": clean_text(error) }));
+                missing
+                    .push(json!({ "node": id, "path": path, "error": without_credentials(error) }));
             }
         }
         let answers = PATHS
@@ -59,10 +62,11 @@ pub(super) async fn bundle(context: &Context, path: &Path, force: bool) -> Resul
         "members": clean(cluster.members.iter().map(|member| member.data(&cluster)).collect()),
         "missing": missing,
     });
-    let file = pack(&json!({ "index": index, "nodes": nodes }))?;
+    let name = path.display().to_string();
+    let file = pack(&name, &index, &nodes)
+        .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     target.write(&file).await?;
     target.finish().await?;
-    let name = path.display().to_string();
     let count = cluster.members.len();
     if let Some(first) = missing.first() {
         let message = format!(
@@ -112,7 +116,7 @@ async fn ask(client: &Client, path: &str) -> Result<Value, String> {
 /// Takes secrets out of a document.
 fn clean(value: Value) -> Value {
     match value {
-        Value::String(text) => clean_text(&text).into(),
+        Value::String(text) => without_credentials(&text).into(),
         Value::Array(entries) => entries.into_iter().map(clean).collect(),
         Value::Object(entries) => {
             let entry = |(name, value): (String, Value)| {
@@ -129,31 +133,30 @@ fn clean(value: Value) -> Value {
     }
 }
 
-/// Takes the credentials out of URLs.
-fn clean_text(text: &str) -> String {
-    let mut clean = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = rest.find("://") {
-        let (before, behind) = rest.split_at(at + 3);
-        clean.push_str(before);
-        let is_end = |c: char| c.is_whitespace() || "/?#\"'<>,".contains(c);
-        let end = behind.find(is_end).unwrap_or(behind.len());
-        rest = match behind[..end].rfind('@') {
-            Some(host) => {
-                clean.push_str(REMOVED);
-                &behind[host..]
-            }
-            None => behind,
-        };
+/// Packs the bundle as its name says: a tar file with a file for each node, or else one document with gzip.
+fn pack(name: &str, index: &Value, nodes: &Map<String, Value>) -> io::Result<Vec<u8>> {
+    let gzip = |content: &[u8]| {
+        let mut packed = GzEncoder::new(Vec::new(), Compression::default());
+        packed.write_all(content).and_then(|()| packed.finish())
+    };
+    let is_named = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+    if !is_named(&[".tar", ".tar.gz", ".tgz", ".tar.zst"]) {
+        return gzip(format!("{:#}", json!({ "index": index, "nodes": nodes })).as_bytes());
     }
-    clean.push_str(rest);
-    clean
-}
-
-fn pack(document: &Value) -> Result<Vec<u8>, Failure> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::default());
-    let written = write!(packed, "{document:#}").and_then(|()| packed.finish());
-    written.map_err(|error| Failure::new(Exit::Failed, error.to_string()))
+    let mut tar = tar::Builder::new(Vec::new());
+    let nodes = nodes.iter().map(|(id, node)| (format!("node-{}", id.replace('/', "%2F")), node));
+    for (name, content) in [("index".to_owned(), index)].into_iter().chain(nodes) {
+        let (mut header, text) = (tar::Header::new_gnu(), format!("{content:#}\n"));
+        header.set_size(text.len() as u64);
+        header.set_mode(0o600);
+        header.set_mtime(Timestamp::now().as_second().unsigned_abs());
+        tar.append_data(&mut header, format!("{name}.json"), text.as_bytes())?;
+    }
+    match tar.into_inner()? {
+        plain if is_named(&[".tar"]) => Ok(plain),
+        plain if is_named(&[".zst"]) => zstd::encode_all(plain.as_slice(), 0),
+        plain => gzip(&plain),
+    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,25 @@
+//! Takes secrets out of a text that others will read.
+
+/// What stands in the place of a secret.
+pub const REMOVED: &str = "[removed]";
+
+/// Takes user and password out of each URL.
+pub fn without_credentials(text: &str) -> String {
+    let mut clean = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(at) = rest.find("://") {
+        let (before, behind) = rest.split_at(at + 3);
+        clean.push_str(before);
+        let is_end = |c: char| c.is_whitespace() || "/?#\"'<>,".contains(c);
+        let end = behind.find(is_end).unwrap_or(behind.len());
+        rest = match behind[..end].rfind('@') {
+            Some(host) => {
+                clean.push_str(REMOVED);
+                &behind[host..]
+            }
+            None => behind,
+        };
+    }
+    clean.push_str(rest);
+    clean
+}
