@@ -194,6 +194,13 @@ impl Cluster {
         Votes { voters: self.votes(None).voters, reachable: self.votes(Some(name)).reachable }
     }
 
+    /// Counts the votes that commit a write now. A node that is not ready still stores entries.
+    pub(crate) fn votes_for_writes(&self) -> Votes {
+        let stores = |member: &&Member| member.state.as_ref().map_or(true, MemberStatus::stores);
+        let voters = self.members.iter().filter(|it| it.node.is_voter && it.is_reachable());
+        Votes { voters: self.votes(None).voters, reachable: voters.filter(stores).count() }
+    }
+
     /// Whether a voter answers and appears to work. Without a leader no node is ready, so readiness is ignored then.
     fn is_of_use(&self, member: &Member) -> bool {
         let is_fit = member

@@ -71,6 +71,7 @@ fn command(name: &str, replica: bool, cluster: &Cluster, status: &Value) -> Stri
     let there = cluster.members.iter().filter(|member| member.is_reachable());
     let join: Vec<_> = there.map(|member| member.node.address.as_str()).collect();
     let is = |path: &str, value: &Value| status.pointer(path) == Some(value);
+    let has = |path: &str| status.pointer(path).is_some();
     let on = json!("true");
     let mut words = vec!["rqd", "-node-id", name];
     words.extend(["-http-addr", "HOST:4001", "-raft-addr", "HOST:4002"]);
@@ -86,6 +87,11 @@ fn command(name: &str, replica: bool, cluster: &Cluster, status: &Value) -> Stri
         ),
         (is("/mux/secret", &json!(true)), &["-cluster-secret-file", "FILE"]),
         (is("/http/auth", &json!("enabled")), &["-auth", "FILE", "-join-as", "USER"]),
+        (is("/store/db_conf/fk_constraints", &json!(true)), &["-fk"]),
+        (has("/extensions/names/0"), &["-extensions-path", "PATH"]),
+        (has("/auto_backups") && !replica, &["-auto-backup", "FILE"]),
+        (has("/archive") && !replica, &["-archive", "URL"]),
+        (has("/cdc") && !replica, &["-cdc-config", "URL"]),
     ] {
         if is_set {
             words.extend(flags);
@@ -140,7 +146,10 @@ async fn stage(
     let params = Params { sync: true, ..Params::default() };
     if !member.client(client)?.ready(&params).await?.is_ready {
         let behind = cluster.lag(member).map(|lag| format!(", {lag} entries behind"));
-        let stage = format!("node {name} has joined and catches up");
+        let stage = match member.state.as_ref().ok().and_then(|state| state.troubles.first()) {
+            Some(trouble) => format!("node {name} has joined, but {trouble}"),
+            None => format!("node {name} has joined and catches up"),
+        };
         return Ok(Some((stage, behind.unwrap_or_default())));
     }
     if replica || member.node.is_voter {
@@ -190,5 +199,10 @@ mod tests {
             "{plain} -raft-non-voter -cluster-secret-file FILE -auth FILE -join-as USER DIRECTORY"
         );
         assert_eq!(command("n 4", true, &cluster, &status), expected);
+        let status = json!({
+            "extensions": { "names": ["vec"] }, "archive": {}, "store": { "db_conf": { "fk_constraints": true } },
+        });
+        let expected = format!("{plain} -fk -extensions-path PATH -archive URL DIRECTORY");
+        assert_eq!(command("n 4", false, &cluster, &status), expected);
     }
 }

@@ -139,11 +139,12 @@ fn age(at: Timestamp) -> String {
 
 /// The whole in one line.
 fn headline(cluster: &Cluster, problems: &[Problem]) -> String {
-    let votes = cluster.votes(None);
+    let votes = cluster.votes_for_writes();
     let Some(leader) = cluster.leader() else {
         return "No leader: writes are refused\n".to_owned();
     };
-    let bears = match votes.spare() {
+    // A node that is not ready cannot take over, so it is no reserve.
+    let bears = match votes.spare().map(|_| cluster.votes(None).spare().unwrap_or(0)) {
         None => format!("{} are needed for writes", votes.needed()),
         Some(0) if votes.voters == 1 => "a single node".to_owned(),
         Some(0) => "no further node may fail".to_owned(),

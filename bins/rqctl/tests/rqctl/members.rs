@@ -285,3 +285,42 @@ fn recovery_needs_a_program_that_reads_directories() {
         assert_eq!(ended.code, Some(2), "{ended:?}");
     }
 }
+
+#[test]
+fn a_voter_that_cannot_apply_still_stores_and_says_why() {
+    let stalled = r#"{"store":{"ready":false,"impairments":["it lacks an extension"]}}"#;
+    let server = Server::start(move |seen| match seen.line.split('?').next() {
+        Some("GET /status") => answer("200 OK", stalled),
+        Some("GET /readyz") => answer("503 Service Unavailable", "[+]store not ready"),
+        _ => Fake::new(1, &[]).play(seen),
+    });
+    let ended = run(&home(), &["status", "--host", &server.address]);
+    let headline =
+        "It works, but see below: 1 leads, 3 of 3 voters answer, no further node may fail";
+    assert!(ended.stdout.starts_with(headline), "{ended:?}");
+    let ended = run(&home(), &["node", "add", "3", "--within", "1s", "--host", &server.address]);
+    assert!(ended.stderr.contains("has joined, but it lacks an extension"), "{ended:?}");
+}
+
+#[test]
+fn a_bundle_is_a_tar_file_if_it_is_named_so() {
+    let (home, server) = (home(), Fake::new(1, &[2]).start());
+    for name in ["out.tar.zst", "out.tgz", "out.tar"] {
+        run(&home, &["diag", "bundle", name, "--host", &server.address]);
+        let file = fs::File::open(home.path().join(name)).unwrap();
+        let content: Box<dyn std::io::Read> = match name {
+            "out.tar.zst" => Box::new(zstd::Decoder::new(file).unwrap()),
+            "out.tgz" => Box::new(GzDecoder::new(file)),
+            _ => Box::new(file),
+        };
+        let mut files = Vec::new();
+        for entry in tar::Archive::new(content).entries().unwrap() {
+            let entry = entry.unwrap();
+            let name = entry.path().unwrap().display().to_string();
+            files.push((name, serde_json::from_reader::<_, Value>(entry).unwrap()));
+        }
+        let names: Vec<_> = files.iter().map(|(name, _)| name.as_str()).collect();
+        assert_eq!(names, ["index.json", "node-1.json", "node-2.json", "node-3.json"]);
+        assert_eq!(files[3].1["/status"]["store"]["raft"]["term"], 4);
+    }
+}
