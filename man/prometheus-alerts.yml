@@ -9,6 +9,13 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} leads, and writes are refused
           description: Most voters are silent, or cannot reach each other. rqctl status says who is missing, rqctl runbook lost-quorum what to do.
+      - alert: RqNodeDown
+        expr: up == 0 and on (job, instance) last_over_time(rq_ready[7d])
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: Start it again. If it is lost, rqctl runbook lost-node says what to do.
       - alert: RqNodeNotReady
         expr: rq_ready == 0
         for: 5m
