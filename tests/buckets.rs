@@ -89,7 +89,8 @@ fn a_copy_goes_to_a_bucket_and_comes_back() {
         (&["boot", "s3://backups/missing"][..], 9, "s3://backups/missing: there is no such object"),
         (&["restore", "run", "s3://backups/weekly"], 9, "bucket; the name of a folder ends in /"),
         (&["backup", "create", "s3://backups"], 2, "name"),
-        (&["backup", "list", "s3://nowhere/"], 9, "there is no such object or bucket"),
+        (&["backup", "list", "s3://nowhere/"], 9, "there is no such bucket"),
+        (&["backup", "create", "s3://backups/daily"], 2, "write s3://backups/daily/"),
     ] {
         let (code, said) = run(words);
         assert_eq!(code, expected, "{words:?}: {said}");

@@ -66,7 +66,7 @@ fn a_lost_quorum_is_recovered_from_the_best_directory() {
     assert_eq!(kept[0]["last_log_index"], found[3]["last_log_index"]);
     // One that is there is not overwritten.
     let (code, _, stderr) = rqctl(&nodes, &[&run[..], &["--confirm", "2"]].concat());
-    assert!(code != 0 && stderr.contains("--copy-to"), "{code}: {stderr}");
+    assert!(code == 11 && stderr.contains("prepared already"), "{code}: {stderr}");
     fs::remove_dir_all(copy).unwrap();
     nodes[1].restart_with(&flags("2", &[]));
     assert_eq!(nodes[1].value("SELECT sum(a) FROM t"), 15);

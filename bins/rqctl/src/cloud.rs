@@ -42,8 +42,12 @@ const REFUSED: [&str; 4] =
 pub(crate) fn failure(place: &impl fmt::Display, error: &Error) -> Failure {
     let (place, told) = (place.to_string(), error.to_string());
     let says = |codes: &[&str]| codes.iter().any(|code| told.contains(code));
-    if error.is_missing() || says(&MISSING) {
-        // Omit the store's message: it is a page of XML that adds nothing.
+    // Omit the store's message: it is a page of XML that adds nothing.
+    if says(&MISSING) {
+        let message = format!("{place}: there is no such bucket: make it, or correct its name");
+        return Failure::new(Exit::NotFound, message);
+    }
+    if error.is_missing() {
         let advice = if place.ends_with('/') { "" } else { "; the name of a folder ends in /" };
         let message = format!("{place}: there is no such object or bucket{advice}");
         return Failure::new(Exit::NotFound, message);

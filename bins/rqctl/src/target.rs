@@ -28,6 +28,11 @@ impl Target {
     /// It cannot, or something is there already.
     pub(crate) async fn open(path: &Path, force: bool) -> Result<Self, Failure> {
         if let Some(bucket) = cloud::bucket(path)? {
+            if is_cloud_folder(path).await {
+                let message =
+                    format!("{0} is a folder: write {0}/, or name a file in it", path.display());
+                return Err(Failure::new(Exit::Usage, message));
+            }
             if !force && bucket.exists().await.map_err(|error| cloud::failure(&bucket, &error))? {
                 return Err(exists(path));
             }
@@ -124,6 +129,13 @@ impl Target {
         let folder = std::fs::File::open(folder(&path)).and_then(|folder| folder.sync_all());
         folder.map_err(|error| unwritable(&path, &error))
     }
+}
+
+/// Whether there are objects below a name. Some stores hide them behind an object of that name.
+async fn is_cloud_folder(path: &Path) -> bool {
+    let Ok(Some(folder)) = cloud::folder(&path.join("")) else { return false };
+    // Keys that may only write are enough for a copy.
+    folder.list().await.is_ok_and(|objects| !objects.is_empty())
 }
 
 fn folder(path: &Path) -> &Path {

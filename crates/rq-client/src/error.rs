@@ -157,6 +157,11 @@ impl fmt::Display for Miss {
 
 fn unreachable(misses: &[Miss]) -> String {
     match misses {
+        [only] if only.reason.starts_with("Connection reset") => {
+            format!(
+                "cannot reach {only}; look whether this is the port of its HTTP API, and not that of Raft"
+            )
+        }
         [only] => format!("cannot reach {only}"),
         several => {
             let list: Vec<_> = several.iter().map(ToString::to_string).collect();

@@ -191,6 +191,8 @@ impl Response {
             if self.effect == Effect::Write {
                 return self.lost(message);
             }
+        } else if self.is_of_gateway() && !message.is_empty() {
+            message.push_str("; a proxy says so, not a node: look whether it reaches one");
         }
         if message.is_empty() {
             let code = self.named().and_then(|(code, _)| code);

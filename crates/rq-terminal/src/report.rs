@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use clap::ValueEnum;
-use comfy_table::{ContentArrangement, Table, presets};
-use console::Term;
+use comfy_table::{Cell, ColumnConstraint, ContentArrangement, Table, Width, presets};
+use console::{Term, measure_text_width};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -138,19 +138,36 @@ fn field<'a>(entry: &'a Value, path: &str) -> Result<Option<&'a Value>, String> 
     Ok(Some(value))
 }
 
-/// Lays out rows in columns, as wide as the terminal.
+/// Lays out rows in columns, as wide as the terminal. Words stay whole, so that names and addresses can be copied.
 pub fn table(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    table_within(Term::stdout().size_checked().map(|(_, width)| width), header, rows)
+}
+
+fn table_within(
+    width: Option<u16>,
+    header: &[&str],
+    rows: impl IntoIterator<Item = Vec<String>>,
+) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     if !header.is_empty() {
         table.set_header(header.iter().copied());
     }
-    if let Some((_, width)) = Term::stdout().size_checked() {
-        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
-    }
     for row in rows {
         // A cell is one line.
         table.add_row(row.iter().map(|cell| printable(cell).replace(['\n', '\t'], " ")));
+    }
+    if let Some(width) = width {
+        let least = |column| {
+            let cells = table.column_cells_with_header_iter(column).flatten().map(Cell::content);
+            let words = cells.filter_map(|cell| cell.split(' ').map(measure_text_width).max());
+            // With the space on each side.
+            let least = u16::try_from(words.max().unwrap_or(0) + 2).unwrap_or(u16::MAX);
+            ColumnConstraint::LowerBoundary(Width::Fixed(least.min(width)))
+        };
+        let constraints: Vec<_> = (0..table.column_iter().count()).map(least).collect();
+        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
+        table.set_constraints(constraints);
     }
     let lines = table.lines().map(|line| format!("{}\n", line.trim_end()));
     lines.collect()
@@ -243,6 +260,14 @@ mod tests {
         let one = Report { data: report.data[0].clone(), ..report.clone() };
         let one = one.only(&["up".to_owned()]).expect("a field that is there");
         assert_eq!((one.data, one.names), (json!({"up": true}), vec!["true".to_owned()]));
+    }
+
+    #[test]
+    fn a_narrow_table_breaks_between_words_alone() {
+        let row = ["http://127.0.0.1:4001", "one two three four five six"].map(str::to_owned);
+        let text = table_within(Some(34), &["ADDRESS", "STATE"], [row.to_vec()]);
+        assert!(text.contains(&row[0]) && text.contains("three"), "{text}");
+        assert!(text.lines().all(|line| line.len() <= 34), "{text}");
     }
 
     #[test]

@@ -244,6 +244,17 @@ fn go_on(
     }
     let own = Listed { raft_addr: address.unwrap_or(&own.raft_addr).to_owned(), ..own.clone() };
     let others: Vec<_> = held.members.iter().filter(|member| member.id != own.id).collect();
+    if let Some(copy) = copy.filter(|copy| copy.exists()) {
+        let state = if directory.path.join("raft/peers.json").exists() {
+            "the recovery is prepared already: start the node. To prepare it anew"
+        } else {
+            "an earlier recovery may have left it. To go on"
+        };
+        let copy = copy.display();
+        return Err(refuse(format!(
+            "{copy} exists; {state}, name another place with --copy-to, or say --no-copy"
+        )));
+    }
     let danger = Danger::Severe(own.id.clone());
     if !context.agree(&warning(held, &others), Some(&danger), &[])? {
         return Ok(());
