@@ -138,13 +138,26 @@ fn field<'a>(entry: &'a Value, path: &str) -> Result<Option<&'a Value>, String> 
     Ok(Some(value))
 }
 
+/// Cells up to this width stay on one line.
+const SHORT_CELL: usize = 20;
+
 /// Lays out rows in columns, as wide as the terminal. Words stay whole, so that names and addresses can be copied.
 pub fn table(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    table_within(Term::stdout().size_checked().map(|(_, width)| width), header, rows)
+    table_without(&[], header, rows)
+}
+
+/// As [`table`]; on a terminal that is too narrow, the `spare` columns are left out one after the other.
+pub fn table_without(
+    spare: &[&str],
+    header: &[&str],
+    rows: impl IntoIterator<Item = Vec<String>>,
+) -> String {
+    table_within(Term::stdout().size_checked().map(|(_, width)| width), spare, header, rows)
 }
 
 fn table_within(
     width: Option<u16>,
+    spare: &[&str],
     header: &[&str],
     rows: impl IntoIterator<Item = Vec<String>>,
 ) -> String {
@@ -158,19 +171,32 @@ fn table_within(
         table.add_row(row.iter().map(|cell| printable(cell).replace(['\n', '\t'], " ")));
     }
     if let Some(width) = width {
-        let least = |column| {
-            let cells = table.column_cells_with_header_iter(column).flatten().map(Cell::content);
-            let words = cells.filter_map(|cell| cell.split(' ').map(measure_text_width).max());
-            // With the space on each side.
-            let least = u16::try_from(words.max().unwrap_or(0) + 2).unwrap_or(u16::MAX);
-            ColumnConstraint::LowerBoundary(Width::Fixed(least.min(width)))
-        };
-        let constraints: Vec<_> = (0..table.column_iter().count()).map(least).collect();
+        let columns = 0..table.column_iter().count();
+        let mut least: Vec<_> =
+            columns.map(|column| Some(least_width(&table, column).min(width))).collect();
+        for column in spare.iter().filter_map(|name| header.iter().position(|it| it == name)) {
+            if least.iter().flatten().map(|least| u32::from(*least)).sum::<u32>() > width.into() {
+                least[column] = None;
+            }
+        }
+        let lower = |least| ColumnConstraint::LowerBoundary(Width::Fixed(least));
+        table.set_constraints(
+            least.into_iter().map(|it| it.map_or(ColumnConstraint::Hidden, lower)),
+        );
         table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
-        table.set_constraints(constraints);
     }
     let lines = table.lines().map(|line| format!("{}\n", line.trim_end()));
     lines.collect()
+}
+
+/// How narrow a column may become, with the space on each side.
+fn least_width(table: &Table, column: usize) -> u16 {
+    let of_cell = |cell: String| {
+        let word = cell.split(' ').map(measure_text_width).max().unwrap_or(0);
+        word.max(measure_text_width(&cell).min(SHORT_CELL))
+    };
+    let cells = table.column_cells_with_header_iter(column).flatten().map(Cell::content);
+    u16::try_from(cells.map(of_cell).max().unwrap_or(0) + 2).unwrap_or(u16::MAX)
 }
 
 /// Writes a value in blocks. Scalars are written as JSON, which YAML takes as they are.
@@ -263,11 +289,13 @@ mod tests {
     }
 
     #[test]
-    fn a_narrow_table_breaks_between_words_alone() {
-        let row = ["http://127.0.0.1:4001", "one two three four five six"].map(str::to_owned);
-        let text = table_within(Some(34), &["ADDRESS", "STATE"], [row.to_vec()]);
-        assert!(text.contains(&row[0]) && text.contains("three"), "{text}");
-        assert!(text.lines().all(|line| line.len() <= 34), "{text}");
+    fn a_narrow_table_loses_spare_columns_and_breaks_between_words() {
+        let row = ["http://127.0.0.1:4001", "1 GB", "1h", "one two three four five six seven"];
+        let header = ["ADDRESS", "FREE", "UP", "STATE"];
+        let text =
+            table_within(Some(51), &["UP", "FREE"], &header, [row.map(str::to_owned).to_vec()]);
+        assert!([row[0], "1 GB", "five"].iter().all(|it| text.contains(it)), "{text}");
+        assert!(!text.contains("UP") && text.lines().all(|line| line.len() <= 51), "{text}");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
-    report::{Report, table},
+    report::{Report, table_without},
     terminal::Danger,
 };
 use serde_json::json;
@@ -62,7 +62,7 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
         "MEMBERS",
     ];
     let rows = directories.iter().map(|directory| row(directory, is_best(directory)));
-    let mut text = table(&header, rows);
+    let mut text = table_without(&["CLUSTER", "APPLIED"], &header, rows);
     for directory in directories {
         let obstacle = match &directory.held {
             Ok(held) => held.obstacle(),

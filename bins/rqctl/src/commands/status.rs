@@ -7,7 +7,7 @@ use rq_api::status::{REMOVED, friendly_bytes};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
-    report::{Report, table},
+    report::{Report, table_without},
     terminal,
 };
 use serde_json::{Value, json};
@@ -88,7 +88,8 @@ fn report(cluster: &Cluster, problems: &[Problem]) -> Report {
     if last_backup(cluster).is_some() {
         header.push("BACKUP");
     }
-    text.push_str(&table(&header, cluster.members.iter().map(|member| row(cluster, member))));
+    let rows = cluster.members.iter().map(|member| row(cluster, member));
+    text.push_str(&table_without(&["APPLIED", "UP", "VERSION", "FREE"], &header, rows));
     let archive = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.archive.as_ref());
     text.extend(archive.map(archive_line));
     for Problem { what, advice } in problems {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
     failure::Failure,
-    report::{Report, table},
+    report::{Report, table, table_without},
 };
 
 use crate::{
@@ -53,7 +53,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
         text: if copies.is_empty() {
             String::new()
         } else {
-            table(&header, copies.iter().map(row))
+            table_without(&["INDEX", "FORM", "TIME"], &header, copies.iter().map(row))
         },
     })
 }

@@ -6,7 +6,7 @@ use rq_api::status::friendly_bytes;
 use rq_backup::Keep;
 use rq_terminal::{
     failure::Failure,
-    report::{Format, Report, table},
+    report::{Format, Report, table_without},
     terminal::{self, Danger},
 };
 use serde_json::json;
@@ -116,7 +116,7 @@ fn report(judged: &[Judged], is_done: bool) -> Report {
         text: if judged.is_empty() {
             String::new()
         } else {
-            table(&header, judged.iter().map(row))
+            table_without(&["TIME"], &header, judged.iter().map(row))
         },
     }
 }
