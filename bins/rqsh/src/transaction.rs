@@ -1,9 +1,16 @@
 //! Collects the statements between BEGIN and COMMIT and sends them as one atomic request. No lock is held meanwhile,
 //! and the loss of a leader or shell leaves nothing half done.
 
-use rq_api::{params::Params, paths, results::stream::ResultEnd};
+use rq_api::{
+    params::{Level, Params},
+    paths,
+    results::stream::ResultEnd,
+};
 use rq_client::{Effect, Statement};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::Danger,
+};
 
 use crate::{
     connection::Call,
@@ -54,8 +61,11 @@ impl Shell {
         {
             return Err(misplaced("VACUUM cannot be part of a transaction"));
         }
-        self.look_over(&statement)?;
         let reads = sql::way(&statement.sql) == Way::Reads;
+        if reads && self.is_in_doubt() {
+            return self.run_now(statement, Level::Linearizable);
+        }
+        self.look_over(&statement)?;
         let transaction = self.transaction.get_or_insert_default();
         transaction.statements.push(statement);
         let number = transaction.statements.len();
@@ -65,6 +75,11 @@ impl Shell {
             self.say(&format!("collected as number {number}{remark}"));
         }
         Ok(())
+    }
+
+    /// Whether the collected statements were sent, and may have been done.
+    fn is_in_doubt(&self) -> bool {
+        self.transaction.as_ref().is_some_and(|open| open.may_be_done)
     }
 
     /// Compiles a typed statement on the server to find mistakes before COMMIT. If earlier statements of the
@@ -95,6 +110,11 @@ impl Shell {
     /// # Errors
     /// The transaction failed, or its outcome is unknown.
     pub(crate) fn commit(&mut self) -> Result<(), Failure> {
+        if self.is_in_doubt() {
+            let change =
+                "These statements were sent before and may have been done; this does them again";
+            self.consent.ask(change, &Danger::Moderate)?;
+        }
         let mut transaction = self
             .transaction
             .take()
@@ -116,7 +136,7 @@ impl Shell {
             }
             if self.transaction.is_some() {
                 failure.message.push_str(if may_be_done {
-                    "\nThe statements are kept in case nothing was done. Look first: COMMIT would do them again, ROLLBACK forgets them here"
+                    "\nThe statements are kept in case nothing was done. Look first; a read runs at once now. COMMIT would do them again, ROLLBACK forgets them here"
                 } else {
                     "\nThe statements are kept: .tx lists and changes them, COMMIT sends them again, ROLLBACK forgets them"
                 });
