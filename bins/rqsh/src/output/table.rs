@@ -1,8 +1,8 @@
 //! The forms in which columns are as wide as their widest value.
 //!
 //! The first rows are held back until it is known how wide that is. Beyond [`HELD_ROWS_MAX`] and [`HELD_BYTES_MAX`] rows are
-//! written as they come, so that memory stays bounded; a wider value then sticks out of its column. On a terminal
-//! values are cut to fit, and what cannot fit at all is written with a line for each value.
+//! written as they come, so that memory stays bounded. A wider value then sticks out of its column, or on a terminal
+//! widens it. There texts are cut to fit, never numbers, and what cannot fit at all is written with a line for each value.
 
 use std::{
     borrow::Cow,
@@ -126,20 +126,14 @@ impl Table {
 
     /// Finds the widths, writes what was held back, and goes on without holding back.
     fn settle(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        let widest = |lines: Vec<String>| lines.iter().map(|line| width(line)).max().unwrap_or(0);
         let mut widths: Vec<_> =
-            self.columns.iter().map(|column| widest(self.clean(&column.name))).collect();
-        for row in &self.held {
-            for (cell, width) in row.iter().zip(&mut widths) {
-                *width = (*width).max(widest(self.lines(cell)));
-            }
-        }
-        let frame = self.frame();
-        let around = width(frame.left) + width(frame.right);
-        let between = width(frame.between) * self.columns.len().saturating_sub(1);
+            self.columns.iter().map(|column| widest(&self.clean(&column.name))).collect();
+        let mut least = vec![WIDTH_MIN; widths.len()];
         let held = std::mem::take(&mut self.held);
-        let fits =
-            self.room.is_none_or(|room| fit(&mut widths, room.saturating_sub(around + between)));
+        for row in &held {
+            measure(&self.cells(row), &mut widths, &mut least);
+        }
+        let fits = self.room_for_values().is_none_or(|room| fit(&mut widths, &least, room));
         if !fits {
             let look = Look { mode: Mode::Line, ..self.look.clone() };
             let mut vertical = Box::new(Text::new(look, self.columns.clone()));
@@ -156,18 +150,44 @@ impl Table {
             self.rule(out, 1, &widths)?;
         }
         for row in held {
-            self.write_row(out, &row, &widths)?;
+            self.write(out, &self.cells(&row), &widths)?;
         }
         self.state = LayoutPhase::Writing(widths);
         Ok(())
     }
 
-    fn write_row(&mut self, out: &mut dyn Write, row: &[Cell], widths: &[usize]) -> io::Result<()> {
-        let cells = row.iter().map(|cell| {
-            let is_number = matches!(cell, Cell::Integer(_) | Cell::Real(_));
-            (self.lines(cell), is_number)
-        });
-        self.write(out, &cells.collect::<Vec<_>>(), widths)
+    /// The columns of the terminal that the borders leave.
+    fn room_for_values(&self) -> Option<usize> {
+        let frame = self.frame();
+        let around = width(frame.left) + width(frame.right);
+        let between = width(frame.between) * self.columns.len().saturating_sub(1);
+        Some(self.room?.saturating_sub(around + between))
+    }
+
+    /// Gives the lines of each value of a row, and whether it is a number.
+    fn cells(&self, row: &[Cell]) -> Vec<(Vec<String>, bool)> {
+        let is_number = |cell: &Cell| matches!(cell, Cell::Integer(_) | Cell::Real(_));
+        row.iter().map(|cell| (self.lines(cell), is_number(cell))).collect()
+    }
+
+    /// Writes a row that was not measured. If the terminal has room for what it needs, the columns grow, below a new rule.
+    fn write_late(
+        &mut self,
+        out: &mut dyn Write,
+        row: &[Cell],
+        mut widths: Vec<usize>,
+    ) -> io::Result<()> {
+        let cells = self.cells(row);
+        if let Some(room) = self.room_for_values() {
+            let (mut wider, mut least) = (widths.clone(), widths.clone());
+            measure(&cells, &mut wider, &mut least);
+            if wider != widths && fit(&mut wider, &least, room) && wider != widths {
+                self.rule(out, 1, &wider)?;
+                self.state = LayoutPhase::Writing(wider.clone());
+                widths = wider;
+            }
+        }
+        self.write(out, &cells, &widths)
     }
 
     /// Writes the lines of a row. Numbers are right-aligned.
@@ -179,7 +199,8 @@ impl Table {
     ) -> io::Result<()> {
         let frame = self.frame();
         let mut fitted = Vec::with_capacity(cells.len());
-        for ((lines, _), &wanted) in cells.iter().zip(widths) {
+        for ((lines, is_number), &wanted) in cells.iter().zip(widths) {
+            let wanted = if *is_number { usize::MAX } else { wanted };
             fitted.push(lines.iter().flat_map(|line| self.fit(line, wanted)).collect::<Vec<_>>());
         }
         let height = fitted.iter().map(Vec::len).max().unwrap_or(1);
@@ -230,8 +251,7 @@ impl Layout for Table {
             return text.row(out, row);
         }
         if let LayoutPhase::Writing(widths) = &self.state {
-            let widths = widths.clone();
-            return self.write_row(out, &row, &widths);
+            return self.write_late(out, &row, widths.clone());
         }
         let bytes = |cell: &Cell| match cell {
             Cell::Text(text) => text.len(),
@@ -277,10 +297,28 @@ fn markdown(text: &str) -> String {
     escaped
 }
 
-/// Narrows the widest columns until all fit. Gives `false` if they would become too narrow.
-fn fit(widths: &mut [usize], room: usize) -> bool {
-    let sum = |limit: usize| widths.iter().map(|width| (*width).min(limit)).sum::<usize>();
-    let (mut low, mut high) = (WIDTH_MIN, widths.iter().copied().max().unwrap_or(0).max(WIDTH_MIN));
+fn widest(lines: &[String]) -> usize {
+    lines.iter().map(|line| width(line)).max().unwrap_or(0)
+}
+
+/// Raises the widths to those of a row, and the `least` widths to those of its numbers.
+fn measure(cells: &[(Vec<String>, bool)], widths: &mut [usize], least: &mut [usize]) {
+    for (((lines, is_number), width), least) in cells.iter().zip(widths).zip(least) {
+        let needed = widest(lines);
+        *width = needed.max(*width);
+        if *is_number {
+            *least = needed.max(*least);
+        }
+    }
+}
+
+/// Narrows the widest columns until all fit. Gives `false` if they would become narrower than `least`.
+fn fit(widths: &mut [usize], least: &[usize], room: usize) -> bool {
+    let narrowed = |width: usize, least: usize, limit: usize| width.min(limit.max(least));
+    let sum = |limit| -> usize {
+        widths.iter().zip(least).map(|(width, least)| narrowed(*width, *least, limit)).sum()
+    };
+    let (mut low, mut high) = (0, widths.iter().copied().max().unwrap_or(0));
     if sum(low) > room {
         return false;
     }
@@ -292,23 +330,27 @@ fn fit(widths: &mut [usize], room: usize) -> bool {
             high = middle - 1;
         }
     }
-    for width in widths {
-        *width = (*width).min(low);
+    for (width, least) in widths.iter_mut().zip(least) {
+        *width = narrowed(*width, *least, low);
     }
     true
 }
 
-/// Spreads a line over several.
+/// Spreads a line over several, between words where they fit.
 fn wrap(text: &str, room: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;
-    for part in text.graphemes(true) {
-        if used > 0 && used + width(part) > room {
-            lines.push(String::new());
-            used = 0;
+    for word in text.split_inclusive(' ') {
+        let parts: Vec<_> =
+            if width(word) <= room { vec![word] } else { word.graphemes(true).collect() };
+        for part in parts {
+            if used > 0 && used + width(part) > room {
+                lines.push(String::new());
+                used = 0;
+            }
+            used += width(part);
+            lines.last_mut().expect("there is one from the start").push_str(part);
         }
-        used += width(part);
-        lines.last_mut().expect("there is one from the start").push_str(part);
     }
     lines
 }
@@ -341,7 +383,7 @@ mod tests {
             ([0, 0, 0], 0, Some([0, 0, 0])),
         ] {
             let mut fitted = widths;
-            let fits = fit(&mut fitted, room);
+            let fits = fit(&mut fitted, &[WIDTH_MIN; 3], room);
             assert_eq!(fits.then_some(fitted), expected, "{widths:?} in {room}");
         }
     }
@@ -350,6 +392,29 @@ mod tests {
     fn what_is_wrapped_is_all_there() {
         assert_eq!(wrap("abcdef漢字x", 4), ["abcd", "ef漢", "字x"]);
         assert_eq!(wrap("漢字", 1), ["漢", "字"]);
+        assert_eq!(wrap("one two three", 9), ["one two ", "three"]);
+    }
+
+    fn shown(rows: impl Iterator<Item = (i64, String)>, room: usize) -> String {
+        let columns = ["n", "t"].map(|name| Column::new(name.to_owned(), "")).to_vec();
+        let (mut table, mut out) =
+            (Table::new(Look::new(Mode::Table), columns, Some(room)), Vec::new());
+        for (number, text) in rows {
+            table.row(&mut out, vec![Cell::Integer(number), Cell::Text(text)]).unwrap();
+        }
+        table.end(&mut out).unwrap();
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn numbers_stay_whole_and_late_rows_get_the_free_room() {
+        let text = shown([(123_456_789_012, "x".repeat(50))].into_iter(), 27);
+        assert!(text.contains("| 123456789012 | xxxxxxx… |"), "{text}");
+        let early = std::iter::repeat_n((1, "a".to_owned()), HELD_ROWS_MAX);
+        let late = [(1234, "wider".to_owned()), (1, "x".repeat(50)), (123_456, "a".to_owned())];
+        let text = shown(early.chain(late), 20);
+        let end = "+------+-------+\n| 1234 | wider |\n+------+-----------+\n|    1 | xxxxxxxx… |\n| 123456 | a         |\n";
+        assert!(text.contains(end), "{}", &text[text.len() - 200..]);
     }
 
     #[test]
