@@ -518,3 +518,27 @@ fn who_may_only_read_can_read() {
     assert_eq!((code, stdout.as_str()), (0, "n\n1\n"), "{stderr}");
     assert_eq!(rqsh(&nodes, &[&words[..], &["CREATE TABLE t (a)"]].concat(), "").0, 4);
 }
+
+#[test]
+fn a_mistake_is_marked_where_sqlite_stumbled() {
+    let nodes = [Node::start()];
+    nodes[0].execute(r#"["CREATE TABLE t (a, b)", "CREATE TABLE u (a)"]"#);
+    for (text, marked, advice) in [
+        ("SELECT a, b,, a, b FROM t", ", a, b FROM t", ""),
+        ("SELECT count(*), sum(a)) + (1) FROM t", ") + (1) FROM t", ""),
+        ("SELECT (SELECT 1 FROM u), FROM t", "FROM t", ""),
+        ("SELECT t.a, a FROM t JOIN u x", "a FROM t JOIN u x", "Did you mean t.a or x.a?"),
+    ] {
+        let (code, _, said) = rqsh(&nodes, &["-c", text], "");
+        let mark = format!("  {text}\n  {}^\n{advice}", " ".repeat(text.len() - marked.len()));
+        assert!(code == 3 && said.contains(&mark), "{said}");
+    }
+}
+
+#[test]
+fn watch_repeats_the_last_read_and_expanded_gives_the_form_back() {
+    let script =
+        ".mode quote\n\\x\n\\x\nSELECT 'x' AS a;\n\\watch 0 --count 1\n.watch 0 --count 1;\n";
+    let (code, printed, said) = rqsh(&[Node::start()], &[], script);
+    assert_eq!((code, printed.matches("'x'").count()), (0, 3), "{printed}{said}");
+}

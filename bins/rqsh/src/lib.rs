@@ -10,6 +10,7 @@ pub mod cli;
 mod access;
 mod connection;
 mod schema;
+mod scope;
 
 mod shell;
 
@@ -235,6 +236,7 @@ fn options(
         is_read_only: cli.read_only,
         explains: false,
         has_vi_keys: false,
+        unexpanded: None,
         pager: Some(pager).filter(|pager| is_interactive && !pager.is_empty()),
         prompt: prompt::USUAL.to_owned(),
     })

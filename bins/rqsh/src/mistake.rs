@@ -1,5 +1,7 @@
 //! Explains a statement's error: shows its position and suggests similar names.
 
+use std::ops::Range;
+
 use rq_api::error::Code;
 use rq_client::Error;
 use rq_sql::{
@@ -32,8 +34,12 @@ pub(crate) enum Missing {
     Function,
 }
 
+/// How SQLite begins to say that several tables have a column.
+const AMBIGUOUS: &str = "ambiguous column name: ";
+
 /// The text that precedes the unknown name in SQLite's messages.
-const UNKNOWN: [(&str, Missing); 5] = [
+const UNKNOWN: [(&str, Missing); 6] = [
+    (AMBIGUOUS, Missing::Column),
     ("no such table: ", Missing::Table),
     ("no such view: ", Missing::Table),
     ("no such column: ", Missing::Column),
@@ -41,22 +47,15 @@ const UNKNOWN: [(&str, Missing); 5] = [
     ("no such function: ", Missing::Function),
 ];
 
-/// Says what is missing, if it is something with a name.
-pub(crate) fn missing(message: &str) -> Option<Missing> {
-    unknown(message).map(|(_, missing)| missing)
-}
-
 /// Whether a statement is wrong in itself, whatever there is in the database.
 pub(crate) fn is_of_syntax(message: &str) -> bool {
     near(message).is_some() || message == "incomplete input"
 }
 
-/// Gives the message with the line it is about, a mark under the place, and what may have been meant.
-pub(crate) fn explain(text: &str, message: &str, names: &[String]) -> String {
+/// Gives the message with the line it is about, a mark under the place, and what may have been `meant`.
+pub(crate) fn explain(text: &str, message: &str, place: Option<usize>, meant: &[String]) -> String {
     let mut explained = message.to_owned();
-    let unknown = unknown(message).map(|(name, _)| name);
-    let named = unknown.or_else(|| near(message));
-    if let Some(place) = named.and_then(|named| place(text, named)) {
+    if let Some(place) = place {
         explained.push_str(&mark(text, place));
     }
     if let Some(command) = text.lines().skip(1).find(|line| is_command(line.trim())) {
@@ -66,11 +65,11 @@ pub(crate) fn explain(text: &str, message: &str, names: &[String]) -> String {
         explained.push_str("\nHere a statement ends with ; and \\x shows a value a line");
     } else if let Some(advice) = foreign(text) {
         explained.push_str(&format!("\nHere that is {advice}"));
-    } else if let Some(keyword) = near(message).and_then(|near| misspelt(text, near)) {
+    } else if let Some(keyword) = near(message).and_then(|near| misspelt(&text[..place?], near)) {
         explained.push_str(&format!("\nDid you mean {keyword}?"));
     }
-    if let Some(nearest) = unknown.and_then(|named| nearest(last_part(named), names)) {
-        explained.push_str(&format!("\nDid you mean {nearest}?"));
+    if !meant.is_empty() {
+        explained.push_str(&format!("\nDid you mean {}?", meant.join(" or ")));
     }
     explained
 }
@@ -111,7 +110,7 @@ pub(crate) fn nearest<'a, T: AsRef<str>>(wrong: &str, names: &'a [T]) -> Option<
 }
 
 /// The name that SQLite does not know, and what it was meant for.
-fn unknown(message: &str) -> Option<(&str, Missing)> {
+pub(crate) fn unknown(message: &str) -> Option<(&str, Missing)> {
     // SQLite's wording for an INSERT.
     if let Some((table, column)) = message.split_once(" has no column named ")
         && table.starts_with("table ")
@@ -128,9 +127,8 @@ fn near(message: &str) -> Option<&str> {
 }
 
 /// Finds the keyword that was meant where SQLite stumbled, or by the word before, which it may have taken for a name.
-fn misspelt(text: &str, near: &str) -> Option<&'static str> {
-    let place = place(text, near)?;
-    let before = tokens(&text[..place]).filter(Token::is_significant).last();
+fn misspelt(before: &str, near: &str) -> Option<&'static str> {
+    let before = tokens(before).filter(Token::is_significant).last();
     let words = [Some(near), before.map(|token| token.text)];
     let mut words = words.into_iter().flatten().filter(|word| !complete::is_keyword(word));
     words.find_map(|word| {
@@ -155,19 +153,39 @@ fn foreign(text: &str) -> Option<&'static str> {
     }
 }
 
-fn last_part(name: &str) -> &str {
+/// A name without its table or schema.
+pub(crate) fn last_part(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
-/// Finds the only token that a message can mean.
-fn place(text: &str, named: &str) -> Option<usize> {
-    let means = |token: &Token<'_>| {
-        token.text == named
-            || token.name().is_some_and(|name| name.eq_ignore_ascii_case(last_part(named)))
+/// Finds the tokens that a message can mean.
+pub(crate) fn places(text: &str, message: &str) -> Vec<Range<usize>> {
+    let all: Vec<_> = tokens(text).filter(Token::is_significant).collect();
+    let is = |at: Option<usize>, name: &str| {
+        let token = at.and_then(|at| all.get(at));
+        token.is_some_and(|it| {
+            it.text == name || it.name().is_some_and(|it| it.eq_ignore_ascii_case(name))
+        })
     };
-    let mut found = tokens(text).filter(Token::is_significant).filter(means);
-    let first = found.next()?;
-    found.next().is_none().then_some(first.start)
+    let means = |at: &usize| match (unknown(message), near(message)) {
+        // `a.b` is neither `b` nor `c.b`, and names no missing `a`.
+        (Some((named, _)), _) => {
+            let owner = named.rsplit('.').nth(1);
+            let is_owned = is(at.checked_sub(1), ".");
+            is(Some(*at), last_part(named))
+                && !is(Some(at + 1), ".")
+                && if is_owned {
+                    owner.is_some_and(|owner| is(at.checked_sub(2), owner))
+                } else {
+                    owner.is_none_or(|it| it == "main")
+                }
+        }
+        (None, near) => Some(all[*at].text) == near,
+    };
+    (0..all.len())
+        .filter(means)
+        .map(|at| all[at].start..all[at].start + all[at].text.len())
+        .collect()
 }
 
 /// Shows a line of a text and points at a place in it.
@@ -190,6 +208,12 @@ fn plain(c: char) -> char {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn explain(text: &str, message: &str, names: &[String]) -> String {
+        let meant = unknown(message).and_then(|(name, _)| nearest(last_part(name), names));
+        let place = places(text, message).first().map(|place| place.start);
+        super::explain(text, message, place, meant.map(str::to_owned).as_slice())
+    }
 
     #[test]
     fn the_place_is_marked_and_the_nearest_name_offered() {
@@ -235,8 +259,21 @@ mod tests {
                 "near \"csv\": syntax error",
                 "near \"csv\": syntax error\n  .mode csv\n        ^\nThe statement before .mode lacks its ;",
             ),
-            // Which of the two is meant nobody knows.
-            ("SELECT x, x", "no such column: x", "no such column: x"),
+            (
+                "SELECT t.x, x, x",
+                "no such column: x",
+                "no such column: x\n  SELECT t.x, x, x\n              ^",
+            ),
+            (
+                "SELECT x, t.x",
+                "no such column: t.x",
+                "no such column: t.x\n  SELECT x, t.x\n              ^",
+            ),
+            (
+                "SELECT t.a FROM t",
+                "no such table: t",
+                "no such table: t\n  SELECT t.a FROM t\n                  ^",
+            ),
             ("SELECT 1", "UNIQUE constraint failed: t.a", "UNIQUE constraint failed: t.a"),
         ] {
             assert_eq!(explain(text, message, &names), expected);

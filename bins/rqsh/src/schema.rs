@@ -13,9 +13,15 @@ use rq_api::{
     results::{Cell, StatementResult},
 };
 use rq_client::{Client, Error, Statement};
+use rq_sql::token::{Token, tokens};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::{input::complete, mistake::Missing, shell::Shell};
+use crate::{
+    input::complete,
+    mistake::{self, Missing},
+    scope,
+    shell::Shell,
+};
 
 /// How long a message waits for the names that would make it better.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -34,6 +40,21 @@ const TABLES: &str = "SELECT m.name, c.name FROM sqlite_schema m LEFT JOIN pragm
 const INDEXES: &str =
     "SELECT name FROM sqlite_schema WHERE type = 'index' AND sql IS NOT NULL ORDER BY name";
 
+/// The columns of foreign keys. One that names no column of its parent means the primary key.
+const KEYS: &str = "SELECT f.seq, m.name, f.\"table\", f.\"from\", \
+                    ifnull(f.\"to\", (SELECT name FROM pragma_table_info(f.\"table\") WHERE pk = f.seq + 1)) \
+                    FROM sqlite_schema m, pragma_foreign_key_list(m.name) f \
+                    WHERE m.type = 'table' AND m.sql LIKE '%references%' ORDER BY m.name, f.id, f.seq";
+
+/// A foreign key.
+#[derive(Clone, Debug)]
+pub(crate) struct Key {
+    pub(crate) child: String,
+    pub(crate) parent: String,
+    /// Each column of the child, with that of the parent.
+    pub(crate) columns: Vec<(String, String)>,
+}
+
 /// The cached schema, shared with the task that loads it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedSchema(Arc<Mutex<Schema>>);
@@ -45,10 +66,36 @@ pub(crate) struct Schema {
     pub(crate) tables: BTreeMap<String, Vec<String>>,
     /// Indexes.
     pub(crate) indexes: Vec<String>,
+    /// Foreign keys.
+    pub(crate) keys: Vec<Key>,
     /// SQLite's version number of this schema.
     pub(crate) version: Option<Cell>,
     /// When the version was last checked.
     pub(crate) looked_at: Option<Instant>,
+}
+
+impl Schema {
+    /// Gives the nearest name of a kind. For a column that tables of the statement have, gives each with its table.
+    fn meant(&self, text: &str, name: &str, kind: Missing) -> Vec<String> {
+        let names: Vec<&str> = match kind {
+            Missing::Table => self.tables.keys().map(String::as_str).collect(),
+            Missing::Index => self.indexes.iter().map(String::as_str).collect(),
+            Missing::Function => complete::functions().collect(),
+            Missing::Column => {
+                let statement: Vec<_> = tokens(text).filter(Token::is_significant).collect();
+                let named = scope::tables(self, &statement);
+                let columns =
+                    named.iter().flat_map(|table| table.columns.iter().map(move |it| (table, it)));
+                let same = columns.clone().filter(|(_, column)| column.eq_ignore_ascii_case(name));
+                let same: Vec<_> = same.map(|(table, column)| table.column(column)).collect();
+                if named.len() > 1 && !same.is_empty() {
+                    return same;
+                }
+                columns.map(|(_, column)| column.as_str()).collect()
+            }
+        };
+        mistake::nearest(name, &names).map(str::to_owned).into_iter().collect()
+    }
 }
 
 impl SharedSchema {
@@ -60,7 +107,8 @@ impl SharedSchema {
     /// Reloads the names.
     async fn refresh(&self, client: &Client, min_index: Option<u64>) -> Result<(), Error> {
         // The version is read first, so the next check detects a concurrent schema change.
-        let mut results = read(client, min_index, &[VERSION, TABLES, INDEXES]).await?.into_iter();
+        let mut results =
+            read(client, min_index, &[VERSION, TABLES, INDEXES, KEYS]).await?.into_iter();
         let version = first_cell(results.next());
         let mut tables = BTreeMap::<_, Vec<_>>::new();
         for row in results.next().unwrap_or_default() {
@@ -76,7 +124,24 @@ impl SharedSchema {
             _ => None,
         });
         let indexes = indexes.collect();
-        *self.get() = Schema { tables, indexes, version, looked_at: Some(Instant::now()) };
+        let mut keys = Vec::<Key>::new();
+        for row in results.next().unwrap_or_default() {
+            let [number, Cell::Text(child), Cell::Text(parent), Cell::Text(from), Cell::Text(to)] =
+                &row[..]
+            else {
+                continue;
+            };
+            let pair = (from.clone(), to.clone());
+            match keys.last_mut().filter(|_| *number != Cell::Integer(0)) {
+                Some(key) => key.columns.push(pair),
+                None => keys.push(Key {
+                    child: child.clone(),
+                    parent: parent.clone(),
+                    columns: vec![pair],
+                }),
+            }
+        }
+        *self.get() = Schema { tables, indexes, keys, version, looked_at: Some(Instant::now()) };
         Ok(())
     }
 
@@ -145,23 +210,15 @@ impl Shell {
         self.connection.spawn(async move { drop(schema.follow(&client, min_index).await) });
     }
 
-    /// Gives the names of a kind, read now if they are not known.
-    pub(crate) fn names(&mut self, kind: Missing) -> Vec<String> {
-        if kind == Missing::Function {
-            return complete::functions().map(str::to_owned).collect();
-        }
-        if self.schema.get().tables.is_empty() {
+    /// Gives what may have been meant by the name that a message complains of. Reads the names if they are not known.
+    pub(crate) fn meant(&self, text: &str, message: &str) -> Vec<String> {
+        let Some((named, kind)) = mistake::unknown(message) else { return Vec::new() };
+        if kind != Missing::Function && self.schema.get().tables.is_empty() {
             let refresh = self.schema.refresh(self.connection.client(), self.last_index);
             // A failure only means fewer suggestions.
             drop(self.connection.wait(in_time(refresh)));
         }
-        let schema = self.schema.get();
-        match kind {
-            Missing::Table => schema.tables.keys().cloned().collect(),
-            Missing::Column => schema.tables.values().flatten().cloned().collect(),
-            Missing::Index => schema.indexes.clone(),
-            Missing::Function => Vec::new(),
-        }
+        self.schema.get().meant(text, mistake::last_part(named), kind)
     }
 
     /// Returns SQLite's error for a read and the name of its code; `None` on success or timeout.
@@ -197,6 +254,27 @@ impl Shell {
                 Err(self.mistake(&text, &message, code.as_deref()))
             }
             Some(StatementResult::Done { .. }) | None => Ok(Vec::new()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_of_the_statement_s_own_tables_are_offered() {
+        let table =
+            |name: &str, columns: [&str; 2]| (name.to_owned(), columns.map(str::to_owned).to_vec());
+        let tables = [table("Album", ["Id", "Title"]), table("Track", ["Id", "Name"])].into();
+        let schema = Schema { tables, ..Schema::default() };
+        for (text, name, expected) in [
+            ("SELECT nam FROM track", "nam", "Name"),
+            ("SELECT nam FROM album", "nam", ""),
+            ("SELECT t.title FROM track t JOIN album AS a", "title", "a.Title"),
+            ("SELECT id FROM track t, album WHERE 1", "id", "t.Id album.Id"),
+        ] {
+            assert_eq!(schema.meant(text, name, Missing::Column).join(" "), expected, "{text}");
         }
     }
 }

@@ -143,6 +143,13 @@ impl Script {
         self.splitter.pending()
     }
 
+    /// Forgets the statement that is open, and gives it as it was typed, with its command.
+    pub(crate) fn take_back(&mut self) -> String {
+        let open = std::mem::replace(self, Self::new(self.is_by_line));
+        let text = if open.is_idle() { "" } else { open.open_text().trim_start() };
+        format!("{}{text}", open.command.as_ref().map_or("", |(command, _)| command))
+    }
+
     /// What the open statement waits for, in a word short enough for a prompt.
     pub(crate) fn waits_for(&self) -> &'static str {
         if self.open_text().len() > EXPLAINED_BYTES_MAX { ";" } else { self.missing() }
@@ -197,7 +204,9 @@ fn begin_of_sql(line: &str) -> Option<usize> {
             || word.starts_with(|c: char| c.is_ascii_digit() || c == '.')
     };
     let first = rest.split_whitespace().find(|word| !is_flag(word));
-    Some(first.map_or(line.len(), |first| first.as_ptr().addr() - line.as_ptr().addr()))
+    let begin = first.map(|first| first.as_ptr().addr() - line.as_ptr().addr());
+    // In psql `\watch` takes the statement before it.
+    begin.or(Some(line.len()).filter(|_| name != "\\watch" && !line.ends_with(';')))
 }
 
 /// Combines a command and its SQL argument into one item.

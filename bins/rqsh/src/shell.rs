@@ -48,6 +48,8 @@ pub(crate) struct Options {
     pub(crate) look: Look,
     /// Whether their form was chosen, and is not just what suits the stream.
     pub(crate) is_mode_chosen: bool,
+    /// The form before `.expanded`, and whether that was chosen.
+    pub(crate) unexpanded: Option<(crate::output::mode::Mode, bool)>,
     /// The read level.
     pub(crate) level: Level,
     /// How old a read at level none may be.

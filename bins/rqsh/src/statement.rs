@@ -1,6 +1,6 @@
 //! Runs one statement: chooses the endpoint, and prints the results and a summary.
 
-use std::{io::Write as _, time::Duration};
+use std::{io::Write as _, ops::Range, time::Duration};
 
 use rq_api::{
     error::{Code, Outcome},
@@ -38,6 +38,8 @@ pub(crate) struct Done {
     changes_rows: Vec<bool>,
     /// Whether something was left out to fit the terminal.
     is_cut: bool,
+    /// The rows of a result whose reader left before its end.
+    left_after: Option<u64>,
 }
 
 impl Shell {
@@ -179,13 +181,15 @@ impl Shell {
         };
         let before = settings.len();
         let (connection, look) = (&self.connection, self.look());
+        self.target.take_paged();
         let is_stopped = || connection.is_interrupted();
         let mut presenter = Presenter::new(&look, &mut self.target, &is_stopped);
         let statements = [settings.as_slice(), call.statements].concat();
         let answer =
             connection.run(&Call { statements: &statements, ..call.clone() }, &mut presenter);
-        let Presenter { mut ended, kept, is_cut, has_replacements, ambiguous, error, .. } =
+        let Presenter { mut ended, kept, is_cut, has_replacements, ambiguous, error, rows, .. } =
             presenter;
+        let paged = self.target.take_paged();
         if !kept.columns.is_empty() {
             self.kept = Some(kept);
         }
@@ -207,14 +211,20 @@ impl Shell {
                 "{column} has BLOBs and was not declared BLOB: in this format they look like texts (base64); csv tells them apart"
             ));
         }
-        let answer = answer.map_err(|mut failure| {
+        let mut answer = answer.map_err(|mut failure| {
             if self.is_interactive && failure.exit == Exit::NotReady {
-                failure.message.push_str(
-                    "\n.status shows what is missing; .at none SELECT … reads what this host has",
-                );
+                let how = if self.options.freshness.is_some() {
+                    ".level none, without --freshness,"
+                } else {
+                    ".at none SELECT …"
+                };
+                failure.message.push_str(&format!(
+                    "\n.status shows what is missing; {how} reads what this host has"
+                ));
             }
             failure
         })?;
+        answer.elapsed = answer.elapsed.saturating_sub(paged);
         self.last_index = answer.tail.raft_index.or(self.last_index);
         finished?;
         if let Some(error) = error.filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
@@ -227,7 +237,13 @@ impl Shell {
             return Err(Failure::new(Exit::Interrupted, "interrupted; there may be more rows"));
         }
         let changes_rows = call.statements.iter().map(|one| sql::changes_rows(&one.sql)).collect();
-        Ok(Done { answer, ended, changes_rows, is_cut })
+        Ok(Done {
+            answer,
+            ended,
+            changes_rows,
+            is_cut,
+            left_after: Some(rows).filter(|rows| *rows > 0),
+        })
     }
 
     /// The parameters of a request at a read level.
@@ -246,8 +262,8 @@ impl Shell {
 
     /// Turns what the server says of a statement into a message that shows the place and what to do.
     pub(crate) fn mistake(&mut self, text: &str, message: &str, code: Option<&str>) -> Failure {
-        let names = mistake::missing(message).map_or_else(Vec::new, |missing| self.names(missing));
-        let mut explained = mistake::explain(text, message, &names);
+        let names = self.meant(text, message);
+        let mut explained = mistake::explain(text, message, self.place(text, message), &names);
         let exit = match code.and_then(Code::from_name) {
             Some(Code::StaleRead | Code::LeaderNotFound | Code::DiskFull) => Exit::NotReady,
             Some(code) if code.outcome() == Outcome::Unknown && sql::way(text) == Way::Writes => {
@@ -258,6 +274,20 @@ impl Shell {
             _ => Exit::Sql,
         };
         mistake::with_page(Failure::new(exit, explained), code.and_then(Code::from_name))
+    }
+
+    /// Finds the place that a message is about. It names a token; if a text with a syntax error has that several times,
+    /// the server compiles beginnings of the text, for the shortest one that has the error.
+    fn place(&self, text: &str, message: &str) -> Option<usize> {
+        let places = mistake::places(text, message);
+        if places.len() < 2 || !mistake::is_of_syntax(message) {
+            return places.first().map(|place| place.start);
+        }
+        let has_error = |place: &Range<usize>| {
+            let begun = Statement::new(format!("EXPLAIN QUERY PLAN {}", &text[..place.end]));
+            sql::has_plan(text) && self.refusal(begun).is_some_and(|(said, _)| said == message)
+        };
+        places.get(places.partition_point(|place| !has_error(place))).map(|place| place.start)
     }
 
     /// Draws the plan of a statement.
@@ -304,9 +334,12 @@ impl Shell {
         let mut parts = Vec::new();
         parts.extend(affected.map(|count| format!("{} affected", counted(count, "row"))));
         parts.extend(rows.map(|count| counted(count, "row")));
-        if parts.is_empty() {
+        if parts.is_empty() && (answer.was_write || done.left_after.is_none()) {
             parts.push("done".to_owned());
         }
+        parts.extend(
+            done.left_after.map(|rows| format!("output stopped after {}", counted(rows, "row"))),
+        );
         parts.extend(
             done.ended.iter().filter_map(change).next_back().filter(|_| self.options.has_changes),
         );
@@ -322,7 +355,10 @@ impl Shell {
         }
         parts.extend(level.map(str::to_owned));
         if done.is_cut {
-            parts.push("cut to fit: .last shows all".to_owned());
+            let is_kept = self.kept.as_ref().is_some_and(|kept| !kept.is_cut_off);
+            let whole =
+                if is_kept { ".last shows all" } else { "a file gets all, with .once FILE" };
+            parts.push(format!("cut to fit: {whole}"));
         }
         self.say(&parts.join(", "));
     }

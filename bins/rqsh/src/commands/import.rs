@@ -7,6 +7,9 @@ use crate::shell::Shell;
 
 /// `.import`. As in the shell of SQLite, the kind of the file may be said by `--csv` and `--tsv`.
 pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
+    if arguments.words.iter().any(|word| word == "--help") {
+        return cluster::run(shell, &["load"], arguments);
+    }
     let (kinds, mut words): (Vec<_>, Vec<_>) = arguments
         .words
         .iter()

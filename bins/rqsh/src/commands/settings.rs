@@ -273,9 +273,11 @@ pub(super) fn expanded(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     let look = &mut shell.options.look;
     let is_wanted = arguments.switch()?.unwrap_or(look.mode != Mode::Line);
     if is_wanted != (look.mode == Mode::Line) {
-        look.mode =
-            if is_wanted { Mode::Line } else { output::usual_mode(shell.target.room().is_some()) };
-        shell.options.is_mode_chosen = is_wanted;
+        let now = is_wanted.then_some((look.mode, shell.options.is_mode_chosen));
+        let before = std::mem::replace(&mut shell.options.unexpanded, now);
+        let usual = (output::usual_mode(shell.target.room().is_some()), false);
+        (look.mode, shell.options.is_mode_chosen) =
+            if is_wanted { (Mode::Line, true) } else { before.unwrap_or(usual) };
     }
     shell.say(&format!("mode {}", shell.options.look.mode.name()));
     Ok(())

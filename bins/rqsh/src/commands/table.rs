@@ -112,7 +112,7 @@ commands! {
     "param" or "parameter" ("[set NAME VALUE | unset NAME | clear]") Takes::Words(&["set", "unset", "clear", "list"]), Run::Here(run::param), "Show and set the values of :name, @name, $name and ?1";
     "tx" ("[list | edit | drop NUMBER | save FILE]") Takes::Words(&["list", "edit", "drop", "save"]), Run::Here(run::tx), "Show and change what was collected since BEGIN";
     "edit" or "e" ("[FILE]") Takes::File, Run::Here(edit::edit), "Write statements in $VISUAL or $EDITOR, the last one to begin with, and run them";
-    "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] SQL") Takes::Sql, Run::Here(watch::watch), "Run a read again and again until Ctrl-C, a number of times, or until it gives no rows; --diff prints what came and went";
+    "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") Takes::Sql, Run::Here(watch::watch), "Run a read, or the last one, again and again until Ctrl-C, a number of times, or until it gives no rows; --diff prints what came and went";
     "query" ("[NAME | save NAME | drop NAME]") Takes::Query, Run::Here(queries::query), "Run a statement that is kept under a name, or keep the last one";
     "diff" ("[levels] SQL") Takes::Sql, Run::Here(compare::diff), "Run a read on every node, or at every level, and compare: finds nodes that are behind or differ";
     "mode" ("[MODE [TABLE]]") Takes::Mode, Run::Here(settings::mode), "Show or choose the form of results";
@@ -158,7 +158,7 @@ commands! {
     "expvar" ("[KEY]") Takes::Nothing, Run::Here(super::cluster::expvar), "Show the counters of a node";
     "extensions" ("") Takes::Nothing, Run::Here(super::cluster::extensions), "List the extensions of SQLite that are loaded";
     "sysdump" ("FILE") Takes::File, Run::Here(super::cluster::sysdump), "Write what all members say of themselves into a file";
-    "import" ("FILE TABLE [--dry-run] [--create] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or NDJSON file into a table; takes all that rqctl load does";
+    "import" ("FILE TABLE [--dry-run] [--create] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or NDJSON file into a table; .import --help lists all flags";
     "backup" ("FILE [--force] [--vacuum] [--compress] [--node NODE]") Takes::File, Run::Operator(&["backup", "create"]), "Copy the database into a SQLite file";
     "dump" ("[FILE [TABLE,TABLE]] [--force]") Takes::File, Run::Here(super::cluster::dump), "Print the database as SQL, or write it or some tables into a file";
     "restore" ("FILE") Takes::File, Run::Operator(&["restore", "run"]), "Replace the database by a backup";

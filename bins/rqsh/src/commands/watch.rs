@@ -34,6 +34,11 @@ struct Wanted {
 /// `.watch`.
 pub(super) fn watch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let (wanted, text) = read(arguments)?;
+    let last = shell.last_text.clone();
+    let text = if text.is_empty() { last.as_str() } else { text };
+    if text.is_empty() {
+        return Err(arguments.wrong("the statement is missing"));
+    }
     if sql::way(text) != Way::Reads {
         return Err(arguments.wrong("only reads are run again and again"));
     }
@@ -49,10 +54,11 @@ pub(super) fn watch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
 
 /// Parses the leading options, and returns them with the statement.
 fn read<'a>(arguments: &Arguments<'a>) -> Result<(Wanted, &'a str), Failure> {
-    let mut text = arguments.text("the statement")?;
+    let mut text = arguments.rest;
     let mut wanted =
         Wanted { interval: INTERVAL, count: u64::MAX, until_empty: false, shows_changes: false };
-    while let Some((first, rest)) = text.split_once(char::is_whitespace) {
+    loop {
+        let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let rest = rest.trim_start();
         if let Ok(seconds) = first.trim_end_matches('s').parse::<f64>() {
             let given = Duration::try_from_secs_f64(seconds);

@@ -11,8 +11,9 @@ use crate::{
         queries,
         table::{COMMANDS, LEVELS, Takes},
     },
-    output::{mode::Mode, value::quoted_name},
+    output::mode::Mode,
     schema::Schema,
+    scope::{self, name_text},
 };
 
 /// The maximum number of completions offered.
@@ -29,6 +30,9 @@ const KEYWORDS: &str = "ABORT ADD AFTER ALL ALTER ANALYZE AND AS ASC AUTOINCREME
 
 /// Words that statements begin with, those that are typed most first.
 const BEGINNINGS: &str = "SELECT INSERT UPDATE DELETE CREATE DROP ALTER BEGIN COMMIT ROLLBACK WITH VALUES REPLACE EXPLAIN PRAGMA ANALYZE REINDEX VACUUM";
+
+/// The types that all tables take.
+const TYPES: &str = "INTEGER TEXT REAL BLOB";
 
 /// Functions of SQLite.
 const FUNCTIONS: &str = "abs avg changes char coalesce concat concat_ws count cume_dist date datetime dense_rank exp first_value floor format \
@@ -197,16 +201,26 @@ fn candidates(
     word: &str,
 ) -> Vec<String> {
     let Some(last) = statement.last() else { return cased(BEGINNINGS, word).collect() };
+    let named = scope::tables(schema, whole);
     if last.text == "." {
-        let named = statement.iter().rev().nth(1).and_then(Token::name);
-        let table = named.and_then(|name| table_of(schema, whole, &name));
-        let columns = table.into_iter().flat_map(|table| &schema.tables[table]);
-        return columns.map(|column| name_text(column)).collect();
+        let name = statement.iter().rev().nth(1).map_or("", |token| token.text);
+        let called = named.iter().find(|table| table.called.eq_ignore_ascii_case(name));
+        let columns = called.map(|table| table.columns).or_else(|| {
+            let mut all = schema.tables.iter();
+            Some(all.find(|(table, _)| name_text(table).eq_ignore_ascii_case(name))?.1)
+        });
+        return columns.into_iter().flatten().map(|column| name_text(column)).collect();
     }
     let tables = schema.tables.keys().map(|table| name_text(table));
     let is_behind = |words: &[&str]| words.iter().any(|word| last.is_word(word));
     if is_behind(&["from", "join", "into", "update", "table", "view"]) {
-        return tables.collect();
+        let own = word
+            .get(..2)
+            .filter(|it| it.eq_ignore_ascii_case("sq"))
+            .map(|_| "sqlite_schema".to_owned());
+        let common =
+            whole.windows(3).filter(|three| three[1].is_word("as") && three[2].text == "(");
+        return common.map(|three| three[0].text.to_owned()).chain(tables).chain(own).collect();
     }
     if is_behind(&["index", "reindex", "indexed"]) {
         return schema.indexes.iter().map(|index| name_text(index)).collect();
@@ -214,19 +228,30 @@ fn candidates(
     if is_behind(&["pragma"]) {
         return PRAGMAS.split_ascii_whitespace().map(str::to_owned).collect();
     }
+    if is_behind(&["order", "group", "partition"]) {
+        return cased("BY", last.text).map(|by| by + " ").collect();
+    }
+    if is_behind(&["on"]) && word.is_empty() {
+        let joins = scope::joins(schema, &scope::tables(schema, statement));
+        if !joins.is_empty() {
+            return joins;
+        }
+    }
     // The columns of the tables that are named, and of all if none is.
-    let named =
-        whole.iter().filter_map(|token| schema.tables.get_key_value(token.name()?.as_ref()));
-    let named: Vec<_> = named.collect();
-    let sources = if named.is_empty() { schema.tables.iter().collect() } else { named };
-    let columns =
-        sources.into_iter().flat_map(|(_, columns)| columns).map(|column| name_text(column));
+    let mut sources: Vec<_> = named.iter().map(|table| table.columns).collect();
+    if sources.is_empty() {
+        sources.extend(schema.tables.values().map(Vec::as_slice));
+    }
+    let columns = sources.into_iter().flatten().map(|column| name_text(column));
     if word.is_empty() {
         return columns.collect();
     }
-    let keywords = cased(KEYWORDS, word);
+    let aliases =
+        statement.windows(2).filter(|two| two[0].is_word("as") && two[1].name().is_some());
+    let aliases = aliases.map(|two| two[1].text.to_owned()).filter(|alias| !is_keyword(alias));
+    let keywords = cased(KEYWORDS, word).chain(cased(TYPES, word));
     let functions = functions().map(|name| format!("{name}("));
-    columns.chain(tables).chain(keywords).chain(functions).collect()
+    columns.chain(aliases).chain(tables).chain(keywords).chain(functions).collect()
 }
 
 /// Returns keywords in the same case as the word typed so far.
@@ -235,29 +260,6 @@ fn cased(keywords: &'static str, word: &str) -> impl Iterator<Item = String> {
     keywords
         .split_ascii_whitespace()
         .map(move |keyword| if is_lower { keyword.to_lowercase() } else { keyword.to_owned() })
-}
-
-/// Finds the table that a name stands for: its own, or another one given to it in the statement.
-fn table_of<'a>(schema: &'a Schema, statement: &[Token<'_>], name: &str) -> Option<&'a String> {
-    let find = |name: &str| schema.tables.keys().find(|table| table.eq_ignore_ascii_case(name));
-    find(name).or_else(|| {
-        let places = statement.iter().enumerate();
-        let mut places = places.filter(|(_, token)| {
-            token.name().is_some_and(|found| found.eq_ignore_ascii_case(name))
-        });
-        places.find_map(|(index, _)| {
-            let before = statement[..index].iter().rev().find(|token| !token.is_word("as"))?;
-            find(before.name()?.as_ref())
-        })
-    })
-}
-
-/// Gives a name as SQL needs it.
-fn name_text(name: &str) -> String {
-    let is_plain = name.chars().all(|c| c.is_alphanumeric() || c == '_')
-        && !name.starts_with(|c: char| c.is_ascii_digit())
-        && !is_keyword(name);
-    if is_plain { name.to_owned() } else { quoted_name(name) }
 }
 
 /// How a proposal fits what was typed, the best first.
@@ -307,7 +309,13 @@ mod tests {
             ("my orders".to_owned(), columns(&["id", "order"])),
         ];
         let indexes = columns(&["users_name"]);
-        let schema = Schema { tables: tables.into(), indexes, ..Schema::default() };
+        let (child, parent) = ("my orders".to_owned(), "USERS".to_owned());
+        let keys = vec![crate::schema::Key {
+            child,
+            parent,
+            columns: vec![("order".to_owned(), "id".to_owned())],
+        }];
+        let schema = Schema { tables: tables.into(), indexes, keys, ..Schema::default() };
         // The cursor stands at the bar.
         let (line, after) = line.split_once('|').unwrap_or((line, ""));
         let typed = Typed { before, line, after };
@@ -366,6 +374,14 @@ mod tests {
             ("SELECT * FROM users AS u\n", "WHERE u.", 8, "id name"),
             ("SELECT * FROM \"my orders\" o\n", "WHERE o.o", 8, "\"order\""),
             ("", "SELECT users.n", 13, "name"),
+            ("", "select * from USERS where ", 26, "id name"),
+            ("", "insert into Users (", 19, "id name"),
+            ("SELECT * FROM users u JOIN \"my orders\" o\n", "ON ", 3, "o.\"order\" = u.id"),
+            ("WITH recent AS (SELECT 1)\n", "SELECT * FROM rec", 14, "recent"),
+            ("SELECT 1 AS amount\n", "ORDER BY amo", 9, "amount"),
+            ("", "select 1 order ", 15, "by "),
+            ("", "SELECT * FROM sq", 14, "sqlite_schema"),
+            ("", "create table t (a tex", 18, "text"),
             ("", "sel", 0, "select"),
             ("", "SELECT * FROM ORD", 14, "\"my orders\""),
             ("", "SELECT * FROM usr", 14, "users"),

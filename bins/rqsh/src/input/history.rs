@@ -108,11 +108,11 @@ pub(super) fn load(editor: &mut Lines, path: &Path) {
 
 /// Adds a statement at once, so that nothing is lost with the terminal. What is repeated gets a time of its own in the file.
 pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
-    if !is_kept(text) {
-        return;
+    // Also what stays out of the file: ↑ and Enter would run an earlier statement in its place.
+    if !text.starts_with(char::is_whitespace) {
+        drop(editor.add_history_entry(text));
     }
-    drop(editor.add_history_entry(text));
-    if let Some(path) = path {
+    if let Some(path) = path.filter(|_| is_kept(text)) {
         drop(append(path, Timestamp::now(), text));
     }
 }

@@ -3,22 +3,14 @@
 pub(crate) mod complete;
 mod highlight;
 pub(crate) mod history;
+mod keys;
 pub(crate) mod prompt;
 
-use std::{
-    borrow::Cow,
-    env,
-    path::PathBuf,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{borrow::Cow, env, path::PathBuf};
 
 use rq_terminal::failure::{Exit, Failure};
 use rustyline::{
-    Cmd, ConditionalEventHandler, Config, Context, Editor, Event, EventContext, EventHandler,
-    Helper, KeyEvent,
+    Config, Context, Editor, Helper,
     completion::{Completer, Pair},
     config::{CompletionType, Configurer as _, EditMode},
     error::ReadlineError,
@@ -28,7 +20,10 @@ use rustyline::{
     validate::Validator,
 };
 
-use self::complete::{Typed, complete};
+use self::{
+    complete::{Typed, complete},
+    keys::{Keys, Wish},
+};
 use crate::{
     commands::{self, edit::edited},
     schema::SharedSchema,
@@ -44,20 +39,22 @@ type Lines = Editor<Assistant, DefaultHistory>;
 /// # Errors
 /// The terminal is gone.
 pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
-    let is_editor_wanted = Arc::new(AtomicBool::new(false));
-    let mut editor = open(shell, &is_editor_wanted).map_err(gone)?;
+    let mut editor = open(shell).map_err(gone)?;
+    let keys = Keys::bind(&mut editor);
     let mut history = None;
     let mut script = Script::new(shell.is_rqlite);
     let mut typed = String::new();
-    // The initial text of the next line.
-    let mut begun = String::new();
+    // The initial text of the next line, before and behind the cursor.
+    let mut begun = (String::new(), String::new());
+    let mut was_warned = false;
     // How often Ctrl-C was pressed with nothing else between.
     let mut interrupts = 0;
     while shell.leaving.is_none() {
         keep_history(&mut editor, shell, &mut history)?;
         prepare(&mut editor, shell, &typed);
-        let initial = std::mem::take(&mut begun);
-        let line = match editor.readline_with_initial(&prompt(shell, &script), (&initial, "")) {
+        keys.set_continued(!script.is_idle());
+        let (left, right) = std::mem::take(&mut begun);
+        let line = match editor.readline_with_initial(&prompt(shell, &script), (&left, &right)) {
             Ok(line) => line,
             Err(ReadlineError::Interrupted) => {
                 interrupts += 1;
@@ -72,6 +69,12 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                 script = Script::new(shell.is_rqlite);
                 continue;
             }
+            Err(ReadlineError::Eof) if !was_warned && has_unsent(shell) => {
+                shell
+                    .say("statements are collected: COMMIT runs them, Ctrl-D again leaves without");
+                was_warned = true;
+                continue;
+            }
             Err(ReadlineError::Eof) => {
                 if !typed.is_empty() {
                     shell.say("the statement that was begun is forgotten");
@@ -80,10 +83,9 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             }
             Err(error) => return Err(gone(error)),
         };
-        interrupts = 0;
-        if is_editor_wanted.swap(false, Ordering::Relaxed) {
-            begun = in_editor(std::mem::take(&mut typed) + &line);
-            script = Script::new(shell.is_rqlite);
+        (interrupts, was_warned) = (0, false);
+        if let Some(wish) = keys.take_wish() {
+            begun = reopen(wish, &script.take_back(), &std::mem::take(&mut typed), &line);
             continue;
         }
         if let Some(command) = script.misplaced_command(&line) {
@@ -120,6 +122,23 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         report(&failure);
     }
     Ok(())
+}
+
+/// Whether leaving would lose collected statements.
+fn has_unsent(shell: &Shell) -> bool {
+    shell.transaction.as_ref().is_some_and(|open| !open.statements.is_empty() && !open.may_be_done)
+}
+
+/// Gives the text with which the prompt goes on, before and behind the cursor. `open` are the earlier lines of the statement.
+fn reopen(wish: Wish, open: &str, typed: &str, line: &str) -> (String, String) {
+    // A leading space keeps it out of the history.
+    let space = if typed.starts_with(' ') { " " } else { "" };
+    match wish {
+        Wish::Editor => (in_editor(format!("{space}{open}{line}")), String::new()),
+        Wish::LineAbove => {
+            (format!("{space}{}", open.strip_suffix('\n').unwrap_or(open)), format!("\n{line}"))
+        }
+    }
 }
 
 /// Runs what was entered; after `\G`, with a line for each value.
@@ -178,17 +197,7 @@ fn gone(error: ReadlineError) -> Failure {
     Failure::new(Exit::Failed, format!("the terminal: {error}"))
 }
 
-/// Ctrl-X Ctrl-E: ends the line, and notes that it is to go to an editor.
-struct EditorKeys(Arc<AtomicBool>);
-
-impl ConditionalEventHandler for EditorKeys {
-    fn handle(&self, _: &Event, _: u16, _: bool, _: &EventContext<'_>) -> Option<Cmd> {
-        self.0.store(true, Ordering::Relaxed);
-        Some(Cmd::AcceptLine)
-    }
-}
-
-fn open(shell: &Shell, is_editor_wanted: &Arc<AtomicBool>) -> rustyline::Result<Lines> {
+fn open(shell: &Shell) -> rustyline::Result<Lines> {
     let config = Config::builder()
         .completion_type(CompletionType::List)
         .completion_show_all_if_ambiguous(true)
@@ -196,9 +205,6 @@ fn open(shell: &Shell, is_editor_wanted: &Arc<AtomicBool>) -> rustyline::Result<
         .max_history_size(history::ENTRIES_MAX)?
         .build();
     let mut editor = Lines::with_config(config)?;
-    let keys = Event::KeySeq(vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')]);
-    let handler = Box::new(EditorKeys(Arc::clone(is_editor_wanted)));
-    editor.bind_sequence(keys, EventHandler::Conditional(handler));
     let has_colours = env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     if !has_colours {
         editor.set_color_mode(rustyline::ColorMode::Disabled);

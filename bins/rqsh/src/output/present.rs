@@ -49,7 +49,8 @@ pub(crate) struct Presenter<'a> {
     /// Whether the user has stopped the output.
     is_stopped: &'a dyn Fn() -> bool,
     current: Option<Box<dyn Layout>>,
-    rows: u64,
+    /// The rows of a result that has not ended.
+    pub(crate) rows: u64,
     /// How many bytes of texts and BLOBs are kept.
     kept_bytes: usize,
     /// The result of each statement.

@@ -5,6 +5,7 @@ use std::{
     io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write},
     path::Path,
     process::{Child, Command, Stdio},
+    time::{Duration, Instant},
 };
 
 use console::Term;
@@ -192,6 +193,14 @@ impl Target {
         }
     }
 
+    /// How long results have waited for the pager since the last call, and so for the person who reads them.
+    pub(crate) fn take_paged(&mut self) -> Duration {
+        match &mut self.lasting {
+            Place::Screen(screen) => std::mem::take(&mut screen.paged),
+            _ => Duration::ZERO,
+        }
+    }
+
     /// Whether the reader of standard output has closed it.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.is_abandoned
@@ -307,6 +316,8 @@ struct Screen {
     /// Output buffered while it still fits on the screen.
     held: String,
     running: Option<Child>,
+    /// How long writes to the pager have taken.
+    paged: Duration,
     /// The heading, if each result replaces the previous one on the screen.
     frame: Option<String>,
 }
@@ -316,7 +327,10 @@ impl Screen {
         let text = String::from_utf8_lossy(bytes);
         let text = printable(&text);
         if let Some(child) = &mut self.running {
-            return input(child).write_all(text.as_bytes());
+            let began = Instant::now();
+            let written = input(child).write_all(text.as_bytes());
+            self.paged += began.elapsed();
+            return written;
         }
         if self.frame.is_some() {
             self.held.push_str(&text);

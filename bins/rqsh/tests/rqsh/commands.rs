@@ -38,7 +38,7 @@ fn various(seen: &Seen) -> Vec<Step> {
         body if body.contains("FROM sqlite_schema") && !body.contains("schema_version") => {
             rows(r#"[""]"#, "[]")
         }
-        body if body.contains("null") => rows(r#"["n"]"#, "[[null]]"),
+        body if body.contains("SELECT null") => rows(r#"["n"]"#, "[[null]]"),
         body if body.contains("old") => {
             answer("200 OK", r#"{"results":[{"error":"stale read","code":"stale_read"}]}"#)
         }

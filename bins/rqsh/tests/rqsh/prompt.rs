@@ -249,6 +249,14 @@ fn a_transaction_that_may_be_done_is_not_called_undone() {
     terminal.expect("cannot be taken back");
     terminal.type_keys("\x03");
     terminal.expect("Look first");
+    terminal.expect("tx(1)> ");
+    terminal.type_keys("SELECT 1;\r");
+    terminal.expect("│ 1 │ x │");
+    terminal.expect("tx(1)> ");
+    terminal.type_keys("COMMIT;\r");
+    terminal.expect("does them again. Go on? [y/N] ");
+    terminal.type_keys("n\r");
+    terminal.expect("tx(1)> ");
     terminal.type_keys("ROLLBACK;\r");
     terminal.expect("may have been done");
 }
@@ -516,6 +524,55 @@ fn long_results_go_to_the_pager() {
     terminal.expect("there is no pager");
     terminal.type_keys(".exit\r");
     assert_eq!(terminal.end(), Some(0));
+}
+
+#[test]
+fn a_result_that_is_left_is_not_called_done() {
+    let rows = vec![format!("[\"{}\"]", "x".repeat(90)); 20_000].join(",");
+    let body = format!(r#"{{"results":[{{"columns":["n"],"types":["text"],"values":[{rows}]}}]}}"#);
+    let node = Server::start(move |seen| match seen.body.ends_with(b"long;\"]") {
+        true => answer("200 OK", &body),
+        false => talkative(seen),
+    });
+    let home = home();
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(".pager true\rSELECT long;\r");
+    terminal.expect("\noutput stopped after 10000 rows, ");
+}
+
+#[test]
+fn earlier_lines_of_a_statement_can_be_changed() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys("SELECT 0; SELECT 1\r");
+    terminal.expect(";> ");
+    terminal.type_keys("FROM t;\x1b[A");
+    terminal.expect("weak> SELECT 1");
+    // Alt-Enter adds a line.
+    terminal.type_keys(",\x1b\r2\r");
+    terminal.expect("1 row, ");
+    terminal.expect("weak> ");
+    // What stays out of the file is still the last statement.
+    terminal.type_keys("SELECT 'token';\r");
+    terminal.expect("1 row, ");
+    terminal.expect("weak> ");
+    terminal.type_keys("\x1b[A\r");
+    terminal.expect("1 row, ");
+    terminal.expect("weak> ");
+    terminal.type_keys("BEGIN; INSERT INTO t VALUES (1);\r");
+    terminal.expect("tx(1)> ");
+    terminal.type_keys("\x04");
+    terminal.expect("Ctrl-D again");
+    terminal.expect("tx(1)> ");
+    terminal.type_keys("\x04");
+    assert_eq!(terminal.end(), Some(0));
+    let sent = statements(&node);
+    assert_eq!(
+        sent[..4],
+        ["SELECT 0;", "SELECT 1,\n2\nFROM t;", "SELECT 'token';", "SELECT 'token';"]
+    );
 }
 
 #[test]

@@ -1,0 +1,76 @@
+//! The keys that the shell adds to those of the line editor.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rustyline::{
+    Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, KeyCode, KeyEvent,
+    Modifiers,
+};
+
+use super::Lines;
+
+/// Why a key other than Enter has ended the line.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Wish {
+    /// Ctrl-X Ctrl-E: the statement is to go to an editor.
+    Editor,
+    /// ↑: the earlier lines of the statement are to be changed. The line editor has one line of it at a time.
+    LineAbove,
+}
+
+/// What the prompt and the keys tell each other.
+#[derive(Clone, Default)]
+pub(super) struct Keys(Arc<Mutex<Shared>>);
+
+#[derive(Default)]
+struct Shared {
+    is_continued: bool,
+    wish: Option<Wish>,
+}
+
+const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
+const ALT_ENTER: KeyEvent = KeyEvent(KeyCode::Enter, Modifiers::ALT);
+
+impl Keys {
+    /// Adds them to an editor.
+    pub(super) fn bind(editor: &mut Lines) -> Self {
+        let keys = Self::default();
+        for sequence in [vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')], vec![UP], vec![ALT_ENTER]]
+        {
+            editor.bind_sequence(
+                Event::KeySeq(sequence),
+                EventHandler::Conditional(Box::new(keys.clone())),
+            );
+        }
+        keys
+    }
+
+    /// Says whether the next line continues a statement.
+    pub(super) fn set_continued(&self, is_continued: bool) {
+        self.shared().is_continued = is_continued;
+    }
+
+    /// Says why the last line has ended, unless by Enter.
+    pub(super) fn take_wish(&self) -> Option<Wish> {
+        self.shared().wish.take()
+    }
+
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ConditionalEventHandler for Keys {
+    fn handle(&self, event: &Event, _: u16, _: bool, context: &EventContext<'_>) -> Option<Cmd> {
+        let mut shared = self.shared();
+        let is_at_top = !context.line()[..context.pos()].contains('\n');
+        shared.wish = Some(match *event.get(0)? {
+            // With the keys of vi, this is Escape and then Enter.
+            ALT_ENTER => return (context.mode() == EditMode::Emacs).then_some(Cmd::Newline),
+            UP if shared.is_continued && is_at_top => Wish::LineAbove,
+            UP => return None,
+            _ => Wish::Editor,
+        });
+        Some(Cmd::AcceptLine)
+    }
+}
