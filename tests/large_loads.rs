@@ -50,11 +50,17 @@ fn post(address: &str, target: &str, body: &[u8]) -> std::io::Result<Response> {
     connection.request(&Request::post(target, body))
 }
 
-/// Whether a part of a load stands on a member's disk.
-fn is_arriving(cluster: &Cluster, member: usize) -> bool {
+/// The lengths of the files that are being loaded on a member's disk.
+fn arriving(cluster: &Cluster, member: usize) -> Vec<u64> {
     let files = fs::read_dir(cluster.directory(member).join("incoming"));
     let files = files.into_iter().flatten().flatten();
-    files.filter_map(|file| file.metadata().ok()).any(|file| file.len() > 0)
+    let files = files.filter(|file| !file.file_name().to_string_lossy().starts_with("unlogged"));
+    files.filter_map(|file| Some(file.metadata().ok()?.len())).collect()
+}
+
+/// Whether a part of a load stands there.
+fn is_arriving(cluster: &Cluster, member: usize) -> bool {
+    arriving(cluster, member).iter().any(|bytes| *bytes > 0)
 }
 
 #[test]
@@ -107,8 +113,7 @@ fn whoever_is_killed_meanwhile_a_load_is_whole_or_nothing() {
             cluster.launch_again(member);
         }
         cluster.wait_all_ready();
-        let rest = fs::read_dir(cluster.directory(victim).join("incoming")).unwrap().count();
-        assert_eq!(rest, 0, "a file is left over");
+        assert_eq!(arriving(&cluster, victim), [0; 0], "a file is left over");
     }
 }
 
@@ -139,9 +144,8 @@ fn a_load_whose_client_goes_leaves_nothing_behind() {
     client.send(&Request::post("/db/load", database(150))).unwrap();
     cluster.wait("nothing arrives", || is_arriving(&cluster, member).then_some(()));
     drop(client);
-    let incoming = |member| fs::read_dir(cluster.directory(member).join("incoming")).unwrap();
     cluster.wait("files are left over", || {
-        (0..3).all(|member| incoming(member).count() == 0).then_some(())
+        (0..3).all(|member| arriving(&cluster, member).is_empty()).then_some(())
     });
     // On a busy machine it may have been done before the node saw that the client had gone.
     let tables = cluster.node(member).rows("SELECT name FROM sqlite_schema");

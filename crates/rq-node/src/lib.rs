@@ -37,7 +37,7 @@
 //!
 //! | part | what it does | parts that it calls |
 //! |---|---|---|
-//! | [`cluster::Membership`] | founds and joins a cluster, keeps its members and their addresses | loads |
+//! | [`cluster::Membership`] | founds and joins a cluster, keeps its members and their addresses | |
 //! | [`upkeep::Upkeep`] | checkpoints the WAL, purges the log, watches the disk | loads, writes |
 //! | [`checks::Checks`] | compares the database with those of the voters, and repairs it | |
 //! | [`replacement::Loads`] | replaces the database on all nodes with one that a client sends | reads, writes |

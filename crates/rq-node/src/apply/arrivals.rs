@@ -17,6 +17,7 @@ use rq_sqlite::{LocalError, LocalKind};
 use rq_storage::{File, Files};
 use tokio::time::Instant;
 
+use super::unlogged::Unlogged;
 use crate::{
     command::{
         step::{Part, Step},
@@ -28,9 +29,6 @@ use crate::{
 /// A load is given up if no step of it arrives for this long.
 const ABANDONED_AFTER: Duration = Duration::from_secs(180);
 
-/// The name of an empty file which says that the log has a load without its pieces.
-const UNLOGGED: &str = "unlogged";
-
 /// The files.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -39,6 +37,8 @@ pub(crate) struct Arrivals {
     open: Mutex<BTreeMap<u64, Arrival>>,
     /// Complete and durable files that this node sends, by load.
     own: Mutex<BTreeMap<u64, PathBuf>>,
+    /// Whether the log has loads without their pieces.
+    pub(crate) unlogged: Unlogged,
 }
 
 #[derive(Clone, Debug)]
@@ -96,8 +96,9 @@ impl Arrivals {
                 );
             }
         }
+        let unlogged = Unlogged::open(Arc::clone(&files), directory)?;
         let (directory, open) = (directory.to_owned(), Mutex::new(open));
-        Ok(Self { files, directory, open, own: Mutex::default() })
+        Ok(Self { files, directory, open, own: Mutex::default(), unlogged })
     }
 
     /// Notes a complete, durable file that this node is about to send, so that it is not written again.
@@ -105,7 +106,7 @@ impl Arrivals {
         lock(&self.own).insert(load, path.to_owned());
     }
 
-    /// Takes a step that stands in the entry of this index.
+    /// Takes a step that stands in the entry of this index, or a piece that came beside the log.
     ///
     /// # Errors
     /// A failure of this node; it may be tried again.
@@ -193,25 +194,9 @@ impl Arrivals {
         Ok(())
     }
 
-    /// Whether this node has all of a load that has begun, without any piece.
-    pub(crate) fn is_whole(&self, load: u64) -> bool {
-        lock(&self.open).get(&load).is_some_and(|arrival| arrival.is_whole)
-    }
-
-    /// Notes durably that the log has a load without its pieces.
-    pub(crate) fn note_unlogged(&self) -> io::Result<()> {
-        if !self.has_unlogged()? {
-            self.files.create(&self.directory.join(UNLOGGED))?;
-        }
-        self.files.sync_directory(&self.directory)
-    }
-
-    pub(crate) fn has_unlogged(&self) -> io::Result<bool> {
-        self.files.exists(&self.directory.join(UNLOGGED))
-    }
-
-    pub(crate) fn forget_unlogged(&self) -> io::Result<()> {
-        remove(&*self.files, &self.directory.join(UNLOGGED))
+    /// Whether a load has begun and not ended.
+    pub(crate) fn is_open(&self, load: u64) -> bool {
+        lock(&self.open).contains_key(&load)
     }
 
     /// Forgets a file that has taken the place of the database.
@@ -244,7 +229,8 @@ impl Arrivals {
     }
 }
 
-fn remove(files: &dyn Files, path: &Path) -> io::Result<()> {
+/// Removes a file, if it is there.
+pub(super) fn remove(files: &dyn Files, path: &Path) -> io::Result<()> {
     match files.remove_gradually(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),

@@ -29,6 +29,7 @@ mod install;
 mod job;
 mod pause;
 mod stall;
+pub(crate) mod unlogged;
 mod worker;
 
 use std::{

@@ -96,7 +96,6 @@ impl Membership {
                 if let Some(known) = known {
                     self.replace(known, &members, deadline).await?;
                 }
-                self.loads.purge_unlogged().await?;
                 self.consensus.add(newcomer.raft_id, peer.clone(), deadline).await?;
                 self.metrics.joins.add(1);
                 tracing::info!(

@@ -29,7 +29,6 @@ use crate::{
     options::Options,
     progress::Progress,
     raft::{Peer, consensus::Consensus},
-    replacement::Loads,
     service::client::Client,
     threads::lock,
 };
@@ -42,14 +41,13 @@ pub(crate) struct Membership {
     pub(crate) candidates: candidates::Candidates,
     /// The credentials it joined with.
     pub(crate) join_credentials: Mutex<Option<Credentials>>,
-    /// Locked on the leader while a node joins or is removed. [`Loads`] shares the lock.
-    pub(crate) joins: Arc<tokio::sync::Mutex<()>>,
+    /// Locked on the leader while a node joins or is removed.
+    pub(crate) joins: tokio::sync::Mutex<()>,
     /// The term and start time of its leadership, while it leads.
     pub(crate) leadership: Mutex<Option<(u64, tokio::time::Instant)>>,
     /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
     pub(crate) retired: AtomicBool,
 
-    pub(crate) loads: Arc<Loads>,
     pub(crate) log: Log,
     pub(crate) consensus: Consensus,
     pub(crate) cluster: Arc<Cluster>,

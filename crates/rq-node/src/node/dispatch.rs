@@ -98,6 +98,8 @@ fn need(ask: &Ask) -> Option<Need> {
         Ask::Metadata | Ask::ReadIndex | Ask::Archived(_) => return None,
         // The database goes to the address of a member, as a snapshot would.
         Ask::Repair { .. } => return None,
+        // It names the random number of a load that was permitted, which only members know.
+        Ask::Direct { .. } => return None,
         Ask::Execute(_) => ("Execute", &[Permission::Execute]),
         Ask::Query(_) => ("query", &[Permission::Query]),
         Ask::Unified(_) => ("Request", &[Permission::Query, Permission::Execute]),
@@ -117,7 +119,7 @@ fn need(ask: &Ask) -> Option<Need> {
 /// Counts what is asked.
 fn count(metrics: &Metrics, ask: &Ask) {
     let counter = match ask {
-        Ask::Archived(_) | Ask::Changes(_) | Ask::Repair { .. } => return,
+        Ask::Archived(_) | Ask::Changes(_) | Ask::Repair { .. } | Ask::Direct { .. } => return,
         Ask::Metadata => &metrics.asked_metadata,
         Ask::Execute(_) => &metrics.asked_execute,
         Ask::Query(_) => &metrics.asked_query,
@@ -228,6 +230,12 @@ impl Node {
             }
             Ask::Replace { step, unless_changed } => {
                 inner.loads.step_here(step, unless_changed).await.map(Answer::Index)
+            }
+            Ask::Direct { to, .. } if to != inner.cluster.raft_id => {
+                Err(senseless("it is for another node"))
+            }
+            Ask::Direct { step, note, .. } => {
+                inner.loads.take_direct(step, note).await.map(|()| Answer::Done)
             }
             Ask::Archived(index) => Ok(Answer::Index(inner.archived.wait(index).await)),
             Ask::Changes(wanted) => {

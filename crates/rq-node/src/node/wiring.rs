@@ -61,7 +61,7 @@ impl Base {
         let loads = self.loads(&writes, &reads);
         let archived = Arc::default();
         Arc::new(Inner {
-            membership: self.membership(&loads),
+            membership: self.membership(),
             checks: self.checks(&archived),
             upkeep: self.upkeep(&writes, &loads),
             router,
@@ -139,7 +139,6 @@ impl Base {
 
     fn loads(&self, writes: &Arc<Writes>, reads: &Arc<Reads>) -> Arc<Loads> {
         Arc::new(Loads {
-            joins: Arc::default(),
             writes: Arc::clone(writes),
             reads: Arc::clone(reads),
             arrivals: Arc::clone(&self.engine.arrivals),
@@ -156,15 +155,14 @@ impl Base {
         })
     }
 
-    fn membership(&self, loads: &Arc<Loads>) -> Arc<Membership> {
+    fn membership(&self) -> Arc<Membership> {
         Arc::new(Membership {
             process: identity::random(&self.environment),
             candidates: Candidates::default(),
             join_credentials: Mutex::default(),
-            joins: Arc::clone(&loads.joins),
+            joins: tokio::sync::Mutex::default(),
             leadership: Mutex::default(),
             retired: AtomicBool::new(false),
-            loads: Arc::clone(loads),
             log: self.log.clone(),
             consensus: self.consensus.clone(),
             cluster: Arc::clone(&self.cluster),

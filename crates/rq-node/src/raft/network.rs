@@ -396,8 +396,15 @@ fn append(
     // Read before the request is sent: the member must still have what it had acknowledged by then.
     let held = connection.acknowledged(term).filter(|held| previous.is_some_and(|at| at <= *held));
     let (to, connector) = (connection.to, connection.connector.clone());
-    let answer = connection.call(lane, Request::Append(request), timeout);
+    let may_apply = request.entries.is_empty() || connector.arrivals.unlogged.permits(to);
+    let answer = may_apply.then(|| connection.call(lane, Request::Append(request), timeout));
     async move {
+        let Some(answer) = answer else {
+            let waits =
+                format!("{peer} lacks the pieces of a load, and gets the database after it");
+            connector.log_limit.tell("snapshot", &waits);
+            return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(waits))));
+        };
         let RaftResponse::Append(response) = answer.await? else { return Err(mismatch(&peer)) };
         let reached = match &response {
             AppendEntriesResponse::Success => last,

@@ -3,15 +3,14 @@
 //! # The walk of a file
 //! 1. The node that receives the file converts it to this program's settings (`rq_sqlite::adopt`). An SQL script is run on a
 //!    copy of the database, and the copy is then treated like a received file.
-//! 2. The file goes through the log in [`Step`]s: a beginning, pieces, the end. Each other node writes the pieces to a file
-//!    beside its database (`apply::arrivals`). A piece is durable before its entry counts as applied. Meanwhile the node that
-//!    received the file checks all of it.
+//! 2. The file is sent in [`Step`]s: a beginning, pieces, the end. Beginning and end go through the log. So do the pieces,
+//!    unless all members take them straight from this node (`direct`). Each other node writes them to a file beside its
+//!    database (`apply::arrivals`), durably. Meanwhile the node that received the file checks all of it.
 //! 3. If it is sound, the last step makes each node replace its database with that file, in the same way as with a snapshot
 //!    from another member (`apply`). Until then reads and writes go on as usual.
 //!
-//! So a load is replicated, replayed and purged like any other entry. It temporarily needs three times the file's size
-//! on disk, besides the database, because the log keeps the pieces until the end. A node without other members leaves
-//! the pieces out (`alone`).
+//! So a load is replicated, replayed and purged like any other entry. Besides the database it needs the file's size on
+//! disk, and twice that if the log keeps the pieces until the end.
 //!
 //! # Rules
 //! - Steps may be repeated, even to another leader: a piece has a fixed offset in the file, and a file ends only once.
@@ -22,7 +21,7 @@
 //! - An SQL script runs on a copy, and writes wait meanwhile (`write::holds`). If one is done all the same, as by a new leader,
 //!   the script is run again, up to [`SCRIPT_ATTEMPTS`] times.
 
-mod alone;
+mod direct;
 mod first;
 
 use std::{
@@ -43,6 +42,7 @@ use rq_sqlite::{AdoptError, OLDEST_RULES, Readers, ScriptError};
 use rq_storage::Log;
 use thiserror::Error;
 
+use self::direct::Direct;
 use crate::{
     CopyError, CopyForm, Error, Route,
     apply::arrivals::Arrivals,
@@ -100,7 +100,7 @@ pub struct LoadProgress {
 }
 
 impl LoadProgress {
-    /// The bytes that went through the log, and how many will; `None` before.
+    /// The bytes that were sent, and how many will; `None` before.
     pub fn bytes(&self) -> Option<(u64, u64)> {
         match self.total.load(Ordering::Relaxed) {
             0 => None,
@@ -191,11 +191,8 @@ impl Adopted {
     }
 }
 
-/// Sends databases through the log.
+/// Sends databases to all members.
 pub(crate) struct Loads {
-    /// While a load holds this lock, no node joins.
-    pub(crate) joins: Arc<tokio::sync::Mutex<()>>,
-
     pub(crate) writes: Arc<Writes>,
     pub(crate) reads: Arc<Reads>,
     pub(crate) arrivals: Arc<Arrivals>,
@@ -289,7 +286,7 @@ impl Loads {
         .await
     }
 
-    /// Sends a database through the log and has it take the place of the one there is, if it is sound.
+    /// Sends a database to all members and has it take the place of the one there is, if it is sound.
     async fn send(
         self: &Arc<Self>,
         adopted: &Adopted,
@@ -299,8 +296,7 @@ impl Loads {
     ) -> Result<u64, ReplacementError> {
         let path = adopted.file.path();
         let length = std::fs::metadata(path)?.len();
-        // A single piece is not worth the purge of the log.
-        let is_alone = adopted.is_kept && length > PIECE_BYTES as u64 && self.consensus.is_alone();
+        let is_alone = adopted.is_kept && self.consensus.is_alone();
         self.examine_members(if is_alone { 0 } else { length }).await?;
         let load = crate::identity::random(&self.environment);
         let mut unfinished =
@@ -308,25 +304,20 @@ impl Loads {
         if adopted.is_kept {
             self.arrivals.expect(load, path);
         }
-        self.step(Step::new(load, Part::Begin), None, route).await?;
-        let commit = |sum| Step::new(load, Part::Commit { length, sum: Some(sum) });
-        if is_alone && self.arrivals.is_whole(load) {
-            let file = self.environment.files.open(path)?;
-            let summing = blocking(move || Ok(sum::of_file(&*file)?));
-            let sum = self.check_during(summing, adopted, load, route).await?;
-            if let Some(done) = self.commit_alone(commit(sum), unless_changed, route).await? {
-                unfinished.route = None;
-                return Ok(done);
-            }
-        }
-        if is_alone {
-            self.examine_members(length).await?;
-        }
+        let begun = self.step(Step::new(load, Part::Begin), None, route).await?;
+        // A single piece is not worth a purge of the log.
+        let direct = if length > PIECE_BYTES as u64 {
+            Some(self.open_direct(load, begun).await)
+        } else {
+            None
+        };
         progress.sent.store(0, Ordering::Relaxed);
         progress.total.store(length, Ordering::Relaxed);
-        let sending = self.send_pieces(load, path, length, route, progress).err_into();
+        let sending = self.send_pieces(load, path, direct.as_ref(), route, progress).err_into();
         let sum = self.check_during(sending, adopted, load, route).await?;
-        let done = self.step(commit(sum), unless_changed, route).await?;
+        let done = self
+            .step(Step::new(load, Part::Commit { length, sum: Some(sum) }), unless_changed, route)
+            .await?;
         unfinished.route = None;
         Ok(done)
     }
@@ -360,7 +351,7 @@ impl Loads {
     /// Checks that all members have disk space for a file, and that no other program uses their databases. Otherwise a
     /// member could apply nothing from the load on, until somebody helps it.
     async fn examine_members(&self, length: u64) -> Result<(), ReplacementError> {
-        // Its pieces are in the log, and together beside the database.
+        // Its pieces may be in the log, and together beside the database.
         let needed = length.saturating_mul(2).saturating_add(self.options.limits.free_bytes_min);
         for member in self.consensus.members() {
             let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
@@ -385,17 +376,21 @@ impl Loads {
         &self,
         load: u64,
         path: &Path,
-        length: u64,
+        direct: Option<&Direct>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, Error> {
         let failed =
             |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
-        let offsets = (0..length).step_by(PIECE_BYTES);
+        let offsets = (0..std::fs::metadata(path).map_err(failed)?.len()).step_by(PIECE_BYTES);
         let pieces = stream::iter(offsets).map(|offset| async move {
             let bytes = piece(path.to_owned(), offset).await.map_err(failed)?;
             let (count, sum) = (bytes.len() as u64, sum::of_piece(offset, &bytes));
-            self.step(Step::new(load, Part::Bytes { offset, bytes }), None, route).await?;
+            let step = Step::new(load, Part::Bytes { offset, bytes });
+            match direct {
+                Some(direct) if self.send_direct(direct, &step).await => {}
+                _ => drop(self.step(step, None, route).await?),
+            }
             progress.sent.fetch_add(count, Ordering::Relaxed);
             Ok(sum)
         });

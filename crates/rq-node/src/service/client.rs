@@ -118,6 +118,7 @@ impl Ask {
             | Self::Join(_)
             | Self::Found { .. }
             | Self::Replace { .. }
+            | Self::Direct { .. }
             | Self::Remove(_)
             | Self::StepDown(_)
             | Self::SetVote { .. } => true,

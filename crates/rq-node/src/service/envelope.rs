@@ -15,11 +15,11 @@ use rq_sql::Statement;
 use super::{
     introduction::NewcomerMessage,
     message::{
-        Ask, FoundMessage, ReadMessage, RepairMessage, ReplaceMessage, Request, TargetMessage,
-        VoteMessage, WriteMessage,
+        Ask, DirectMessage, FoundMessage, ReadMessage, RepairMessage, ReplaceMessage, Request,
+        TargetMessage, VoteMessage, WriteMessage,
     },
 };
-use crate::{Read, Write, command::StatementMessage, protobuf::Fields};
+use crate::{Read, Write, apply::unlogged::Note, command::StatementMessage, protobuf::Fields};
 
 /// A request whose statements have not been looked at.
 #[derive(Debug)]
@@ -78,6 +78,11 @@ impl Sealed {
                 let ReplaceMessage { step, unless_changed } = open(bytes)?;
                 let step = step.ok_or("a step is missing")?.try_into()?;
                 Ask::Replace { step, unless_changed }
+            }
+            SealedAsk::Direct(bytes) => {
+                let DirectMessage { to, step, begun, holders } = open(bytes)?;
+                let step = step.ok_or("a step is missing")?.try_into()?;
+                Ask::Direct { to, step, note: Note { begun, holders } }
             }
             SealedAsk::Remove(name) => Ask::Remove(name),
             SealedAsk::StepDown(bytes) => {
@@ -183,7 +188,10 @@ struct SealedMessage {
     username: String,
     #[prost(string, tag = "3")]
     password: String,
-    #[prost(oneof = "SealedAsk", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19")]
+    #[prost(
+        oneof = "SealedAsk",
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20"
+    )]
     ask: Option<SealedAsk>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
@@ -221,6 +229,8 @@ enum SealedAsk {
     Repair(Bytes),
     #[prost(bytes = "bytes", tag = "19")]
     Changes(Bytes),
+    #[prost(bytes = "bytes", tag = "20")]
+    Direct(Bytes),
 }
 
 #[cfg(test)]

@@ -114,6 +114,11 @@ fn requests() -> Vec<Bytes> {
             step: Step::new(7, Part::Bytes { offset: 9, bytes: Bytes::from_static(b"piece") }),
             unless_changed: Some(3),
         },
+        Ask::Direct {
+            to: 2,
+            step: Step::new(7, Part::Begin),
+            note: crate::apply::unlogged::Note { begun: 5, holders: vec![1, 2] },
+        },
         Ask::StepDown(Some("n".to_owned())),
         Ask::StepDown(None),
         Ask::SetVote { name: "n".to_owned(), votes: true },

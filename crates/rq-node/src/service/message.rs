@@ -18,6 +18,7 @@ pub(crate) use super::introduction::{Metadata, Newcomer};
 use super::introduction::{MetadataMessage, NewcomerMessage};
 use crate::{
     Error, Level, Read, TimedOutcome, Write,
+    apply::unlogged::Note,
     changes::excerpt::{Excerpt, Wanted},
     command::{
         CellMessage, StatementMessage, ValueMessage,
@@ -72,6 +73,15 @@ pub(crate) enum Ask {
         step: Step,
         /// What the leader had written; anything more is a reason not to.
         unless_changed: Option<u64>,
+    },
+    /// Take a step of a database on its way, beside the log.
+    Direct {
+        /// The Raft id of the node that is asked: another may be at its address by now.
+        to: u64,
+        /// The step.
+        step: Step,
+        /// Which load it is, and who gets its pieces.
+        note: Note,
     },
     /// Up to which entry have you archived? Wait a moment for this one.
     Archived(u64),
@@ -154,6 +164,9 @@ impl Request {
             Ask::Replace { step, unless_changed } => {
                 AskMessage::Replace(ReplaceMessage { step: Some(step.into()), unless_changed })
             }
+            Ask::Direct { to, step, note: Note { begun, holders } } => {
+                AskMessage::Direct(DirectMessage { to, step: Some(step.into()), begun, holders })
+            }
             Ask::Archived(index) => AskMessage::Archived(index),
             Ask::Changes(wanted) => AskMessage::Changes(wanted),
             Ask::Repair { raft_id, index } => AskMessage::Repair(RepairMessage { raft_id, index }),
@@ -224,7 +237,10 @@ struct RequestMessage {
     username: String,
     #[prost(string, tag = "3")]
     password: String,
-    #[prost(oneof = "AskMessage", tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19")]
+    #[prost(
+        oneof = "AskMessage",
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20"
+    )]
     ask: Option<AskMessage>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
@@ -262,6 +278,20 @@ enum AskMessage {
     Repair(RepairMessage),
     #[prost(message, tag = "19")]
     Changes(Wanted),
+    #[prost(message, tag = "20")]
+    Direct(DirectMessage),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct DirectMessage {
+    #[prost(fixed64, tag = "1")]
+    pub(super) to: u64,
+    #[prost(message, optional, tag = "2")]
+    pub(super) step: Option<StepMessage>,
+    #[prost(uint64, tag = "3")]
+    pub(super) begun: u64,
+    #[prost(fixed64, repeated, tag = "4")]
+    pub(super) holders: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -23,6 +23,7 @@ use rq_storage::{Execution, Health, Log};
 
 use crate::{
     Error,
+    apply::unlogged::Note,
     engine::Engine,
     metrics::milliseconds,
     options::{Limits, Snapshots},
@@ -110,6 +111,8 @@ struct Task {
     next_warning_bytes: u64,
     /// The last entry of which was told that it takes long.
     slow_entry: u64,
+    /// What `Loads::purge_unlogged` remembers.
+    unlogged: Option<(Note, u64)>,
     /// What the threads would do, where there are none.
     inline: Option<(Checkpoints, Disk)>,
 }
@@ -124,6 +127,7 @@ impl Task {
             optimize: Interval::new(upkeep.options.auto_optimize_interval, now),
             next_warning_bytes: 0,
             slow_entry: 0,
+            unlogged: None,
             inline: (upkeep.execution == Execution::Inline)
                 .then(|| (Checkpoints::new(upkeep), Disk::new(upkeep))),
         }
@@ -142,6 +146,11 @@ impl Task {
             }
             upkeep.receiver.discard(ABANDONED_AFTER).await;
             upkeep.loads.abort_abandoned().await;
+            if let Err(error) = upkeep.loads.purge_unlogged(&mut self.unlogged).await {
+                let sentence =
+                    format!("a new member waits until the log is purged of a load: {error}");
+                upkeep.log_limit.warn("store", &sentence);
+            }
             self.warn_of_endless_log(&upkeep);
             self.warn_of_slow_entry(&upkeep.progress);
             if let Some(sentence) = upkeep.wal_holder() {

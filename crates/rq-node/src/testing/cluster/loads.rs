@@ -93,32 +93,79 @@ async fn a_long_text_is_loaded_beside_steady_writes_and_none_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_joins_a_single_node_gets_what_was_loaded_past_its_log() {
-    for is_purged in [true, false] {
+    for restarts in [false, true] {
         let (mut cluster, mut node) = single().await;
         let file = copy(&node).await;
-        let other =
-            async |node: &Node, part| node.inner().loads.step_here(Step::new(7, part), None).await;
-        if !is_purged {
-            // Another load keeps the log as a crash right after the swap would.
-            other(&node, Part::Begin).await.unwrap();
-        }
         let before = insert(&node, 1).await.unwrap().index;
         let index = load(&node, file).await;
         assert_eq!(index, before + 2, "a beginning and an end");
-        assert_eq!(node.status().raft.first_log_index > index, is_purged);
-        if !is_purged {
-            other(&node, Part::Abort).await.unwrap();
+        if restarts {
             drop(node);
             let stopped = cluster.stop("a").await;
             node = cluster.start_again(stopped).await;
             wait_ready(&node).await;
         }
         cluster.start("b", &join(&["a"])).await;
-        assert!(node.status().raft.first_log_index > index);
         cluster.wait_equal(&["a", "b"]).await;
+        assert!(node.status().raft.first_log_index > index);
         assert_eq!(count(&cluster.member("b").node, Level::None).await, Ok(0));
+        until("the note is gone", || !has_note(&node)).await;
         cluster.close().await;
     }
+}
+
+fn has_note(node: &Node) -> bool {
+    node.inner().engine.arrivals.unlogged.get().is_some()
+}
+
+/// Three nodes, and a file with one row fewer than they have, whose number is given too.
+async fn three() -> (Cluster, Replacement, i64) {
+    let cluster = Cluster::filled(&["a", "b", "c"]).await;
+    let node = &cluster.member("a").node;
+    // More pieces than are under way at once.
+    node.execute(write(&["CREATE TABLE pad AS SELECT zeroblob(20000000)"]), &route())
+        .await
+        .unwrap();
+    let (rows, file) = (count(node, Level::Linearizable).await.unwrap(), copy(node).await);
+    insert(node, -1).await.unwrap();
+    (cluster, file, rows)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whichever_holder_leads_a_new_member_gets_the_database_and_not_the_load() {
+    let (mut cluster, file, rows) = three().await;
+    let [a, b, c] = ["a", "b", "c"].map(|name| cluster.member(name).node.clone());
+    load(&b, file).await;
+    assert!([&a, &b, &c].into_iter().all(has_note));
+    a.inner().membership.step_down_here(Some("c")).await.unwrap();
+    cluster.start("d", &join(&["a", "b", "c"])).await;
+    cluster.wait_equal(&["a", "b", "c", "d"]).await;
+    assert_eq!(count(&cluster.member("d").node, Level::None).await, Ok(rows));
+    until("the notes are gone", || ![&a, &b, &c].into_iter().any(has_note)).await;
+    cluster.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_load_goes_on_through_the_log_when_a_holder_stops_and_another_node_joins() {
+    let (mut cluster, file, rows) = three().await;
+    let a = cluster.member("a").node.clone();
+    let progress = LoadProgress::default();
+    let route = route();
+    let mut loading = Box::pin(a.replace_database(file, &route, &progress));
+    // The load stands still after its first piece, because nobody polls it.
+    while progress.bytes().is_none_or(|(sent, _)| sent == 0) {
+        assert!(futures_util::FutureExt::now_or_never(&mut loading).is_none());
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    let stopped = cluster.stop("c").await;
+    cluster.start("d", &join(&["a"])).await;
+    loading.await.unwrap();
+    cluster.start_again(stopped).await;
+    cluster.wait_equal(&["a", "b", "c", "d"]).await;
+    for name in ["c", "d"] {
+        assert_eq!(count(&cluster.member(name).node, Level::None).await, Ok(rows), "{name}");
+    }
+    cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
