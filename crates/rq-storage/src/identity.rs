@@ -351,8 +351,11 @@ fn create_directory(files: &dyn Files, directory: &Path) -> Result<bool, Error> 
     if files.exists(directory).map_err(|error| Error::io("look for", directory, error))? {
         return Ok(false);
     }
-    files.create_directory(directory).map_err(|error| Error::io("create", directory, error))?;
-    Ok(true)
+    match files.create_directory(directory) {
+        // Nodes that start together may share a directory above their own.
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && directory.is_dir() => Ok(true),
+        created => created.map(|()| true).map_err(|error| Error::io("create", directory, error)),
+    }
 }
 
 /// The lock on a data directory. It does not use [`Files`]: a lock ends with its process, so there is nothing a

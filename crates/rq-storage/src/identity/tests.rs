@@ -276,3 +276,19 @@ fn the_first_start_survives_a_crash_at_any_operation() {
         assert!(stored, "seed {seed}: the last attempt was not disturbed");
     }
 }
+
+#[test]
+fn another_node_may_make_the_directory_above_at_the_same_moment() {
+    let root = tempfile::tempdir().unwrap();
+    let above = root.path().join("nodes");
+    let path = above.join("one");
+    let hook = Hook(move |operation: &crate::Operation<'_>| {
+        if operation.kind == OperationKind::CreateDirectory && operation.path == above {
+            fs::create_dir(&above).unwrap();
+        }
+        Verdict::Proceed
+    });
+    let files = Arc::new(FaultFiles::new(Arc::new(hook)));
+    DataDirectory::open(files, &path, None).unwrap().store_identity(identity(1)).unwrap();
+    assert_eq!(open(&path, None).unwrap().identity(), &Identity::Known(identity(1)));
+}
