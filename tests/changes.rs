@@ -348,7 +348,7 @@ fn changes_may_go_to_standard_output() {
 
 #[test]
 fn the_password_of_an_endpoint_stays_out_of_the_log() {
-    let url = format!("http://bob:pearl@{}/hook", rq_tests::free_addresses().0);
+    let url = format!("http://bob:a,b'pearl@{}/hook", rq_tests::free_addresses().0);
     let mut node = Node::builder().flags(["-cdc-config", &url]).start();
     node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
     let status = node.get("/status").text().to_owned();

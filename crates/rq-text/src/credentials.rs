@@ -10,7 +10,7 @@ pub fn without_credentials(text: &str) -> String {
     while let Some(at) = rest.find("://") {
         let (before, behind) = rest.split_at(at + 3);
         clean.push_str(before);
-        let is_end = |c: char| c.is_whitespace() || "/?#\"'<>,".contains(c);
+        let is_end = |c: char| c.is_whitespace() || "/?#\"<>".contains(c);
         let end = behind.find(is_end).unwrap_or(behind.len());
         rest = match behind[..end].rfind('@') {
             Some(host) => {
