@@ -353,7 +353,9 @@ fn create_directory(files: &dyn Files, directory: &Path) -> Result<bool, Error> 
     }
     match files.create_directory(directory) {
         // Nodes that start together may share a directory above their own.
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && directory.is_dir() => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && directory.is_dir() => {
+            Ok(true)
+        }
         created => created.map(|()| true).map_err(|error| Error::io("create", directory, error)),
     }
 }

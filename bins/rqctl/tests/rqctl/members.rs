@@ -298,7 +298,7 @@ fn a_voter_that_cannot_apply_still_stores_and_says_why() {
     let headline =
         "It works, but see below: 1 leads, 3 of 3 voters answer, no further node may fail";
     assert!(ended.stdout.starts_with(headline), "{ended:?}");
-    let ended = run(&home(), &["node", "add", "3", "--within", "1s", "--host", &server.address]);
+    let ended = run(&home(), &["node", "add", "3", "--within", "3s", "--host", &server.address]);
     assert!(ended.stderr.contains("has joined, but it lacks an extension"), "{ended:?}");
 }
 

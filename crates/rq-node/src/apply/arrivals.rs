@@ -35,6 +35,9 @@ pub(crate) struct Arrivals {
     files: Arc<dyn Files>,
     directory: PathBuf,
     open: Mutex<BTreeMap<u64, Arrival>>,
+    /// Locked for each step, so that no piece is written into a file that has become the database. `open` is not locked
+    /// while a piece is written, because async tasks look at it.
+    stepping: Mutex<()>,
     /// Complete and durable files that this node sends, by load.
     own: Mutex<BTreeMap<u64, PathBuf>>,
     /// Whether the log has loads without their pieces.
@@ -98,7 +101,14 @@ impl Arrivals {
         }
         let unlogged = Unlogged::open(Arc::clone(&files), directory)?;
         let (directory, open) = (directory.to_owned(), Mutex::new(open));
-        Ok(Self { files, directory, open, own: Mutex::default(), unlogged })
+        Ok(Self {
+            files,
+            directory,
+            open,
+            stepping: Mutex::default(),
+            own: Mutex::default(),
+            unlogged,
+        })
     }
 
     /// Notes a complete, durable file that this node is about to send, so that it is not written again.
@@ -111,6 +121,7 @@ impl Arrivals {
     /// # Errors
     /// A failure of this node; it may be tried again.
     pub(crate) fn take(&self, step: &Step, index: u64) -> Result<Taken, LocalError> {
+        let _stepping = lock(&self.stepping);
         let mut open = lock(&self.open);
         match &step.part {
             Part::Look => Ok(Taken::Done),
@@ -125,13 +136,17 @@ impl Arrivals {
             Part::Bytes { offset, bytes } => {
                 let Some(arrival) = open.get_mut(&step.load) else { return Ok(Taken::Unknown) };
                 arrival.touched = Instant::now();
-                let Some(file) = &arrival.file else { return Ok(Taken::Unknown) };
+                let Some(file) = arrival.file.clone() else { return Ok(Taken::Unknown) };
                 if arrival.is_whole || bytes.is_empty() {
                     return Ok(Taken::Done);
                 }
+                drop(open);
                 file.write_at(bytes, *offset).map_err(|error| fault(&error, false))?;
                 file.sync_data().map_err(|error| fault(&error, true))?;
-                arrival.sums.insert(*offset, sum::of_piece(*offset, bytes));
+                let sum = sum::of_piece(*offset, bytes);
+                if let Some(arrival) = lock(&self.open).get_mut(&step.load) {
+                    arrival.sums.insert(*offset, sum);
+                }
                 Ok(Taken::Done)
             }
             Part::Commit { length, sum } => {
@@ -192,6 +207,11 @@ impl Arrivals {
             self.files.sync_directory(directory).map_err(|error| fault(&error, true))?;
         }
         Ok(())
+    }
+
+    /// Whether this node has all of a load that has begun, without any piece.
+    pub(crate) fn is_whole(&self, load: u64) -> bool {
+        lock(&self.open).get(&load).is_some_and(|arrival| arrival.is_whole)
     }
 
     /// Whether a load has begun and not ended.

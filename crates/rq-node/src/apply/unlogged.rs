@@ -28,6 +28,8 @@ pub(crate) struct Unlogged {
     files: Arc<dyn Files>,
     directory: PathBuf,
     note: Mutex<Option<Note>>,
+    /// Members that are known to be past the load, although they are no holders.
+    past: Mutex<Vec<u64>>,
     /// Locked while the file changes, so that replication, which reads `note`, never waits for the disk.
     changing: Mutex<()>,
 }
@@ -53,6 +55,7 @@ impl Unlogged {
             files,
             directory: directory.to_owned(),
             note: Mutex::new(note),
+            past: Mutex::default(),
             changing: Mutex::default(),
         })
     }
@@ -63,6 +66,15 @@ impl Unlogged {
 
     /// Whether a member can apply all that this log holds.
     pub(crate) fn permits(&self, raft_id: u64) -> bool {
+        self.is_holder(raft_id) || lock(&self.past).contains(&raft_id)
+    }
+
+    /// Says which members are past the load.
+    pub(crate) fn set_past(&self, members: Vec<u64>) {
+        *lock(&self.past) = members;
+    }
+
+    fn is_holder(&self, raft_id: u64) -> bool {
         lock(&self.note).as_ref().is_none_or(|note| note.holders.contains(&raft_id))
     }
 
@@ -72,7 +84,7 @@ impl Unlogged {
     /// The disk fails, or one of the holders lacks the pieces of an earlier load.
     pub(crate) fn note(&self, mut note: Note) -> io::Result<()> {
         let _changing = lock(&self.changing);
-        if !note.holders.iter().all(|holder| self.permits(*holder)) {
+        if !note.holders.iter().all(|holder| self.is_holder(*holder)) {
             return Err(io::Error::other("a member lacks the pieces of an earlier load"));
         }
         note.begun = self.get().map_or(note.begun, |earlier| earlier.begun.max(note.begun));
@@ -88,12 +100,13 @@ impl Unlogged {
         self.files.sync_directory(&self.directory)
     }
 
-    /// Removes the note, unless it has changed. One that a crash brings back does no harm.
+    /// Removes the note, unless it has changed.
     pub(crate) fn forget(&self, note: &Note) -> io::Result<()> {
         let _changing = lock(&self.changing);
         if self.get().as_ref() == Some(note) {
             super::arrivals::remove(&*self.files, &self.directory.join(NAME))?;
             *lock(&self.note) = None;
+            self.files.sync_directory(&self.directory)?;
         }
         Ok(())
     }

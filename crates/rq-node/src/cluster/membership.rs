@@ -561,7 +561,8 @@ impl Membership {
         let silence_max = self.silence_max();
         for member in self.consensus.members() {
             let due = is_to_vote_now(&member, last, silence_max);
-            if !due {
+            // A member that lacks the pieces of a load is sent no entries, so it could not help to commit any.
+            if !due || !self.arrivals.unlogged.permits(member.raft_id) {
                 continue;
             }
             let deadline = Instant::now() + CHANGE_TIMEOUT;

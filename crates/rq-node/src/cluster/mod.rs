@@ -22,6 +22,7 @@ use rq_security::Credentials;
 use rq_storage::Log;
 
 use crate::{
+    apply::arrivals::Arrivals,
     environment::Environment,
     identity::Cluster,
     log_limit::LogLimit,
@@ -48,6 +49,7 @@ pub(crate) struct Membership {
     /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
     pub(crate) retired: AtomicBool,
 
+    pub(crate) arrivals: Arc<Arrivals>,
     pub(crate) log: Log,
     pub(crate) consensus: Consensus,
     pub(crate) cluster: Arc<Cluster>,

@@ -163,6 +163,7 @@ impl Base {
             joins: tokio::sync::Mutex::default(),
             leadership: Mutex::default(),
             retired: AtomicBool::new(false),
+            arrivals: Arc::clone(&self.engine.arrivals),
             log: self.log.clone(),
             consensus: self.consensus.clone(),
             cluster: Arc::clone(&self.cluster),

@@ -6,7 +6,8 @@
 //! - Before the first piece, every holder notes durably who the holders are (`apply::unlogged`).
 //! - A piece counts as sent once it is durable on every holder. If one fails or is slow, this piece and the rest go through
 //!   the log, so a load still needs only a quorum.
-//! - A node with a note sends no entries to a member that is no holder (`raft::network`), whenever it leads.
+//! - A node with a note sends no entries to a member that is no holder (`raft::network`), whenever it leads, and gives
+//!   it no vote. So a voter is a holder, or was sent the database after the load. It is never held back: the quorum may need it.
 //! - Once the load is over and there is such a member, each node purges its log of the load and forgets the note. That
 //!   member is then sent the database.
 
@@ -38,6 +39,13 @@ pub(super) struct Direct {
     holders: Vec<RaftMember>,
     begun: u64,
     has_failed: AtomicBool,
+}
+
+impl Direct {
+    /// Whether this node is the only holder.
+    pub(super) fn is_alone(&self) -> bool {
+        self.holders.len() == 1 && !self.has_failed.load(Ordering::Relaxed)
+    }
 }
 
 impl Loads {
@@ -89,10 +97,12 @@ impl Loads {
         let arrivals = Arc::clone(&self.arrivals);
         match step.part {
             Part::Begin if !arrivals.is_open(step.load) => Err(refused(&NO_SUCH_LOAD)),
-            Part::Begin if !self.has_only(&note.holders) => Err(refused(&"a member has joined")),
             Part::Begin => {
+                let holders = note.holders.clone();
                 blocking(move || arrivals.unlogged.note(note).map_err(|error| refused(&error)))
-                    .await
+                    .await?;
+                // Only now: whoever joins from here on is held back.
+                if self.has_only(&holders) { Ok(()) } else { Err(refused(&"a member has joined")) }
             }
             Part::Bytes { .. } => {
                 let take = move || match arrivals.take(&step, note.begun) {
@@ -118,17 +128,18 @@ impl Loads {
     /// It is to be tried again.
     pub(crate) async fn purge_unlogged(&self, seen: &mut Option<(Note, u64)>) -> Result<(), Error> {
         let Some(note) = self.arrivals.unlogged.get() else { return Ok(()) };
+        let voters = self.consensus.members().into_iter().filter(|member| member.voter);
+        self.arrivals.unlogged.set_past(voters.map(|member| member.raft_id).collect());
         let open = self.arrivals.needed_from();
         // A repaired database is ahead of entries that the applier still reads from the log.
         if open.is_some_and(|before| before < note.begun) || self.progress.is_outvoted() {
             return Ok(());
         }
-        let log = self.log.state();
-        let last = log.last.map_or(0, |last| last.index);
-        let end =
-            seen.take().filter(|(seen, _)| *seen == note).map_or(last, |(_, end)| end.min(last));
+        // A load counts as applied before it ceases to be open.
+        let earlier = seen.take().filter(|(seen, _)| *seen == note);
+        let end = earlier.map_or(self.progress.applied().index, |(_, end)| end);
         *seen = Some((note.clone(), end));
-        let Some(purged) = log.purged.filter(|purged| purged.index >= end) else {
+        let Some(purged) = self.log.state().purged.filter(|purged| purged.index >= end) else {
             // Another load may have begun before that end, and keeps its entries.
             if !self.has_only(&note.holders) && open.is_none_or(|before| before >= end) {
                 self.consensus.snapshot(end).await?;

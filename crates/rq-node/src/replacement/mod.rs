@@ -382,6 +382,11 @@ impl Loads {
     ) -> Result<u64, Error> {
         let failed =
             |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
+        if direct.is_some_and(Direct::is_alone) && self.arrivals.is_whole(load) {
+            let file = self.environment.files.open(path).map_err(failed)?;
+            let summed = tokio::task::spawn_blocking(move || sum::of_file(&*file)).await;
+            return summed.map_err(|_| Error::ShuttingDown)?.map_err(failed);
+        }
         let offsets = (0..std::fs::metadata(path).map_err(failed)?.len()).step_by(PIECE_BYTES);
         let pieces = stream::iter(offsets).map(|offset| async move {
             let bytes = piece(path.to_owned(), offset).await.map_err(failed)?;

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     CopyForm, LoadProgress, Node, Replacement,
+    apply::unlogged::Note,
     command::step::{Part, Step},
 };
 
@@ -128,6 +129,7 @@ async fn three() -> (Cluster, Replacement, i64) {
         .unwrap();
     let (rows, file) = (count(node, Level::Linearizable).await.unwrap(), copy(node).await);
     insert(node, -1).await.unwrap();
+    cluster.wait_equal(&["a", "b", "c"]).await;
     (cluster, file, rows)
 }
 
@@ -136,7 +138,7 @@ async fn whichever_holder_leads_a_new_member_gets_the_database_and_not_the_load(
     let (mut cluster, file, rows) = three().await;
     let [a, b, c] = ["a", "b", "c"].map(|name| cluster.member(name).node.clone());
     load(&b, file).await;
-    assert!([&a, &b, &c].into_iter().all(has_note));
+    until("all have a note", || [&a, &b, &c].into_iter().all(has_note)).await;
     a.inner().membership.step_down_here(Some("c")).await.unwrap();
     cluster.start("d", &join(&["a", "b", "c"])).await;
     cluster.wait_equal(&["a", "b", "c", "d"]).await;
@@ -183,5 +185,26 @@ async fn who_joins_a_single_node_during_a_load_is_sent_the_pieces() {
     loading.await;
     cluster.wait_equal(&["a", "b"]).await;
     assert_eq!(count(&cluster.member("b").node, Level::None).await, Ok(0));
+    cluster.close().await;
+}
+
+/// What a node does that has noted a load without knowing of a member: it must not wait for that member for ever.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_note_never_costs_the_quorum() {
+    let mut cluster = Cluster::filled(&["a", "b"]).await;
+    let a = cluster.member("a").node.clone();
+    let step = async |part| a.inner().loads.step_here(Step::new(7, part), None).await.unwrap();
+    let note = Note { begun: step(Part::Begin).await, holders: vec![a.inner().cluster.raft_id] };
+    let refused = a.inner().loads.take_direct(Step::new(7, Part::Begin), note).await.unwrap_err();
+    assert!(refused.to_string().contains("a member has joined") && has_note(&a), "{refused}");
+    insert(&a, -1).await.unwrap();
+    // A newcomer gets neither entries nor a vote while the load is open.
+    cluster.start("c", &join(&["a"])).await;
+    let c = cluster.member("c").node.clone();
+    insert(&a, -2).await.unwrap();
+    assert_eq!((c.status().raft.applied_index, c.status().raft.voter), (0, false));
+    step(Part::Abort).await;
+    until("it votes", || c.status().raft.voter).await;
+    cluster.wait_equal(&["a", "b", "c"]).await;
     cluster.close().await;
 }
