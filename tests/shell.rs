@@ -533,6 +533,9 @@ fn a_mistake_is_marked_where_sqlite_stumbled() {
         let mark = format!("  {text}\n  {}^\n{advice}", " ".repeat(text.len() - marked.len()));
         assert!(code == 3 && said.contains(&mark), "{said}");
     }
+    // Only the second `b` is wrong, and nobody says so.
+    let (_, _, said) = rqsh(&nodes, &["-c", "SELECT b FROM t UNION SELECT b FROM u"], "");
+    assert!(said.trim_end().ends_with("no such column: b"), "{said}");
 }
 
 #[test]

@@ -194,8 +194,11 @@ fn mark(text: &str, place: usize) -> String {
     let line = text[begin..].lines().next().unwrap_or_default();
     let before = text[begin..place].chars().count();
     // A long line is shown from shortly before the place.
-    let skipped = if before > SHOWN_MAX / 2 { before - SHOWN_MAX / 4 } else { 0 };
-    let shown: String = line.chars().skip(skipped).take(SHOWN_MAX).map(plain).collect();
+    let columns = console::Term::stderr().size_checked().map(|(_, columns)| usize::from(columns));
+    let most = columns.map_or(SHOWN_MAX, |columns| columns.saturating_sub(2).min(SHOWN_MAX));
+    let skipped =
+        if before > most / 2 && line.chars().count() > most { before - most / 4 } else { 0 };
+    let shown: String = line.chars().skip(skipped).take(most).map(plain).collect();
     let lead: String = shown.chars().take(before - skipped).collect();
     format!("\n  {shown}\n  {}^", " ".repeat(crate::output::width(&lead)))
 }

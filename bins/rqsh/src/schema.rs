@@ -88,7 +88,7 @@ impl Schema {
                     named.iter().flat_map(|table| table.columns.iter().map(move |it| (table, it)));
                 let same = columns.clone().filter(|(_, column)| column.eq_ignore_ascii_case(name));
                 let same: Vec<_> = same.map(|(table, column)| table.column(column)).collect();
-                if named.len() > 1 && !same.is_empty() {
+                if named.len() > 1 && !same.is_empty() && !scope::has_several(text) {
                     return same;
                 }
                 columns.map(|(_, column)| column.as_str()).collect()
@@ -271,6 +271,7 @@ mod tests {
         for (text, name, expected) in [
             ("SELECT nam FROM track", "nam", "Name"),
             ("SELECT nam FROM album", "nam", ""),
+            ("SELECT title FROM album UNION SELECT title FROM track", "title", ""),
             ("SELECT t.title FROM track t JOIN album AS a", "title", "a.Title"),
             ("SELECT id FROM track t, album WHERE 1", "id", "t.Id album.Id"),
         ] {

@@ -1,6 +1,6 @@
 //! Finds the tables that a statement names, and what it calls them.
 
-use rq_sql::token::Token;
+use rq_sql::token::{Token, tokens};
 
 use crate::{input::complete::is_keyword, output::value::quoted_name, schema::Schema};
 
@@ -38,6 +38,29 @@ pub(crate) fn tables<'a>(schema: &'a Schema, statement: &[Token<'_>]) -> Vec<Nam
         Some(Named { table, columns, called: alias.unwrap_or(&statement[at]).text.to_owned() })
     };
     (1..statement.len()).filter_map(named).collect()
+}
+
+/// Whether a statement has queries within it or side by side, so that a name may be right in one and wrong in another.
+pub(crate) fn has_several(text: &str) -> bool {
+    let words = ["select", "update", "delete", "insert"];
+    tokens(text).filter(|token| words.iter().any(|word| token.is_word(word))).count() > 1
+}
+
+/// Lists the names that `WITH` gives to queries.
+pub(crate) fn common_tables(statement: &[Token<'_>]) -> Vec<String> {
+    let name = |at: usize| {
+        let rest = &statement[at + 1..];
+        // Pass over a list of columns.
+        let columns = if rest.first()?.text == "(" {
+            rest.iter().position(|it| it.text == ")")? + 1
+        } else {
+            0
+        };
+        let [keyword, next, ..] = &rest[columns..] else { return None };
+        let is_named = keyword.is_word("as") && next.text == "(" && statement[at].name().is_some();
+        is_named.then(|| statement[at].text.to_owned())
+    };
+    (0..statement.len()).filter_map(name).collect()
 }
 
 /// Lists the conditions by which foreign keys join the last table to earlier ones.

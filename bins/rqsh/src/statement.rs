@@ -20,7 +20,7 @@ use crate::{
     connection::{Call, ResponseInfo},
     mistake,
     output::present::{Ended, Presenter},
-    parameters, plan, rqlite,
+    parameters, plan, rqlite, scope,
     shell::{Shell, Timer},
     sql::{self, Way},
 };
@@ -281,11 +281,13 @@ impl Shell {
     fn place(&self, text: &str, message: &str) -> Option<usize> {
         let places = mistake::places(text, message);
         if places.len() < 2 || !mistake::is_of_syntax(message) {
-            return places.first().map(|place| place.start);
+            let is_certain = places.len() == 1 || !scope::has_several(text);
+            return places.first().filter(|_| is_certain).map(|place| place.start);
         }
+        let explain = if kind(text) == Kind::Explain { "" } else { "EXPLAIN " };
         let has_error = |place: &Range<usize>| {
-            let begun = Statement::new(format!("EXPLAIN QUERY PLAN {}", &text[..place.end]));
-            sql::has_plan(text) && self.refusal(begun).is_some_and(|(said, _)| said == message)
+            let begun = Statement::new(format!("{explain}{}", &text[..place.end]));
+            self.refusal(begun).is_some_and(|(said, _)| said == message)
         };
         places.get(places.partition_point(|place| !has_error(place))).map(|place| place.start)
     }

@@ -62,7 +62,12 @@ impl Shell {
             return Err(misplaced("VACUUM cannot be part of a transaction"));
         }
         let reads = sql::way(&statement.sql) == Way::Reads;
-        if reads && self.is_in_doubt() {
+        if self.is_in_doubt() {
+            if sql::way(&statement.sql) == Way::Writes {
+                return Err(misplaced(
+                    "the collected statements may have been done: say ROLLBACK or COMMIT before any other write",
+                ));
+            }
             return self.run_now(statement, Level::Linearizable);
         }
         self.look_over(&statement)?;

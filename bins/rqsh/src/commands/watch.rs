@@ -42,6 +42,7 @@ pub(super) fn watch(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
     if sql::way(text) != Way::Reads {
         return Err(arguments.wrong("only reads are run again and again"));
     }
+    text.clone_into(&mut shell.last_text);
     let statement = bind(text, &shell.parameters)?;
     shell.target.use_pager(None);
     shell.target.repaint(!wanted.shows_changes);

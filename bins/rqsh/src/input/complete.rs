@@ -78,12 +78,12 @@ pub(super) struct Typed<'a> {
 /// Returns the start of the word at the cursor, and the completions that may replace it.
 pub(super) fn complete(schema: &Schema, nodes: &[String], typed: Typed<'_>) -> (usize, Vec<Pair>) {
     if typed.before.is_empty() && typed.line.starts_with(['.', '\\']) {
-        return command(schema, nodes, typed.line);
+        return command(schema, nodes, typed.line, typed.after);
     }
     sql(schema, typed)
 }
 
-fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) {
+fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize, Vec<Pair>) {
     let Some((name, rest)) = line[1..].split_once(' ') else {
         let names = COMMANDS.iter().map(|command| match command.arguments {
             "" => command.name.to_owned(),
@@ -124,7 +124,7 @@ fn command(schema: &Schema, nodes: &[String], line: &str) -> (usize, Vec<Pair>) 
             matching(word, LEVELS.iter().map(|level| format!("{level} ")))
         }
         Takes::Sql => {
-            let (begin, proposals) = sql(schema, Typed { line: rest, ..Typed::default() });
+            let (begin, proposals) = sql(schema, Typed { before: "", line: rest, after });
             return (line.len() - rest.len() + begin, proposals);
         }
     };
@@ -204,6 +204,9 @@ fn candidates(
     let named = scope::tables(schema, whole);
     if last.text == "." {
         let name = statement.iter().rev().nth(1).map_or("", |token| token.text);
+        if name.eq_ignore_ascii_case("main") {
+            return schema.tables.keys().map(|table| name_text(table)).collect();
+        }
         let called = named.iter().find(|table| table.called.eq_ignore_ascii_case(name));
         let columns = called.map(|table| table.columns).or_else(|| {
             let mut all = schema.tables.iter();
@@ -213,14 +216,13 @@ fn candidates(
     }
     let tables = schema.tables.keys().map(|table| name_text(table));
     let is_behind = |words: &[&str]| words.iter().any(|word| last.is_word(word));
-    if is_behind(&["from", "join", "into", "update", "table", "view"]) {
+    let is_of_index = is_behind(&["on"]) && statement.iter().any(|token| token.is_word("index"));
+    if is_of_index || is_behind(&["from", "join", "into", "update", "table", "view"]) {
         let own = word
             .get(..2)
             .filter(|it| it.eq_ignore_ascii_case("sq"))
             .map(|_| "sqlite_schema".to_owned());
-        let common =
-            whole.windows(3).filter(|three| three[1].is_word("as") && three[2].text == "(");
-        return common.map(|three| three[0].text.to_owned()).chain(tables).chain(own).collect();
+        return scope::common_tables(whole).into_iter().chain(tables).chain(own).collect();
     }
     if is_behind(&["index", "reindex", "indexed"]) {
         return schema.indexes.iter().map(|index| name_text(index)).collect();
@@ -251,7 +253,13 @@ fn candidates(
     let aliases = aliases.map(|two| two[1].text.to_owned()).filter(|alias| !is_keyword(alias));
     let keywords = cased(KEYWORDS, word).chain(cased(TYPES, word));
     let functions = functions().map(|name| format!("{name}("));
-    columns.chain(aliases).chain(tables).chain(keywords).chain(functions).collect()
+    columns
+        .chain(aliases)
+        .chain(named.iter().map(|table| table.called.clone()))
+        .chain(tables)
+        .chain(keywords)
+        .chain(functions)
+        .collect()
 }
 
 /// Returns keywords in the same case as the word typed so far.
@@ -382,6 +390,11 @@ mod tests {
             ("", "select 1 order ", 15, "by "),
             ("", "SELECT * FROM sq", 14, "sqlite_schema"),
             ("", "create table t (a tex", 18, "text"),
+            ("WITH RECURSIVE cnt(n) AS (SELECT 1)\n", "SELECT * FROM cn", 14, "cnt"),
+            ("SELECT * FROM users zed\n", "WHERE ze", 6, "zed zeroblob("),
+            ("", "SELECT * FROM main.u", 19, "users"),
+            ("", "CREATE INDEX i ON ", 18, "\"my orders\" users"),
+            ("", ".explain SELECT u.n| FROM users u", 18, "name"),
             ("", "sel", 0, "select"),
             ("", "SELECT * FROM ORD", 14, "\"my orders\""),
             ("", "SELECT * FROM usr", 14, "users"),

@@ -109,7 +109,7 @@ pub(super) fn load(editor: &mut Lines, path: &Path) {
 /// Adds a statement at once, so that nothing is lost with the terminal. What is repeated gets a time of its own in the file.
 pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
     // Also what stays out of the file: ↑ and Enter would run an earlier statement in its place.
-    if !text.starts_with(char::is_whitespace) {
+    if text.starts_with(|first: char| !first.is_whitespace()) {
         drop(editor.add_history_entry(text));
     }
     if let Some(path) = path.filter(|_| is_kept(text)) {

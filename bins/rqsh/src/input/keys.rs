@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustyline::{
-    Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, KeyCode, KeyEvent,
-    Modifiers,
+    Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, InputMode, KeyCode,
+    KeyEvent, Modifiers,
 };
 
 use super::Lines;
@@ -29,14 +29,15 @@ struct Shared {
 }
 
 const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
+const VI_UP: KeyEvent = KeyEvent(KeyCode::Char('k'), Modifiers::NONE);
 const ALT_ENTER: KeyEvent = KeyEvent(KeyCode::Enter, Modifiers::ALT);
 
 impl Keys {
     /// Adds them to an editor.
     pub(super) fn bind(editor: &mut Lines) -> Self {
         let keys = Self::default();
-        for sequence in [vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')], vec![UP], vec![ALT_ENTER]]
-        {
+        let single = [UP, KeyEvent::ctrl('P'), VI_UP, ALT_ENTER].map(|key| vec![key]);
+        for sequence in single.into_iter().chain([vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')]]) {
             editor.bind_sequence(
                 Event::KeySeq(sequence),
                 EventHandler::Conditional(Box::new(keys.clone())),
@@ -64,12 +65,14 @@ impl ConditionalEventHandler for Keys {
     fn handle(&self, event: &Event, _: u16, _: bool, context: &EventContext<'_>) -> Option<Cmd> {
         let mut shared = self.shared();
         let is_at_top = !context.line()[..context.pos()].contains('\n');
+        let is_vi = context.mode() == EditMode::Vi;
         shared.wish = Some(match *event.get(0)? {
             // With the keys of vi, this is Escape and then Enter.
-            ALT_ENTER => return (context.mode() == EditMode::Emacs).then_some(Cmd::Newline),
-            UP if shared.is_continued && is_at_top => Wish::LineAbove,
-            UP => return None,
-            _ => Wish::Editor,
+            ALT_ENTER => return Some(if is_vi { Cmd::AcceptLine } else { Cmd::Newline }),
+            key if key == KeyEvent::ctrl('X') => Wish::Editor,
+            VI_UP if !is_vi || context.input_mode() != InputMode::Command => return None,
+            _ if shared.is_continued && is_at_top => Wish::LineAbove,
+            _ => return None,
         });
         Some(Cmd::AcceptLine)
     }

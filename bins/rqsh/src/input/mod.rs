@@ -61,10 +61,12 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                 if interrupts == 2 {
                     shell.say(".exit or Ctrl-D leaves");
                 }
-                if !typed.is_empty() {
-                    // Keep it in the history, so that the user can correct it.
-                    history::add(&mut editor, history.as_deref(), typed.trim_end());
-                }
+                // Keep it in the history, so that the user can correct it.
+                history::add(
+                    &mut editor,
+                    history.as_deref(),
+                    format!("{typed}{left}{right}").trim_end(),
+                );
                 typed.clear();
                 script = Script::new(shell.is_rqlite);
                 continue;

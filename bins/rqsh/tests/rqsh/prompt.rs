@@ -253,6 +253,9 @@ fn a_transaction_that_may_be_done_is_not_called_undone() {
     terminal.type_keys("SELECT 1;\r");
     terminal.expect("│ 1 │ x │");
     terminal.expect("tx(1)> ");
+    terminal.type_keys("INSERT INTO t VALUES (2);\r");
+    terminal.expect("before any other write");
+    terminal.expect("tx(1)> ");
     terminal.type_keys("COMMIT;\r");
     terminal.expect("does them again. Go on? [y/N] ");
     terminal.type_keys("n\r");
@@ -554,6 +557,12 @@ fn earlier_lines_of_a_statement_can_be_changed() {
     terminal.type_keys(",\x1b\r2\r");
     terminal.expect("1 row, ");
     terminal.expect("weak> ");
+    terminal.type_keys("SELECT 50,\r");
+    terminal.expect(";> ");
+    terminal.type_keys("51\x10");
+    terminal.expect("weak> SELECT 50,");
+    terminal.type_keys("\x03");
+    terminal.expect("weak> ");
     // What stays out of the file is still the last statement.
     terminal.type_keys("SELECT 'token';\r");
     terminal.expect("1 row, ");
@@ -568,6 +577,8 @@ fn earlier_lines_of_a_statement_can_be_changed() {
     terminal.expect("tx(1)> ");
     terminal.type_keys("\x04");
     assert_eq!(terminal.end(), Some(0));
+    let history = fs::read_to_string(home.path().join(".local/state/rq/history")).unwrap();
+    assert!(history.contains("SELECT 50,\\n51") && !history.contains("token"), "{history}");
     let sent = statements(&node);
     assert_eq!(
         sent[..4],
