@@ -100,7 +100,7 @@ pub use apply::rows::ResultLimits;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
-pub use copy::adopt::{AdoptError, adopt, mark_adopted};
+pub use copy::adopt::{AdoptError, adopt, mark_adopted, sync_adopted};
 pub use copy::dump::{DumpError, dump};
 pub use copy::export::{ExportError, Journal};
 pub use copy::look::stored_state;

@@ -26,9 +26,6 @@ use crate::{
     threads::lock,
 };
 
-/// A load is given up if no step of it arrives for this long.
-const ABANDONED_AFTER: Duration = Duration::from_secs(180);
-
 /// The files.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -241,10 +238,10 @@ impl Arrivals {
         lock(&self.open).values().map(|arrival| arrival.begun.saturating_sub(1)).min()
     }
 
-    /// The loads that nobody continues any more.
-    pub(crate) fn abandoned(&self) -> Vec<u64> {
+    /// The loads of which no step has arrived for this long.
+    pub(crate) fn abandoned(&self, silence: Duration) -> Vec<u64> {
         let open = lock(&self.open);
-        let old = open.iter().filter(|(_, arrival)| arrival.touched.elapsed() > ABANDONED_AFTER);
+        let old = open.iter().filter(|(_, arrival)| arrival.touched.elapsed() > silence);
         old.map(|(load, _)| *load).collect()
     }
 }

@@ -73,8 +73,12 @@ const PIECES_UNDER_WAY: usize = 3;
 const STEP_PATIENCE: Duration = Duration::from_secs(60);
 /// How long the leader may take for one step; the last one puts the file in place.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
-/// How often a load whose file is still being checked is mentioned. Nodes give one up after three minutes.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(45);
+/// How often a load whose file is still being checked is mentioned.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(10);
+/// A load is given up if no step of it arrives for this long.
+const ABANDONED_AFTER: Duration = Duration::from_secs(180);
+/// The same while a new member waits for its end.
+const ABANDONED_SOONER: Duration = Duration::from_secs(30);
 /// The time between two attempts.
 const STEP_RETRY: Duration = Duration::from_millis(200);
 /// How long a text may hold writes back, besides a second for each megabyte of it and of the database.
@@ -182,12 +186,15 @@ struct Adopted {
 }
 
 impl Adopted {
-    async fn check(&self) -> Result<(), ReplacementError> {
-        if self.is_checked {
-            return Ok(());
-        }
+    /// Begins to check the file at once, unless that was done.
+    fn check(&self) -> impl Future<Output = Result<(), ReplacementError>> + use<> {
         let path = self.file.path().to_owned();
-        blocking(move || Ok(rq_sqlite::check_file(&path)?)).await
+        let check = move || rq_sqlite::check_file(&path);
+        let checking = (!self.is_checked).then(|| tokio::task::spawn_blocking(check));
+        async move {
+            let Some(checking) = checking else { return Ok(()) };
+            Ok(checking.await.map_err(|_| Error::ShuttingDown)??)
+        }
     }
 }
 
@@ -301,7 +308,10 @@ impl Loads {
         let load = crate::identity::random(&self.environment);
         let mut unfinished =
             Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
+        let checking = adopted.check();
         if adopted.is_kept {
+            let own = path.to_owned();
+            blocking::<_, ReplacementError>(move || Ok(rq_sqlite::sync_adopted(&own)?)).await?;
             self.arrivals.expect(load, path);
         }
         let begun = self.step(Step::new(load, Part::Begin), None, route).await?;
@@ -314,7 +324,7 @@ impl Loads {
         progress.sent.store(0, Ordering::Relaxed);
         progress.total.store(length, Ordering::Relaxed);
         let sending = self.send_pieces(load, path, direct.as_ref(), route, progress).err_into();
-        let sum = self.check_during(sending, adopted, load, route).await?;
+        let sum = self.check_during(sending, checking, load, route).await?;
         let done = self
             .step(Step::new(load, Part::Commit { length, sum: Some(sum) }), unless_changed, route)
             .await?;
@@ -326,14 +336,14 @@ impl Loads {
     async fn check_during(
         &self,
         work: impl Future<Output = Result<u64, ReplacementError>>,
-        adopted: &Adopted,
+        checking: impl Future<Output = Result<(), ReplacementError>>,
         load: u64,
         route: &Route,
     ) -> Result<u64, ReplacementError> {
         // A load is given up when nothing comes of it, and a check may take long.
         let nothing = Step::new(load, Part::Bytes { offset: 0, bytes: Bytes::new() });
         tokio::select! {
-            ready = future::try_join(work, adopted.check()) => Ok(ready?.0),
+            ready = future::try_join(work, checking) => Ok(ready?.0),
             error = self.repeat(nothing, SIGN_OF_LIFE, route) => Err(error.into()),
         }
     }
@@ -493,7 +503,11 @@ impl Loads {
         if !self.consensus.leads() {
             return;
         }
-        for load in self.arrivals.abandoned() {
+        let members = self.consensus.members();
+        let is_awaited = members.iter().any(|it| !self.arrivals.unlogged.permits(it.raft_id));
+        for load in
+            self.arrivals.abandoned(if is_awaited { ABANDONED_SOONER } else { ABANDONED_AFTER })
+        {
             tracing::warn!(
                 component = "store",
                 "a database that was being loaded is given up: nothing more of it came"

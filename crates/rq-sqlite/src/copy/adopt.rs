@@ -89,6 +89,7 @@ impl Shape {
 
 /// Converts the database in `from` into the new file `to`. Afterwards `from` is gone or no longer needed. Returns whether the
 /// whole file was checked; if not, the caller must call [`check_file`](crate::check_file) before the file is used.
+/// It is not durable before [`sync_adopted`].
 ///
 /// # Errors
 /// See [`AdoptError`]; discard `to` then.
@@ -114,9 +115,16 @@ pub fn adopt(from: &Path, to: &Path) -> Result<bool, AdoptError> {
     file.write_all_at(&[0; 20], RESERVED.start as u64)?;
     // It may become the database.
     file.set_permissions(fs::Permissions::from_mode(0o600))?;
-    write_back::in_pieces(to);
-    file.sync_all()?;
     Ok(!is_ours)
+}
+
+/// Makes an adopted file durable. This is a step of its own, so that the file can be checked meanwhile.
+///
+/// # Errors
+/// The disk fails.
+pub fn sync_adopted(path: &Path) -> io::Result<()> {
+    write_back::in_pieces(path);
+    File::options().write(true).open(path)?.sync_all()
 }
 
 /// Drops the table in which a database of the first release says what it has applied: that is true in its own cluster

@@ -208,3 +208,24 @@ async fn a_note_never_costs_the_quorum() {
     cluster.wait_equal(&["a", "b", "c"]).await;
     cluster.close().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_member_does_not_wait_long_for_a_load_whose_sender_has_died() {
+    let (board, directories) =
+        (Cluster::new().board, [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let a = super::simulated_node(&board, &directories[0], "a", |_| {}).await;
+    a.form(&Formation::Alone).await.unwrap();
+    wait_ready(&a).await;
+    let begun = a.inner().loads.step_here(Step::new(7, Part::Begin), None).await.unwrap();
+    let note = Note { begun, holders: vec![a.inner().cluster.raft_id] };
+    a.inner().loads.take_direct(Step::new(7, Part::Begin), note).await.unwrap();
+    let b = super::simulated_node(&board, &directories[1], "b", |_| {}).await;
+    b.form(&join(&["a"])).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    assert_eq!(b.status().raft.applied_index, 0);
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(a.inner().engine.arrivals.needed_from(), None);
+    until("it votes", || b.status().raft.voter).await;
+    b.shutdown().await;
+    a.shutdown().await;
+}
