@@ -62,6 +62,8 @@ pub(crate) struct MemberStatus {
     pub(crate) makes_backups: bool,
     /// The archive that it writes while it leads.
     pub(crate) archive: Option<ArchiveState>,
+    /// The archive that it serves in the place of a database of its own, and the point.
+    pub(crate) follows: Option<(String, u64)>,
     /// The problems it reports.
     pub(crate) troubles: Vec<String>,
     /// What its operator should know.
@@ -347,7 +349,10 @@ impl MemberStatus {
         // Every node knows the last proof; report its error only for the node that writes the archive.
         let proof =
             if status["archive"]["writing"] == true { text("/archive/proof/error") } else { "" };
+        let is_recent = |at: Timestamp| Timestamp::now().duration_since(at).as_hours() < 24;
+        let emptied = Some(text("/archive/emptied")).filter(|at| at.parse().is_ok_and(is_recent));
         let errors = [
+            ("the archive was emptied, and has no points from before", emptied.unwrap_or_default()),
             ("the last automatic backup failed", text("/auto_backups/last_error")),
             ("the archive is not written", text("/archive/error")),
             ("the archive gets no snapshot", text("/archive/snapshot_error")),
@@ -382,6 +387,9 @@ impl MemberStatus {
                 url: text("/archive/url").to_owned(),
                 behind_since: text("/archive/behind_since").parse().ok(),
                 proved: text("/archive/proof/time").parse().ok(),
+            }),
+            follows: status.get("followed_archive").map(|_| {
+                (text("/followed_archive/url").to_owned(), number("/followed_archive/txid"))
             }),
             troubles,
             warnings: texts(&["/http/warnings", "/mux/warnings"]),

@@ -229,7 +229,7 @@ impl Context {
     /// Says of a change of data how to take it back. A shell goes on as after any statement.
     fn say_only_a_backup_undoes(&self) {
         if self.common.output == Format::Table && !self.common.dry_run && !self.is_of_program() {
-            self.say("To undo it, restore an earlier backup");
+            self.say("To undo it, restore an earlier backup, or point of an archive");
         }
     }
 

@@ -140,6 +140,10 @@ fn troubles(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     if let Some(lag) = cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED) {
         let what = format!("node {id} is {lag} entries behind");
         problems.push(Problem::new(what, "look again: the number should shrink"));
+    } else if cluster.lag(member) > Some(0) && state.applied_index == 0 && !state.is_ready {
+        let advice =
+            "it is being sent, or will be once a load has ended; the leader's log says which";
+        problems.push(Problem::new(format!("node {id} does not have the database yet"), advice));
     }
     problems
 }
@@ -204,6 +208,10 @@ mod tests {
         }
         let mut whole = cluster(true, ["", "", ""]);
         assert_eq!(problems(&whole), []);
+        let mut joining = whole.clone();
+        joining.members[0].state.as_mut().unwrap().applied_index = 5;
+        joining.members[2].state.as_mut().unwrap().is_ready = false;
+        assert_eq!(problems(&joining)[0].what, "node 3 does not have the database yet");
         whole.members[1].state = Err("no answer within 3 s".to_owned());
         let problems = problems(&whole);
         assert!(problems[0].what.contains("node 2 answers the cluster"), "{problems:?}");

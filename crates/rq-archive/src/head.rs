@@ -39,14 +39,16 @@ pub struct Head {
     pub(crate) recent: Vec<File>,
     /// The times in which changes got no points of their own, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) gaps: Vec<Gap>,
+    pub gaps: Vec<Gap>,
 }
 
 /// A time in which the database may have changed without a point: the point at its end has all of these changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Gap {
-    pub(crate) since: Timestamp,
-    pub(crate) until: Timestamp,
+pub struct Gap {
+    /// The time of the point before it.
+    pub since: Timestamp,
+    /// The time of the point at its end.
+    pub until: Timestamp,
 }
 
 impl Head {

@@ -44,7 +44,7 @@ pub use archive::{Archive, File};
 pub use catalog::{Catalog, Loss, Plan, Point};
 pub use error::Error;
 pub use follow::Mirror;
-pub use head::Head;
+pub use head::{Gap, Head};
 pub use prune::Hold;
 pub use restore::Pace;
 pub use rq_backup::{At, Tiers};

@@ -274,7 +274,7 @@ fn archive(page: &mut Page, call: &Call<'_>) {
         ("files", "Files that this node has stored in the archive."),
         ("bytes", "Their bytes."),
         ("snapshots", "The snapshots among them."),
-        ("gaps", "Times that points were left out because no more could wait on disk."),
+        ("gaps", "Times that changes got no points of their own, or lost them."),
         ("failures", "Attempts to write or prune the archive that failed."),
     ] {
         page.counter(&format!("rq_archive_{key}_total"), help, &archive[key]);

@@ -131,7 +131,7 @@ async fn replace(
         (format!("This fills the database, which is empty now, on every node with {file}"), None)
     } else {
         let change = format!(
-            "This replaces the whole database, {} on every node, by {file}. Only a backup brings it back",
+            "This replaces the whole database, {} on every node, by {file}. Only a backup or an archive brings it back",
             counted(objects)
         );
         (change, Some(Danger::Severe(leader.node.id.clone())))

@@ -92,6 +92,10 @@ fn report(cluster: &Cluster, problems: &[Problem]) -> Report {
     text.push_str(&table_without(&["APPLIED", "UP", "VERSION", "FREE"], &header, rows));
     let archive = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.archive.as_ref());
     text.extend(archive.map(archive_line));
+    let follows = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.follows.as_ref());
+    text.extend(follows.map(|(url, txid)| {
+        format!("\nIt serves tx{txid} of the archive {url}, and takes no writes; the table is of its own, empty database\n")
+    }));
     for Problem { what, advice } in problems {
         write!(text, "\n! {what}\n  → {advice}\n").expect("a String takes everything");
     }

@@ -324,3 +324,23 @@ fn a_bundle_is_a_tar_file_if_it_is_named_so() {
         assert_eq!(files[3].1["/status"]["store"]["raft"]["term"], 4);
     }
 }
+
+#[test]
+fn status_tells_of_an_archive_that_is_followed_or_was_emptied() {
+    let now = jiff::Timestamp::now();
+    for (status, expected) in [
+        (
+            json!({ "followed_archive": { "url": "s3://b/a", "txid": 7 } }),
+            "serves tx7 of the archive s3://b/a",
+        ),
+        (json!({ "archive": { "emptied": now } }), "the archive was emptied"),
+        (json!({ "archive": { "emptied": "2020-01-01T00:00:00Z" } }), "All is well"),
+    ] {
+        let server = Server::start(move |seen| match seen.line.as_str() {
+            "GET /status" => answer("200 OK", status.to_string()),
+            _ => Fake::new(1, &[]).play(seen),
+        });
+        let ended = run(&home(), &["status", "--host", &server.address]);
+        assert!(ended.stdout.contains(expected), "{ended:?}");
+    }
+}

@@ -12,7 +12,7 @@ use rq_sqlite::Sums;
 
 use super::{Leadership, Shared, upload::FILES_AT_ONCE};
 use crate::{
-    Archive, At, Catalog, Error, Head, archive::SNAPSHOTS, download::Download, head::HEAD,
+    Archive, At, Catalog, Error, Head, archive::SNAPSHOTS, download::Download, head::HEAD, lock,
     ltx::read::Decoder,
 };
 
@@ -53,6 +53,14 @@ pub(super) fn claim(
             let (layout, files) = archive.list(None)?;
             // If somebody has emptied the archive, a file may be there that this process has stored since.
             let is_emptied = had_it && files.iter().all(|file| file.level != SNAPSHOTS);
+            if is_emptied {
+                tracing::warn!(
+                    component = "archive",
+                    "{archive} was emptied: its points are lost, and it begins anew"
+                );
+                let mut status = lock(&shared.status);
+                (status.emptied, status.gaps) = (Some(Timestamp::now()), status.gaps + 1);
+            }
             (Head { released: files.is_empty() || is_emptied, ..Head::new(layout, 0) }, None)
         }
     };

@@ -232,6 +232,8 @@ impl<'a> Recorder<'a> {
             let is_long =
                 |since: &Timestamp| draft.to.time.duration_since(*since).unsigned_abs() > least;
             link.gap = since.filter(is_long).map(|since| Gap { since, until: draft.to.time });
+            // A gap for want of room was counted when it began.
+            lock(&self.shared.status).gaps += u64::from(is_first && link.gap.is_some());
             self.tip = draft.to;
             self.note_level(level);
             link.sums = self.sums_if_due(spooled.file.bytes);

@@ -26,8 +26,10 @@ pub struct Status {
     pub bytes: u64,
     /// The snapshots among them.
     pub snapshots: u64,
-    /// How often points were skipped because the spool on disk was full.
+    /// How often changes got no points of their own, or lost them.
     pub gaps: u64,
+    /// When this process last found that somebody had removed all of it.
+    pub emptied: Option<Timestamp>,
     /// Attempts that failed.
     pub failures: u64,
     /// Why writing fails at the moment.

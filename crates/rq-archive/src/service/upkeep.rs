@@ -10,11 +10,12 @@ use jiff::Timestamp;
 use super::{Shared, proof::Proof};
 use crate::{At, Error, Tiers, lock};
 
-/// Lists the archive as often as files of level 3 are written, and after each proof.
+/// Lists the archive as often as files of level 3 are written, and after each proof and snapshot.
 pub(super) fn run(shared: &Shared) {
     let Some(keep) = shared.settings.keep else { return };
     let [_, every, snapshots] = shared.settings.levels.0;
     let (mut last, mut heard): (Option<Instant>, _) = (None, None);
+    let mut seen = 0;
     let mut healed: Option<Instant> = None;
     while shared.pause(every.min(Duration::from_millis(500))) {
         let mut status = lock(&shared.status);
@@ -26,10 +27,13 @@ pub(super) fn run(shared: &Shared) {
             (status.proof.clone(), if status.upkeep_error.is_some() { every / 10 } else { every });
         // There is no time while a snapshot that begins or heals the archive is on its way.
         if status.time.is_none()
-            || (heard == proof.ended && last.is_some_and(|last| last.elapsed() < every))
+            || (heard == proof.ended
+                && seen == status.snapshots
+                && last.is_some_and(|last| last.elapsed() < every))
         {
             continue;
         }
+        seen = status.snapshots;
         drop(status);
         // If a snapshot has not helped, the next one will not either.
         let believes =

@@ -160,6 +160,7 @@ fn a_time_without_a_writer_is_a_gap_if_the_database_has_changed() {
     let idle = later();
     world.write(&service, INSERT);
     assert!(plan(unwatched).warning().unwrap().contains("has a gap"));
+    assert_eq!(service.status().gaps, 1);
     assert_eq!(plan(idle).warning(), None);
 }
 
@@ -173,6 +174,7 @@ fn an_archive_that_somebody_empties_begins_anew() {
     }
     let (_, expected) = world.write(&service, INSERT);
     assert_eq!(world.restored(At::Latest).unwrap(), expected);
+    assert!(service.status().emptied.is_some());
 }
 
 #[test]

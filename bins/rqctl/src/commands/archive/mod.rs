@@ -84,6 +84,7 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
         Error::Store(error) => return cloud::failure(&format!("{archive}/"), error),
         Error::Database(_) => Exit::Failed,
         Error::Damaged { .. } | Error::Differs(_) => Exit::Invalid,
+        Error::Lost(_) if !error.to_string().contains("tx") => Exit::Invalid,
         Error::Lost(_) => {
             return Failure::new(
                 Exit::Invalid,

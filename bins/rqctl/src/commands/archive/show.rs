@@ -69,12 +69,19 @@ pub(super) async fn show(context: &Context, catalog: Catalog) -> Result<(), Fail
         });
         rows.push(("hold".to_owned(), format!("{}: {held}", hold.name)));
     }
+    let gaps = head.map_or(&[][..], |head| &head.gaps);
+    let oldest = ends.first().map(|point| point.time);
+    let gaps: Vec<_> = gaps.iter().filter(|gap| Some(gap.until) > oldest).collect();
+    for gap in &gaps {
+        let [since, until] = [gap.since, gap.until].map(copies::whole_seconds);
+        rows.push(("gap".to_owned(), format!("no points between {since} and {until}")));
+    }
     let mut text = table(&[], rows.into_iter().map(|(name, value)| vec![name, value]));
     text.extend(proof.error.iter().map(|error| format!("! the last proof failed: {error}\n")));
     text.extend(losses.iter().map(|loss| format!("! files are missing or damaged: {loss}\n")));
     let data = json!({
         "url": url, "owner": owner, "released": is_released, "points": count, "oldest": ends.first(), "newest": ends.last(),
-        "levels": levels, "holds": holds, "proof": proof, "lost": losses,
+        "levels": levels, "holds": holds, "proof": proof, "lost": losses, "gaps": gaps,
     });
     context.print(&Report { data, names: vec![url], text })
 }
