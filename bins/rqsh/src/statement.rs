@@ -211,19 +211,7 @@ impl Shell {
                 "{column} has BLOBs and was not declared BLOB: in this format they look like texts (base64); csv tells them apart"
             ));
         }
-        let mut answer = answer.map_err(|mut failure| {
-            if self.is_interactive && failure.exit == Exit::NotReady {
-                let how = if self.options.freshness.is_some() {
-                    ".level none, without --freshness,"
-                } else {
-                    ".at none SELECT …"
-                };
-                failure.message.push_str(&format!(
-                    "\n.status shows what is missing; {how} reads what this host has"
-                ));
-            }
-            failure
-        })?;
+        let mut answer = answer.map_err(|failure| self.with_way_out(failure))?;
         answer.elapsed = answer.elapsed.saturating_sub(paged);
         self.last_index = answer.tail.raft_index.or(self.last_index);
         finished?;
@@ -244,6 +232,21 @@ impl Shell {
             is_cut,
             left_after: Some(rows).filter(|rows| *rows > 0),
         })
+    }
+
+    /// Tells a person how to read although the cluster is not ready.
+    fn with_way_out(&self, mut failure: Failure) -> Failure {
+        if self.is_interactive && failure.exit == Exit::NotReady {
+            let how = if self.options.freshness.is_some() {
+                ".level none, without --freshness,"
+            } else {
+                ".at none SELECT …"
+            };
+            failure.message.push_str(&format!(
+                "\n.status shows what is missing; {how} reads what this host has"
+            ));
+        }
+        failure
     }
 
     /// The parameters of a request at a read level.

@@ -6,7 +6,7 @@ pub(crate) mod history;
 mod keys;
 pub(crate) mod prompt;
 
-use std::{borrow::Cow, env, path::PathBuf};
+use std::{borrow::Cow, env, ops::ControlFlow, path::PathBuf};
 
 use rq_terminal::failure::{Exit, Failure};
 use rustyline::{
@@ -91,23 +91,9 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             continue;
         }
         if let Some(command) = script.misplaced_command(&line) {
-            // An exit command works even inside an unfinished statement.
-            if commands::means(command, "exit") {
-                shell.say("the statement that was begun is forgotten");
+            if run_misplaced(shell, command, &mut script, &mut typed).is_break() {
                 break;
             }
-            if commands::means(command, "edit") {
-                // Move the unfinished statement to the external editor.
-                typed.trim_end().clone_into(&mut shell.last_text);
-                typed.clear();
-                script = Script::new(shell.is_rqlite);
-                let edit = Item { kind: ItemKind::Command, text: ".edit".to_owned(), line: 1 };
-                run_items(shell, &[(edit, false)]);
-                continue;
-            }
-            shell.say(&format!(
-                "{command} is a command, but the statement above is not complete: end it with ; or forget it with Ctrl-C"
-            ));
             continue;
         }
         let items = script.push_typed(&line);
@@ -124,6 +110,30 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         report(&failure);
     }
     Ok(())
+}
+
+/// Deals with a command that was typed within an unfinished statement. Only those that leave and edit work there.
+fn run_misplaced(
+    shell: &mut Shell,
+    command: &str,
+    script: &mut Script,
+    typed: &mut String,
+) -> ControlFlow<()> {
+    if commands::means(command, "exit") {
+        shell.say("the statement that was begun is forgotten");
+        return ControlFlow::Break(());
+    }
+    if commands::means(command, "edit") {
+        std::mem::take(typed).trim_end().clone_into(&mut shell.last_text);
+        *script = Script::new(shell.is_rqlite);
+        let edit = Item { kind: ItemKind::Command, text: ".edit".to_owned(), line: 1 };
+        run_items(shell, &[(edit, false)]);
+    } else {
+        shell.say(&format!(
+            "{command} is a command, but the statement above is not complete: end it with ; or forget it with Ctrl-C"
+        ));
+    }
+    ControlFlow::Continue(())
 }
 
 /// Whether leaving would lose collected statements.

@@ -181,7 +181,7 @@ impl Table {
         if let Some(room) = self.room_for_values() {
             let (mut wider, mut least) = (widths.clone(), widths.clone());
             measure(&cells, &mut wider, &mut least);
-            if wider != widths && fit(&mut wider, &least, room) && wider != widths {
+            if fit(&mut wider, &least, room) && wider != widths {
                 self.rule(out, 1, &wider)?;
                 self.state = LayoutPhase::Writing(wider.clone());
                 widths = wider;

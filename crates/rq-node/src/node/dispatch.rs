@@ -144,6 +144,9 @@ impl Node {
         if !matches!(ask, Ask::Metadata | Ask::Join(_) | Ask::Notify(_) | Ask::Found { .. }) {
             inner.check_cluster(cluster.as_deref())?;
         }
+        if matches!(ask, Ask::Direct { to, .. } if to != inner.cluster.raft_id) {
+            return Err(senseless("it is for another node"));
+        }
         if ask != Ask::Metadata {
             inner.options.check_own_database()?;
         }
@@ -230,9 +233,6 @@ impl Node {
             }
             Ask::Replace { step, unless_changed } => {
                 inner.loads.step_here(step, unless_changed).await.map(Answer::Index)
-            }
-            Ask::Direct { to, .. } if to != inner.cluster.raft_id => {
-                Err(senseless("it is for another node"))
             }
             Ask::Direct { step, note, .. } => {
                 inner.loads.take_direct(step, note).await.map(|()| Answer::Done)

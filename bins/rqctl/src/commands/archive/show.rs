@@ -1,7 +1,7 @@
 //! `archive show`, `points` and `verify`: what an archive holds.
 
 use rq_api::status::friendly_bytes;
-use rq_archive::{At, Catalog, Depth, Point};
+use rq_archive::{At, Catalog, Depth, Gap, Point};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
@@ -69,13 +69,8 @@ pub(super) async fn show(context: &Context, catalog: Catalog) -> Result<(), Fail
         });
         rows.push(("hold".to_owned(), format!("{}: {held}", hold.name)));
     }
-    let gaps = head.map_or(&[][..], |head| &head.gaps);
-    let oldest = ends.first().map(|point| point.time);
-    let gaps: Vec<_> = gaps.iter().filter(|gap| Some(gap.until) > oldest).collect();
-    for gap in &gaps {
-        let [since, until] = [gap.since, gap.until].map(copies::whole_seconds);
-        rows.push(("gap".to_owned(), format!("no points between {since} and {until}")));
-    }
+    let gaps = gaps(&catalog, ends.first());
+    rows.extend(gaps.iter().map(gap_row));
     let mut text = table(&[], rows.into_iter().map(|(name, value)| vec![name, value]));
     text.extend(proof.error.iter().map(|error| format!("! the last proof failed: {error}\n")));
     text.extend(losses.iter().map(|loss| format!("! files are missing or damaged: {loss}\n")));
@@ -84,6 +79,17 @@ pub(super) async fn show(context: &Context, catalog: Catalog) -> Result<(), Fail
         "levels": levels, "holds": holds, "proof": proof, "lost": losses, "gaps": gaps,
     });
     context.print(&Report { data, names: vec![url], text })
+}
+
+/// The gaps since the oldest point.
+fn gaps(catalog: &Catalog, oldest: Option<&Point>) -> Vec<Gap> {
+    let all = catalog.head.iter().flat_map(|head| &head.gaps);
+    all.filter(|gap| oldest.is_none_or(|oldest| gap.until > oldest.time)).copied().collect()
+}
+
+fn gap_row(gap: &Gap) -> (String, String) {
+    let [since, until] = [gap.since, gap.until].map(copies::whole_seconds);
+    ("gap".to_owned(), format!("no points between {since} and {until}"))
 }
 
 /// `archive points`.
