@@ -38,7 +38,7 @@ pub(crate) struct Engine {
     /// For reads on async workers.
     pub(crate) permits: Arc<WorkerPermits>,
     pub(crate) durability: Arc<Durability>,
-    /// Databases on their way through the log.
+    /// Databases that are being loaded.
     pub(crate) arrivals: Arc<Arrivals>,
     pub(crate) readers: Readers,
     pub(crate) wal: WalSize,

@@ -1,4 +1,4 @@
-//! Stores databases that arrive through the log in files on this node.
+//! Stores databases that are being loaded in files on this node. Their pieces arrive through the log or beside it.
 //!
 //! The files are in `incoming/` in the data directory. A file's name contains the load's number and the entry it began
 //! with. The node that received the file links it there; the others write it piece by piece. A piece is durable before its

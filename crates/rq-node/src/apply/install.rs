@@ -1,4 +1,4 @@
-//! Replaces the database file with a received snapshot, or with a database sent through the log.
+//! Replaces the database file with a received snapshot, or with a database that was loaded.
 
 use std::{sync::Arc, time::Instant};
 

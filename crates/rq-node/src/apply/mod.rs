@@ -14,7 +14,7 @@
 //!    that follow are read from the log again when it is their turn ([`Applier::apply_later`]).
 //!
 //! A received snapshot also replaces the database here, between two jobs ([`Applier::install`]): afterwards there is a
-//! new writer, and the applied id has jumped. A database sent through the log (`replacement`) replaces it in the same
+//! new writer, and the applied id has jumped. A database that is loaded (`replacement`) replaces it in the same
 //! way, when its last entry is applied.
 //!
 //! # Invariants

@@ -28,7 +28,7 @@ pub(crate) struct Unlogged {
     files: Arc<dyn Files>,
     directory: PathBuf,
     note: Mutex<Option<Note>>,
-    /// Members that are known to be past the load, although they are no holders.
+    /// The voters. One that is no holder was sent the database after the load, so it needs no pieces.
     past: Mutex<Vec<u64>>,
     /// Locked while the file changes, so that replication, which reads `note`, never waits for the disk.
     changing: Mutex<()>,
@@ -69,7 +69,7 @@ impl Unlogged {
         self.is_holder(raft_id) || lock(&self.past).contains(&raft_id)
     }
 
-    /// Says which members are past the load.
+    /// Names the current voters, which may always be sent entries.
     pub(crate) fn set_past(&self, members: Vec<u64>) {
         *lock(&self.past) = members;
     }

@@ -1,4 +1,4 @@
-//! The steps in which a database file goes through the log, and their encoding.
+//! The steps in which a database file is loaded, and their encoding.
 
 use bytes::Bytes;
 

@@ -34,7 +34,7 @@ use crate::{
 /// How long a holder may take for a piece. A slower one would hold up the others.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The way of one load to its holders.
+/// The holders of one load, and whether sending to them has failed.
 pub(super) struct Direct {
     holders: Vec<RaftMember>,
     begun: u64,
@@ -101,7 +101,7 @@ impl Loads {
                 let holders = note.holders.clone();
                 blocking(move || arrivals.unlogged.note(note).map_err(|error| refused(&error)))
                     .await?;
-                // Only now: whoever joins from here on is held back.
+                // Checked after the note is written: a node that joins later is sent no entries.
                 if self.has_only(&holders) { Ok(()) } else { Err(refused(&"a member has joined")) }
             }
             Part::Bytes { .. } => {
@@ -135,7 +135,7 @@ impl Loads {
         if open.is_some_and(|before| before < note.begun) || self.progress.is_outvoted() {
             return Ok(());
         }
-        // A load counts as applied before it ceases to be open.
+        // The loads are closed, so the applied index is at or after their last entry.
         let earlier = seen.take().filter(|(seen, _)| *seen == note);
         let end = earlier.map_or(self.progress.applied().index, |(_, end)| end);
         *seen = Some((note.clone(), end));

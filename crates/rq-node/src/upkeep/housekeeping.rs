@@ -291,7 +291,7 @@ impl Upkeep {
             Some(sent) if !self.log_is_too_large() => upto.min(sent),
             _ => upto,
         });
-        // Keep the entries of a database being loaded through the log: after a restart it is loaded from its first one.
+        // Keep the entries of a database being loaded: after a restart it is loaded from its first one.
         let loaded = self.engine.arrivals.needed_from().unwrap_or(u64::MAX);
         if let Some(upto) = upto.map(|upto| upto.min(loaded)).filter(|upto| *upto > 0) {
             self.consensus.purge(upto).await?;
