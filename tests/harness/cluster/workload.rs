@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     sync::{
-        Mutex, MutexGuard,
+        Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread,
@@ -429,11 +429,14 @@ impl Workload for Lists {
     }
 }
 
-/// Accounts between which money is moved, in a transaction of two statements.
+/// Accounts between which money is moved, in a transaction that also notes the transfer in a ledger.
 #[derive(Debug)]
 pub struct Accounts {
     level: &'static str,
     bank: Bank,
+    next: AtomicU64,
+    /// The numbers of the transfers that were done, as read at the end.
+    ledger: OnceLock<HashSet<u64>>,
     history: History<BankCall, BankSeen>,
     counts: Counts,
 }
@@ -444,6 +447,8 @@ impl Accounts {
         Self {
             level,
             bank: Bank { accounts: vec![50; accounts] },
+            next: AtomicU64::new(1),
+            ledger: OnceLock::new(),
             history: History::new(Clock::start()),
             counts: Counts::default(),
         }
@@ -452,12 +457,13 @@ impl Accounts {
     fn call(&self, caller: &mut Caller, client: u64, call: BankCall) -> bool {
         let request = match call {
             None => query(self.level, &json!(["SELECT balance FROM accounts ORDER BY id"])),
-            Some(Transfer { from, to, amount }) => {
+            Some(Transfer { number, from, to, amount }) => {
                 let give =
                     json!(["UPDATE accounts SET balance = balance + ? WHERE id = ?", amount, to]);
                 let take =
                     json!(["UPDATE accounts SET balance = balance - ? WHERE id = ?", amount, from]);
-                Request::post("/db/execute?transaction", json!([give, take]).to_string())
+                let note = json!(["INSERT INTO ledger VALUES(?)", number]);
+                Request::post("/db/execute?transaction", json!([note, give, take]).to_string())
             }
         };
         let mut done = false;
@@ -473,7 +479,7 @@ impl Accounts {
             let answer = self.counts.sort(fate)?;
             done = answer.is_some();
             Ok::<_, String>(answer.map(|answer| match call {
-                None => BankSeen::Balances(balances(&answer)),
+                None => BankSeen::Balances(numbers(&answer)),
                 Some(_) => BankSeen::Moved(true),
             }))
         });
@@ -485,15 +491,17 @@ impl Accounts {
     }
 }
 
-fn balances(answer: &Value) -> Vec<u64> {
+/// The first column of an answer.
+fn numbers(answer: &Value) -> Vec<u64> {
     let rows = answer["results"][0]["values"].as_array().cloned().unwrap_or_default();
-    rows.iter().map(|row| row[0].as_u64().expect("a balance is not negative")).collect()
+    rows.iter().map(|row| row[0].as_u64().expect("no number is negative")).collect()
 }
 
 impl Workload for Accounts {
     fn prepare(&self, caller: &mut Caller) {
         let create = "CREATE TABLE accounts(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL CHECK(balance >= 0))";
-        let mut requests = vec![execute(&json!([create]))];
+        let ledger = "CREATE TABLE ledger(number INTEGER PRIMARY KEY)";
+        let mut requests = vec![execute(&json!([create])), execute(&json!([ledger]))];
         for (id, balance) in self.bank.accounts.iter().enumerate() {
             requests.push(execute(&json!(["INSERT INTO accounts VALUES(?, ?)", id, balance])));
         }
@@ -505,16 +513,25 @@ impl Workload for Accounts {
         let from = random.index(count);
         let to = (from + 1 + random.index(count - 1)) % count;
         let amount = 1 + random.below(30);
-        let call = (random.below(2) == 0).then_some(Transfer { from, to, amount });
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        let call = (random.below(2) == 0).then_some(Transfer { number, from, to, amount });
         self.call(caller, client, call)
     }
 
     fn read_all(&self, caller: &mut Caller) {
         until_done(|| self.call(caller, u64::MAX, None));
+        let request = query(self.level, &json!(["SELECT number FROM ledger"]));
+        until_done(|| match caller.call(&request) {
+            Fate::Done(answer) => {
+                self.ledger.set(numbers(&answer.json()).into_iter().collect()).is_ok()
+            }
+            _ => false,
+        });
     }
 
     fn verdict(&self) -> Verdict {
-        let operations = self.history.operations();
+        let mut operations = self.history.operations();
+        Bank::remove_undone(&mut operations, self.ledger.get().expect("all was read at the end"));
         for operation in &operations {
             if let Some((_, BankSeen::Balances(balances))) = &operation.answer
                 && balances.iter().sum::<u64>() != self.bank.total()

@@ -1,6 +1,6 @@
 //! One copy of a register, of a list that only grows, and of a bank.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::{Operation, search::Model};
 
@@ -144,6 +144,8 @@ pub type BankCall = Option<Transfer>;
 /// A movement of money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transfer {
+    /// Its number in the ledger; no two transfers have the same.
+    pub number: u64,
     /// The account it is taken from.
     pub from: usize,
     /// The account it is given to; another one.
@@ -166,6 +168,18 @@ impl Bank {
     pub fn total(&self) -> u64 {
         self.accounts.iter().sum()
     }
+
+    /// Removes the transfers of unknown outcome that are not in the ledger, which was read after the last operation.
+    ///
+    /// They were never done. The search would try each subset of them at every dead end, to the end of the history.
+    pub fn remove_undone(
+        operations: &mut Vec<Operation<BankCall, BankSeen>>,
+        ledger: &HashSet<u64>,
+    ) {
+        operations.retain(|Operation { call, answer, .. }| {
+            answer.is_some() || call.is_some_and(|transfer| ledger.contains(&transfer.number))
+        });
+    }
 }
 
 impl Model for Bank {
@@ -178,7 +192,7 @@ impl Model for Bank {
     }
 
     fn step(&self, state: &Vec<u64>, call: &BankCall, seen: Option<&BankSeen>) -> Option<Vec<u64>> {
-        let Some(Transfer { from, to, amount }) = *call else {
+        let Some(Transfer { from, to, amount, .. }) = *call else {
             let possible = match seen {
                 None => true,
                 Some(BankSeen::Balances(balances)) => balances == state,

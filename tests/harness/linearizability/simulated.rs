@@ -137,8 +137,9 @@ fn lists_by_hand() {
 #[test]
 fn banks_by_hand() {
     let bank = Bank { accounts: vec![10, 0] };
-    let transfer =
-        |from, to, amount, moved| (Some(Transfer { from, to, amount }), BankSeen::Moved(moved));
+    let transfer = |from, to, amount, moved| {
+        (Some(Transfer { number: 0, from, to, amount }), BankSeen::Moved(moved))
+    };
     let read = |balances: [u64; 2]| (None, BankSeen::Balances(balances.to_vec()));
     let cases = [
         ("moved", vec![transfer(0, 1, 4, true), read([6, 4])], true),
@@ -255,11 +256,11 @@ fn simulate_list(random: &mut Random, count: usize, unknown: u64) -> Operations<
 }
 
 fn simulate_bank(random: &mut Random, bank: &Bank, count: usize, unknown: u64) -> Operations<Bank> {
-    let call = |random: &mut Random, _| -> BankCall {
+    let call = |random: &mut Random, number| -> BankCall {
         let from = random.index(bank.accounts.len());
         let to = (from + 1 + random.index(bank.accounts.len() - 1)) % bank.accounts.len();
         let amount = 1 + random.below(8);
-        (random.below(2) == 0).then_some(Transfer { from, to, amount })
+        (random.below(2) == 0).then_some(Transfer { number, from, to, amount })
     };
     let answer = |state: &Vec<u64>, call: &BankCall| match call {
         None => BankSeen::Balances(state.clone()),
@@ -359,6 +360,26 @@ fn money_from_nowhere_is_found() {
         let verdict = search(&bank, &operations);
         assert!(verdict.is_violation(), "seed {seed}, operation {read}: {verdict:?}");
     }
+}
+
+#[test]
+fn transfers_that_were_never_done_do_not_make_a_history_too_hard() {
+    let bank = Bank { accounts: vec![20; 5] };
+    let mut random = Random::new(1);
+    let mut operations = simulate_bank(&mut random, &bank, 2000, 200);
+    let ledger = (0..2000).collect();
+    operations.extend((0..25).map(|n| {
+        let transfer = Transfer {
+            number: 2000 + n as u64,
+            from: n % 5,
+            to: (n + 1) % 5,
+            amount: 1 + n as u64,
+        };
+        Operation { client: 9, call: Some(transfer), sent: 0, answer: None }
+    }));
+    assert_eq!(search_within(&bank, &operations, 50_000), Verdict::TooHard);
+    Bank::remove_undone(&mut operations, &ledger);
+    assert_eq!(search_within(&bank, &operations, 50_000), Verdict::Linearizable);
 }
 
 /// Tries every order of every choice of what unknown operations did.
