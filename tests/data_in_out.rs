@@ -118,6 +118,34 @@ fn a_backup_in_each_form_holds_everything_and_nothing_of_ours() {
     assert_eq!(scratch.count(), 0, "copies are removed when they are sent");
 }
 
+#[test]
+fn a_backup_names_its_time_and_its_checksum() {
+    let node = filled();
+    let sum = |bytes: &[u8]| {
+        let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
+        digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>()
+    };
+    let file = backup(&node, "");
+    assert_eq!(file.header("X-Rq-Sha256"), Some(&*sum(&file.body)));
+    assert!(file.header("Last-Modified").is_some_and(|time| time.ends_with(" GMT")));
+    let target = "/db/backup?fmt=sql&tables=keyed,notes";
+    let text = node.get(target).text();
+    assert!(
+        text.contains("'second'")
+            && text.contains("TABLE keyed")
+            && !text.contains("TABLE counted"),
+        "{text}"
+    );
+    // The checksum of a text is known only at its end.
+    let mut client = node.connect();
+    client
+        .send(&Request::get(target).header("TE", "trailers").header("Connection", "close"))
+        .unwrap();
+    let raw = String::from_utf8(client.receive_to_end().unwrap()).unwrap().to_lowercase();
+    let end = format!("\r\n0\r\nx-rq-sha256: {}\r\n\r\n", sum(text.as_bytes()));
+    assert!(raw.ends_with(&end), "{raw}");
+}
+
 /// Whoever takes a backup slowly holds nobody up, and nobody takes one that breaks off for whole.
 #[test]
 fn a_backup_that_breaks_off_does_not_look_like_one() {

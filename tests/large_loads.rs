@@ -30,6 +30,16 @@ fn database(megabytes: i64) -> Vec<u8> {
     fs::read(path).unwrap()
 }
 
+/// A text that adds as much to the database. It cannot be one write, so it runs on a copy. Each run leaves its rows.
+fn text(megabytes: i64) -> Vec<u8> {
+    let rows =
+        "INSERT INTO large(x) VALUES(zeroblob(1000000));\n".repeat(megabytes.try_into().unwrap());
+    format!(
+        "BEGIN; ROLLBACK; CREATE TABLE IF NOT EXISTS large(n INTEGER PRIMARY KEY, x BLOB);\n{rows}"
+    )
+    .into()
+}
+
 fn cluster(flags: &[&str]) -> Cluster {
     // Small thresholds, so that logs are purged and members are sent snapshots.
     let small = ["-raft-snap=30", "-raft-snap-int=50ms"];
@@ -86,28 +96,37 @@ fn a_follower_takes_a_database_longer_than_any_request() {
 
 #[test]
 fn whoever_is_killed_meanwhile_a_load_is_whole_or_nothing() {
+    killed_meanwhile(&database(40), [40, 40]);
+}
+
+#[test]
+fn whoever_is_killed_meanwhile_a_long_text_is_run_once() {
+    killed_meanwhile(&text(20), [20, 40]);
+}
+
+/// Kills a follower during one load and the leader during another, and starts them again at once.
+fn killed_meanwhile(file: &[u8], rows: [u64; 2]) {
     let mut cluster = cluster(&[]);
-    let file = database(40);
-    for victim_leads in [false, true] {
+    for (victim_leads, rows) in [false, true].into_iter().zip(rows) {
         let leader = cluster.wait_leader();
         let others: Vec<_> = (0..3).filter(|member| *member != leader).collect();
         let (victim, target) =
             if victim_leads { (leader, others[0]) } else { (others[0], others[1]) };
         let address = cluster.http_addr(target).to_owned();
         let answer = thread::scope(|scope| {
-            let load = scope.spawn(|| post(&address, "/db/load", &file));
+            let load = scope.spawn(|| post(&address, "/db/load", file));
             while !is_arriving(&cluster, victim) && !load.is_finished() {
                 thread::sleep(Duration::from_millis(1));
             }
             cluster.kill(victim);
+            cluster.launch_again(victim);
             load.join().unwrap().unwrap()
         });
         // The node that was asked finds the next leader.
         assert_eq!(answer.status, 200, "{}", answer.text());
         assert!(!answer.text().contains("error"), "{}", answer.text());
-        cluster.launch_again(victim);
         cluster.wait_ready(victim);
-        assert_eq!(cluster.node(target).value("SELECT count(*) FROM large"), json!(40));
+        assert_eq!(cluster.node(target).value("SELECT count(*) FROM large"), json!(rows));
         cluster.assert_equal_images();
         for member in 0..3 {
             cluster.launch_again(member);
@@ -137,11 +156,36 @@ fn of_two_loads_at_once_one_stays_as_a_whole() {
 }
 
 #[test]
+fn two_long_texts_at_once_are_both_run() {
+    let mut cluster = cluster(&[]);
+    thread::scope(|scope| {
+        for (member, megabytes) in [(0, 5), (1, 7)] {
+            let address = cluster.http_addr(member);
+            scope.spawn(move || {
+                let answer = post(address, "/db/load", &text(megabytes)).unwrap();
+                assert_eq!((answer.status, &*answer.text()), (200, r#"{"results":[]}"#));
+            });
+        }
+    });
+    assert_eq!(cluster.node(cluster.wait_leader()).value("SELECT count(*) FROM large"), 12);
+    cluster.assert_equal_images();
+}
+
+#[test]
 fn a_load_whose_client_goes_leaves_nothing_behind() {
+    client_goes(&database(150), json!([["large"]]));
+}
+
+#[test]
+fn a_long_text_whose_client_goes_leaves_nothing_behind_and_writes_go_on() {
+    client_goes(&text(60), json!([["old"], ["large"]]));
+}
+
+fn client_goes(file: &[u8], tables_if_done: serde_json::Value) {
     let mut cluster = cluster(&[]);
     let member = cluster.wait_leader();
     let mut client = Connection::open_within(cluster.http_addr(member), PATIENCE).unwrap();
-    client.send(&Request::post("/db/load", database(150))).unwrap();
+    client.send(&Request::post("/db/load", file)).unwrap();
     cluster.wait("nothing arrives", || is_arriving(&cluster, member).then_some(()));
     drop(client);
     cluster.wait("files are left over", || {
@@ -149,7 +193,12 @@ fn a_load_whose_client_goes_leaves_nothing_behind() {
     });
     // On a busy machine it may have been done before the node saw that the client had gone.
     let tables = cluster.node(member).rows("SELECT name FROM sqlite_schema");
-    assert!([json!([["old"]]), json!([["large"]])].contains(&json!(tables)), "{tables:?}");
+    assert!([json!([["old"]]), tables_if_done].contains(&json!(tables)), "{tables:?}");
+    cluster.wait("writes still wait", || {
+        let answer =
+            cluster.node(member).post("/db/execute", r#"["CREATE TABLE IF NOT EXISTS after(x)"]"#);
+        (answer.text() == r#"{"results":[{}]}"#).then_some(())
+    });
     cluster.assert_equal_images();
 }
 
@@ -211,5 +260,23 @@ fn reads_writes_and_snapshots_go_on_while_a_cluster_is_booted() {
     let lines = client.receive().unwrap().text();
     assert!(lines.contains(r#""stage":"done""#), "{lines}");
     assert_eq!(leader.value("SELECT count(*) FROM large"), 60);
+    cluster.assert_equal_images();
+}
+
+#[test]
+fn reads_and_snapshots_go_on_while_a_long_text_is_loaded() {
+    let mut cluster = cluster(&[]);
+    let leader = cluster.node(cluster.wait_leader());
+    thread::scope(|scope| {
+        let load = scope.spawn(|| post(leader.http_addr(), "/db/load", &text(30)).unwrap());
+        while !load.is_finished() {
+            assert!(leader.post("/snapshot?trailing_logs=1", "").status < 300);
+            let read = leader.get("/db/query?level=none&q=SELECT%20x%20FROM%20old");
+            assert_eq!(read.json()["results"][0]["values"], json!([["still here"]]));
+            thread::sleep(Duration::from_millis(10));
+        }
+        assert_eq!(load.join().unwrap().text(), r#"{"results":[]}"#);
+    });
+    assert_eq!(leader.value("SELECT count(*) FROM large"), 30);
     cluster.assert_equal_images();
 }

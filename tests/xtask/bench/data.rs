@@ -125,6 +125,9 @@ fn measure_file(
         upload(cluster.node(cluster.wait_leader()), "/db/load", file)?;
         wait_for_rows(&[0, 1, 2].map(|member| cluster.node(member)), rows)
     })?;
+    // A second load replaces a large database, and is not timed: the reader takes its share of the processors.
+    let wait = longest_read(cluster.node(cluster.wait_leader()), file)?;
+    output::line(&format!("the longest read during a load: {} ms", wait.as_millis()));
     drop(cluster);
 
     let sub = json!({ "dir": bench.directory, "name": "source.db" });
@@ -149,6 +152,23 @@ fn upload(node: &Node, target: &str, file: &Path) -> Result<u64, Failure> {
     } else {
         Ok(node.peak_resident_bytes())
     }
+}
+
+/// Loads a file, and returns the longest wait of a client that reads a hundred times a second meanwhile.
+fn longest_read(node: &Node, file: &Path) -> Result<Duration, Failure> {
+    thread::scope(|scope| {
+        let (load, mut longest) = (scope.spawn(|| upload(node, "/db/load", file)), Duration::ZERO);
+        while !load.is_finished() {
+            let began = Instant::now();
+            let answer = node.get("/db/query?level=none&q=SELECT%20max(id)%20FROM%20t").text();
+            longest = longest.max(began.elapsed());
+            if !answer.contains("values") {
+                return Err(Failure::program("a read during a load", answer));
+            }
+            thread::sleep(Duration::from_millis(10));
+        }
+        load.join().expect("loading does not panic").map(|_| longest)
+    })
 }
 
 /// Three nodes that are about to be started, with data in directories of this name.

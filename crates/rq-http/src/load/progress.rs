@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::{HeaderMap, StatusCode, header::ACCEPT};
-use rq_node::{LoadProgress, Node, Replacement};
+use rq_node::{Error, LoadProgress, Node, Replacement, ReplacementError};
 use serde_json::json;
 use tokio::{runtime::Handle, time::timeout};
 
@@ -62,6 +62,9 @@ pub(super) fn replace(call: &Call<'_>, node: &Node, replacement: Replacement) ->
         };
         say(&match ended {
             Ok(index) => json!({ "stage": "done", "index": index }),
+            Err(ReplacementError::Node(error @ Error::OutcomeUnknown(_))) => {
+                json!({ "stage": "failed", "error": error.to_string(), "outcome": "unknown" })
+            }
             Err(error) => {
                 json!({ "stage": "failed", "error": format!("the database was not replaced: {error}") })
             }

@@ -6,7 +6,7 @@
 //! entries are applied again from the database's position on, and find the files unchanged.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     fs, io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
@@ -26,6 +26,9 @@ use crate::{
     threads::lock,
 };
 
+/// Of how many loads the ending is remembered.
+const ENDINGS_KEPT: usize = 64;
+
 /// The files.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -37,6 +40,8 @@ pub(crate) struct Arrivals {
     stepping: Mutex<()>,
     /// Complete and durable files that this node sends, by load.
     own: Mutex<BTreeMap<u64, PathBuf>>,
+    /// How the last loads have ended, for a sender that got no answer.
+    endings: Mutex<VecDeque<(u64, Ending)>>,
     /// Whether the log has loads without their pieces.
     pub(crate) unlogged: Unlogged,
 }
@@ -60,6 +65,15 @@ impl Arrival {
     fn has_sum(&self, file: &dyn File, sum: u64) -> io::Result<bool> {
         Ok(self.is_whole || self.sums.values().sum::<u64>() == sum || sum::of_file(file)? == sum)
     }
+}
+
+/// How a load has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// It has replaced the database with this entry.
+    Committed(u64),
+    /// It was given up.
+    Aborted,
 }
 
 /// The outcome of a step.
@@ -104,6 +118,7 @@ impl Arrivals {
             open,
             stepping: Mutex::default(),
             own: Mutex::default(),
+            endings: Mutex::default(),
             unlogged,
         })
     }
@@ -167,7 +182,8 @@ impl Arrivals {
             Part::Abort => {
                 if let Some(arrival) = open.get(&step.load) {
                     remove(&*self.files, &arrival.path).map_err(|error| fault(&error, false))?;
-                    open.remove(&step.load);
+                    drop(open);
+                    self.end(step.load, Ending::Aborted);
                 }
                 Ok(Taken::Done)
             }
@@ -216,9 +232,17 @@ impl Arrivals {
         lock(&self.open).contains_key(&load)
     }
 
-    /// Forgets a file that has taken the place of the database.
-    pub(crate) fn forget(&self, load: u64) {
+    /// Forgets a file that was removed, or has taken the place of the database.
+    pub(crate) fn end(&self, load: u64, ending: Ending) {
         lock(&self.open).remove(&load);
+        let mut endings = lock(&self.endings);
+        endings.push_front((load, ending));
+        endings.truncate(ENDINGS_KEPT);
+    }
+
+    /// How a recent load has ended, if this process has applied its end.
+    pub(crate) fn ending(&self, load: u64) -> Option<Ending> {
+        lock(&self.endings).iter().rfind(|(ended, _)| *ended == load).map(|(_, ending)| *ending)
     }
 
     /// Removes loads that began before an entry, after another member has sent the database as of that entry. They are

@@ -9,7 +9,10 @@ use super::{
     worker::{Faults, Worker},
 };
 use crate::{
-    apply::{arrivals::Taken, durability::Durability},
+    apply::{
+        arrivals::{Ending, Taken},
+        durability::Durability,
+    },
     command::{
         Command,
         step::{NO_SUCH_LOAD, Step},
@@ -52,7 +55,7 @@ impl Worker {
         rq_sqlite::mark_adopted(&path, id, command.seed())
             .map_err(|error| format!("{}: {error}", path.display()))?;
         self.install(&Arrival { path, state }, faults)?;
-        self.arrivals.forget(step.load);
+        self.arrivals.end(step.load, Ending::Committed(id.index));
         Ok(Some(Ok(Applied { requests: vec![RequestOutcome::default()] })))
     }
 

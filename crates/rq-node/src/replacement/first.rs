@@ -77,7 +77,7 @@ impl Loads {
 
     async fn begin_here(self: &Arc<Self>, adopted: &Adopted) -> Result<bool, ReplacementError> {
         let route = Route { credentials: None, forward: true, timeout: STEP_TIMEOUT, retries: 0 };
-        let unless_changed = Some(self.step(Step::new(0, Part::Look), None, &route).await?);
+        let unless_changed = Some(self.step(Step::new(0, Part::Look), &route).await?);
         if !self.readers.is_untouched().unwrap_or(true) {
             return Ok(false);
         }

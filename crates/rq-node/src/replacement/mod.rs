@@ -14,6 +14,7 @@
 //!
 //! # Rules
 //! - Steps may be repeated, even to another leader: a piece has a fixed offset in the file, and a file ends only once.
+//!   If the answer to the last step is lost, the sender learns from its own applier how the load has ended (`steps`).
 //! - The last step names the file's length and `sum`. A node whose file differs stops, because the others go on with theirs.
 //! - During a load, no member is sent the whole database, not even by a transfer that was under way, and the load's
 //!   entries are not purged from the log. A member that got the database in the middle would lack the beginning of the
@@ -23,6 +24,7 @@
 
 mod direct;
 mod first;
+mod steps;
 
 use std::{
     fs::File,
@@ -33,7 +35,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -47,7 +49,7 @@ use crate::{
     CopyError, CopyForm, Error, Route,
     apply::arrivals::Arrivals,
     command::{
-        step::{CHANGED, NO_SUCH_LOAD, Part, Step},
+        step::{CHANGED, Part, Step},
         sum,
     },
     copies::{Copies, ScratchFile},
@@ -58,10 +60,7 @@ use crate::{
     progress::Progress,
     raft::consensus::Consensus,
     read::Reads,
-    service::{
-        client::{Client, GREETING_TIMEOUT, unexpected},
-        message::{Answer, Ask},
-    },
+    service::client::{Client, GREETING_TIMEOUT},
     write::{Writes, holds},
 };
 
@@ -69,18 +68,10 @@ use crate::{
 const PIECE_BYTES: usize = 8 * sum::BLOCK_BYTES;
 /// Pieces on their way at once.
 const PIECES_UNDER_WAY: usize = 3;
-/// How long a step is tried again while nobody takes it.
-const STEP_PATIENCE: Duration = Duration::from_secs(60);
 /// How long the leader may take for one step; the last one puts the file in place.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often a load whose file is still being checked is mentioned.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(10);
-/// A load is given up if no step of it arrives for this long.
-const ABANDONED_AFTER: Duration = Duration::from_secs(180);
-/// The same while a new member waits for its end.
-const ABANDONED_SOONER: Duration = Duration::from_secs(30);
-/// The time between two attempts.
-const STEP_RETRY: Duration = Duration::from_millis(200);
 /// How long a text may hold writes back, besides a second for each megabyte of it and of the database.
 const SCRIPT_TIME: Duration = Duration::from_secs(300);
 /// How often a text is run again because somebody has written meanwhile.
@@ -113,7 +104,7 @@ impl LoadProgress {
     }
 }
 
-/// Why the database was not replaced; it is as before.
+/// Why the database was not replaced. It is as before, except after [`Error::OutcomeUnknown`].
 #[derive(Debug, Error)]
 pub enum ReplacementError {
     /// The cluster does not take it.
@@ -171,7 +162,7 @@ impl Drop for Unfinished {
     fn drop(&mut self) {
         let Some(route) = self.route.take() else { return };
         let (loads, step) = (Arc::clone(&self.loads), Step::new(self.load, Part::Abort));
-        tokio::spawn(async move { loads.step(step, None, &route).await });
+        tokio::spawn(async move { loads.step(step, &route).await });
     }
 }
 
@@ -240,7 +231,7 @@ impl Loads {
         let load = crate::identity::random(&self.environment);
         let _release = Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let hold = Step::new(load, Part::Look);
-        self.step(hold.clone(), None, route).await?;
+        self.step(hold.clone(), route).await?;
         let mut run = pin!(self.run_on_copy(&script, limit, route, progress));
         tokio::select! {
             done = &mut run => done,
@@ -258,7 +249,7 @@ impl Loads {
     ) -> Result<u64, ReplacementError> {
         let mut attempt = 1;
         loop {
-            let unless_changed = Some(self.step(Step::new(0, Part::Look), None, route).await?);
+            let unless_changed = Some(self.step(Step::new(0, Part::Look), route).await?);
             let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
             let (path, text) = (copy.path().to_owned(), script.path().to_owned());
             let foreign_keys = self.options.foreign_keys;
@@ -314,7 +305,7 @@ impl Loads {
             blocking::<_, ReplacementError>(move || Ok(rq_sqlite::sync_adopted(&own)?)).await?;
             self.arrivals.expect(load, path);
         }
-        let begun = self.step(Step::new(load, Part::Begin), None, route).await?;
+        let begun = self.step(Step::new(load, Part::Begin), route).await?;
         // A single piece is not worth a purge of the log.
         let direct = if length > PIECE_BYTES as u64 {
             Some(self.open_direct(load, begun).await)
@@ -325,9 +316,8 @@ impl Loads {
         progress.total.store(length, Ordering::Relaxed);
         let sending = self.send_pieces(load, path, direct.as_ref(), route, progress).err_into();
         let sum = self.check_during(sending, checking, load, route).await?;
-        let done = self
-            .step(Step::new(load, Part::Commit { length, sum: Some(sum) }), unless_changed, route)
-            .await?;
+        let last = Step::new(load, Part::Commit { length, sum: Some(sum) });
+        let done = self.commit(last, unless_changed, route).await?;
         unfinished.route = None;
         Ok(done)
     }
@@ -352,7 +342,7 @@ impl Loads {
     async fn repeat(&self, step: Step, interval: Duration, route: &Route) -> Error {
         loop {
             tokio::time::sleep(interval).await;
-            if let Err(error) = self.step(step.clone(), None, route).await {
+            if let Err(error) = self.step(step.clone(), route).await {
                 return error;
             }
         }
@@ -404,7 +394,7 @@ impl Loads {
             let step = Step::new(load, Part::Bytes { offset, bytes });
             match direct {
                 Some(direct) if self.send_direct(direct, &step).await => {}
-                _ => drop(self.step(step, None, route).await?),
+                _ => drop(self.step(step, route).await?),
             }
             progress.sent.fetch_add(count, Ordering::Relaxed);
             Ok(sum)
@@ -414,121 +404,6 @@ impl Loads {
             .try_fold(0, |all, sum| future::ok(all + sum))
             .await
     }
-
-    /// Sends a step to the current leader, and repeats it until the outcome is known.
-    async fn step(
-        &self,
-        step: Step,
-        unless_changed: Option<u64>,
-        route: &Route,
-    ) -> Result<u64, Error> {
-        let began = Instant::now();
-        let mut is_repeated = false;
-        loop {
-            let result = if self.consensus.leads() {
-                self.step_here(step.clone(), unless_changed).await
-            } else {
-                self.step_there(step.clone(), unless_changed, route).await
-            };
-            match result {
-                // An attempt that was not answered has done it.
-                Err(Error::Request(reason))
-                    if reason == NO_SUCH_LOAD
-                        && is_repeated
-                        && matches!(step.part, Part::Commit { .. }) =>
-                {
-                    return Ok(self.progress.applied().index);
-                }
-                Err(error) if may_be_repeated(&error) && began.elapsed() < STEP_PATIENCE => {
-                    is_repeated |= matches!(error, Error::OutcomeUnknown(_));
-                    tokio::time::sleep(STEP_RETRY).await;
-                }
-                end => return end,
-            }
-        }
-    }
-
-    /// Takes a step on this node, which leads.
-    ///
-    /// # Errors
-    /// It does not lead, or the step makes no sense.
-    pub(crate) async fn step_here(
-        &self,
-        step: Step,
-        unless_changed: Option<u64>,
-    ) -> Result<u64, Error> {
-        // Giving up a load makes room.
-        if step.part == Part::Abort {
-            self.writes.batcher.holds.release(step.load);
-        } else {
-            self.progress.admit_write()?;
-        }
-        if step.part == Part::Look {
-            if !self.consensus.leads() {
-                return Err(self.consensus.not_leader(&self.cluster));
-            }
-            if step.load != 0 {
-                self.writes.batcher.holds.renew(step.load);
-            }
-            let mark = self.writes.batcher.change_mark();
-            // The mark counts writes that are still under way. Once an entry behind them is applied, a copy has them.
-            self.writes.batcher.step(Step::new(step.load, Part::Abort), None).await?;
-            return Ok(mark);
-        }
-        let proposed = self.writes.batcher.step(step, unless_changed).await?;
-        match proposed.outcome.error {
-            None => Ok(proposed.index),
-            Some(reason) => Err(Error::Request(reason)),
-        }
-    }
-
-    async fn step_there(
-        &self,
-        step: Step,
-        unless_changed: Option<u64>,
-        route: &Route,
-    ) -> Result<u64, Error> {
-        let leader = self.consensus.leader().ok_or(Error::LeaderNotFound)?;
-        let ask = Ask::Replace { step, unless_changed };
-        let answer =
-            self.client.ask(&leader.raft_addr, ask, route.credentials.clone(), STEP_TIMEOUT);
-        match answer.await? {
-            Answer::Index(index) => Ok(index),
-            other => Err(unexpected(&leader.raft_addr, &other)),
-        }
-    }
-
-    /// Ends loads that nobody goes on with, if this node leads.
-    pub(crate) async fn abort_abandoned(&self) {
-        if !self.consensus.leads() {
-            return;
-        }
-        let members = self.consensus.members();
-        let is_awaited = members.iter().any(|it| !self.arrivals.unlogged.permits(it.raft_id));
-        for load in
-            self.arrivals.abandoned(if is_awaited { ABANDONED_SOONER } else { ABANDONED_AFTER })
-        {
-            tracing::warn!(
-                component = "store",
-                "a database that was being loaded is given up: nothing more of it came"
-            );
-            drop(self.writes.batcher.step(Step::new(load, Part::Abort), None).await);
-        }
-    }
-}
-
-fn may_be_repeated(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::NotLeader { .. }
-            | Error::LeaderNotFound
-            | Error::OutcomeUnknown(_)
-            | Error::Unreachable(_)
-            | Error::NotReady
-            | Error::NotOpen
-            | Error::EnqueueTimeout
-            | Error::Overloaded
-    )
 }
 
 async fn piece(path: std::path::PathBuf, offset: u64) -> io::Result<Bytes> {

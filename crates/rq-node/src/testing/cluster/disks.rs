@@ -355,10 +355,19 @@ async fn a_load_that_a_member_has_no_room_for_is_refused_before_it_begins() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_whose_disk_fills_during_a_load_has_all_of_it_once_there_is_room() {
+    disk_fills_during_a_load(loads::copy).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_whose_disk_fills_during_a_long_text_has_all_of_it_once_there_is_room() {
+    disk_fills_during_a_load(async |node| loads::script(node, "DELETE FROM t WHERE n = 2")).await;
+}
+
+async fn disk_fills_during_a_load(replacement: impl AsyncFnOnce(&Node) -> Replacement) {
     let tight = Tight::new().await;
     let (leader, full) = (tight.node(0), tight.node(2));
     leader.execute(write(&[loads::PAD]), &route()).await.unwrap();
-    let file = loads::copy(&leader).await;
+    let file = replacement(&leader).await;
     insert_in_the_end(&leader, 2).await;
     tight.cluster.wait_equal(&["a", "b", "c"]).await;
     // It still tells of free space, so the load begins.

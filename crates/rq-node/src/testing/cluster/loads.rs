@@ -1,15 +1,27 @@
 //! Loads beside what else happens: backups, writes, joins, and senders that vanish.
 
-use std::{fs, time::Duration};
+use std::{
+    fs,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use super::{
-    Cluster, Formation, Level, PATIENCE, count, disks::until, insert, join, route, wait_ready,
-    write,
+    Cluster, Formation, Level, PATIENCE, address, count, disks::until, insert, join, route,
+    wait_ready, write,
 };
 use crate::{
-    CopyForm, LoadProgress, Node, Replacement,
+    CopyForm, Environment, LoadProgress, Node, Replacement,
     apply::unlogged::Note,
     command::step::{Part, Step},
+    internode::{Answerer, Call, CallError, Network, kind::SERVICE},
+    service::{envelope::Sealed, message::Ask},
 };
 
 /// Makes the database three pieces long.
@@ -78,11 +90,9 @@ async fn a_load_whose_sender_has_died_is_given_up_at_its_deadline() {
 async fn a_long_text_is_loaded_beside_steady_writes_and_none_is_lost() {
     let cluster = Cluster::filled(&["a", "b"]).await;
     let (leader, follower) = (&cluster.member("a").node, cluster.member("b").node.clone());
-    let script = follower.scratch_file();
-    fs::write(script.path(), "INSERT INTO t VALUES (-1)").unwrap();
+    let script = script(&follower, "INSERT INTO t VALUES (-1)");
     let mut rows = count(leader, Level::Linearizable).await.unwrap();
-    let loading =
-        tokio::spawn(async move { load(&follower, Replacement::Script(script, None)).await });
+    let loading = tokio::spawn(async move { load(&follower, script).await });
     while !loading.is_finished() {
         insert(leader, rows).await.unwrap();
         rows += 1;
@@ -228,4 +238,90 @@ async fn a_new_member_does_not_wait_long_for_a_load_whose_sender_has_died() {
     until("it votes", || b.status().raft.voter).await;
     b.shutdown().await;
     a.shutdown().await;
+}
+
+/// What becomes of the first attempt to commit a load, which gets no answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mishap {
+    /// The leader does it.
+    AnswerLost,
+    /// It never arrives.
+    RequestLost,
+    /// It never arrives, and the leader gives the load up.
+    GivenUp,
+}
+
+#[derive(Debug)]
+struct Unlucky {
+    line: Arc<dyn Network>,
+    mishap: Mishap,
+    has_happened: AtomicBool,
+}
+
+impl Network for Unlucky {
+    fn call(&self, mut call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        let service = call.request.strip_prefix(&[SERVICE]).map(Bytes::copy_from_slice);
+        let Some(Ok(Sealed { mut request, .. })) = service.map(Sealed::decode) else {
+            return self.line.call(call);
+        };
+        let Ask::Replace { step, unless_changed } = &mut request.ask else {
+            return self.line.call(call);
+        };
+        if !matches!(step.part, Part::Commit { .. })
+            || self.has_happened.swap(true, Ordering::Relaxed)
+        {
+            return self.line.call(call);
+        }
+        if self.mishap == Mishap::GivenUp {
+            (step.part, *unless_changed) = (Part::Abort, None);
+            call.request = request.encode();
+        }
+        let done = (self.mishap != Mishap::RequestLost).then(|| self.line.call(call));
+        Box::pin(async move {
+            if let Some(done) = done {
+                done.await?;
+            }
+            Err(CallError::Unanswered("the line broke".to_owned()))
+        })
+    }
+
+    fn resolve(&self, address: &str) -> BoxFuture<'static, Result<(), String>> {
+        self.line.resolve(address)
+    }
+
+    fn listen(&self, answerer: Option<Arc<dyn Answerer>>) {
+        self.line.listen(answerer);
+    }
+}
+
+pub(super) fn script(node: &Node, sql: &str) -> Replacement {
+    let script = node.scratch_file();
+    fs::write(script.path(), sql).unwrap();
+    Replacement::Script(script, None)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_load_whose_last_step_is_not_answered_is_done_once_or_fails() {
+    for mishap in [Mishap::AnswerLost, Mishap::RequestLost, Mishap::GivenUp] {
+        let (mut cluster, leader) = single().await;
+        let line = cluster.board.line(&address("b"));
+        let network = Arc::new(Unlucky { line, mishap, has_happened: false.into() });
+        let environment = Environment { network: Arc::clone(&network) as _, ..Environment::real() };
+        // As a replica it never takes over, so the last step goes over the line.
+        cluster.start_with("b", &join(&["a"]), environment, |options| options.replica = true).await;
+        let sender = cluster.member("b").node.clone();
+        wait_ready(&sender).await;
+        let script = script(&sender, "INSERT INTO t VALUES (NULL)");
+        let loaded = sender.replace_database(script, &route(), &LoadProgress::default()).await;
+        assert!(network.has_happened.load(Ordering::Relaxed), "{loaded:?}");
+        let rows = count(&leader, Level::Linearizable).await.unwrap();
+        match loaded {
+            Ok(_) => assert_eq!((rows, mishap == Mishap::GivenUp), (1, false), "{mishap:?}"),
+            Err(error) => {
+                assert_eq!((rows, mishap), (0, Mishap::GivenUp), "{error}");
+                assert!(error.to_string().contains("was given up"), "{error}");
+            }
+        }
+        cluster.close().await;
+    }
 }

@@ -224,7 +224,7 @@ async fn a_database_with_the_beginning_of_a_load_in_it_is_not_sent() {
     source.apply(&["UPDATE t SET x = 1 WHERE id = 7"]);
     let within = transfers(small()).send(&network, TO, cargo(), pending::<()>()).await;
     assert!(matches!(within, Err(TransferError::Loading)), "{within:?}");
-    arrivals.forget(7);
+    arrivals.end(7, crate::apply::arrivals::Ending::Aborted);
     let after = transfers(small()).send(&network, TO, cargo(), pending::<()>()).await.unwrap();
     check(&source, &target, &after);
 }

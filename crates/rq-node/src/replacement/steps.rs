@@ -1,0 +1,161 @@
+//! Brings the steps of a load into the log, whoever leads.
+
+use std::time::{Duration, Instant};
+
+use super::{Loads, STEP_TIMEOUT};
+use crate::{
+    Error, Route,
+    apply::arrivals::Ending,
+    command::step::{NO_SUCH_LOAD, Part, Step},
+    service::{
+        client::unexpected,
+        message::{Answer, Ask},
+    },
+};
+
+/// How long a step is tried again while nobody takes it.
+const STEP_PATIENCE: Duration = Duration::from_secs(60);
+/// A load is given up if no step of it arrives for this long.
+const ABANDONED_AFTER: Duration = Duration::from_secs(180);
+/// The same while a new member waits for its end.
+const ABANDONED_SOONER: Duration = Duration::from_secs(30);
+/// The time between two attempts.
+const STEP_RETRY: Duration = Duration::from_millis(200);
+
+impl Loads {
+    /// Sends a step that does no harm if it is done twice, or done although this fails.
+    pub(super) async fn step(&self, step: Step, route: &Route) -> Result<u64, Error> {
+        self.insist(step, None, route).await.0
+    }
+
+    /// Sends the last step of a load. An error means that the database was not replaced, unless it says otherwise.
+    pub(super) async fn commit(
+        &self,
+        step: Step,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> Result<u64, Error> {
+        let load = step.load;
+        let error = match self.insist(step, unless_changed, route).await {
+            (Err(error), true) => error,
+            (certain, _) => return certain,
+        };
+        // An attempt without an answer may have done it. Behind an abort the load has ended, in one way or the other.
+        if let Ok(index) = self.step(Step::new(load, Part::Abort), route).await {
+            drop(self.progress.wait_applied(index, STEP_TIMEOUT).await);
+        }
+        match self.arrivals.ending(load) {
+            Some(Ending::Committed(index)) => Ok(index),
+            Some(Ending::Aborted) if matches!(error, Error::Request(_)) => Err(error),
+            Some(Ending::Aborted) => Err(Error::Request(NO_SUCH_LOAD.to_owned())),
+            None => Err(Error::OutcomeUnknown(
+                "the last step of the load was not answered: look whether the database has the new data".to_owned(),
+            )),
+        }
+    }
+
+    /// Sends a step to the current leader, and repeats it for a while until that answers. Also returns whether the outcome
+    /// of an attempt was unknown.
+    async fn insist(
+        &self,
+        step: Step,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> (Result<u64, Error>, bool) {
+        let (began, mut is_in_doubt) = (Instant::now(), false);
+        loop {
+            let result = if self.consensus.leads() {
+                self.step_here(step.clone(), unless_changed).await
+            } else {
+                self.step_there(step.clone(), unless_changed, route).await
+            };
+            is_in_doubt |= matches!(result, Err(Error::OutcomeUnknown(_)));
+            if !result.as_ref().is_err_and(may_be_repeated) || began.elapsed() >= STEP_PATIENCE {
+                return (result, is_in_doubt);
+            }
+            tokio::time::sleep(STEP_RETRY).await;
+        }
+    }
+
+    /// Takes a step on this node, which leads.
+    ///
+    /// # Errors
+    /// It does not lead, or the step makes no sense.
+    pub(crate) async fn step_here(
+        &self,
+        step: Step,
+        unless_changed: Option<u64>,
+    ) -> Result<u64, Error> {
+        // Giving up a load makes room.
+        if step.part == Part::Abort {
+            self.writes.batcher.holds.release(step.load);
+        } else {
+            self.progress.admit_write()?;
+        }
+        if step.part == Part::Look {
+            if !self.consensus.leads() {
+                return Err(self.consensus.not_leader(&self.cluster));
+            }
+            if step.load != 0 {
+                self.writes.batcher.holds.renew(step.load);
+            }
+            let mark = self.writes.batcher.change_mark();
+            // The mark counts writes that are still under way. Once an entry behind them is applied, a copy has them.
+            self.writes.batcher.step(Step::new(step.load, Part::Abort), None).await?;
+            return Ok(mark);
+        }
+        let proposed = self.writes.batcher.step(step, unless_changed).await?;
+        match proposed.outcome.error {
+            None => Ok(proposed.index),
+            Some(reason) => Err(Error::Request(reason)),
+        }
+    }
+
+    async fn step_there(
+        &self,
+        step: Step,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> Result<u64, Error> {
+        let leader = self.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        let ask = Ask::Replace { step, unless_changed };
+        let answer =
+            self.client.ask(&leader.raft_addr, ask, route.credentials.clone(), STEP_TIMEOUT);
+        match answer.await? {
+            Answer::Index(index) => Ok(index),
+            other => Err(unexpected(&leader.raft_addr, &other)),
+        }
+    }
+
+    /// Ends loads that nobody goes on with, if this node leads.
+    pub(crate) async fn abort_abandoned(&self) {
+        if !self.consensus.leads() {
+            return;
+        }
+        let members = self.consensus.members();
+        let is_awaited = members.iter().any(|it| !self.arrivals.unlogged.permits(it.raft_id));
+        for load in
+            self.arrivals.abandoned(if is_awaited { ABANDONED_SOONER } else { ABANDONED_AFTER })
+        {
+            tracing::warn!(
+                component = "store",
+                "a database that was being loaded is given up: nothing more of it came"
+            );
+            drop(self.writes.batcher.step(Step::new(load, Part::Abort), None).await);
+        }
+    }
+}
+
+fn may_be_repeated(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::NotLeader { .. }
+            | Error::LeaderNotFound
+            | Error::OutcomeUnknown(_)
+            | Error::Unreachable(_)
+            | Error::NotReady
+            | Error::NotOpen
+            | Error::EnqueueTimeout
+            | Error::Overloaded
+    )
+}
