@@ -73,7 +73,7 @@ pub(crate) struct BenchArguments {
     /// Measures this server in turn with rqd: rqlited, or another version of rqd. Without it, rqlited if it is installed.
     #[arg(long, value_name = "PATH")]
     pub(crate) peer: Option<PathBuf>,
-    /// How long `endurance` lasts.
+    /// How long `endurance` and `requests` last.
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) minutes: u64,
     /// For `shell`, measures this rqsh instead of building one.
@@ -117,6 +117,8 @@ pub(crate) enum Measured {
     Data,
     /// What the archive costs writers, and a restore beside cp and litestream.
     Archive,
+    /// The requests that an archive sends to S3, for a busy and an idle database.
+    Requests,
     /// The shell: prompt, keys, rows; needs the program `script`.
     Shell,
     /// A node that joins over a link of 10 MB/s while the leader takes 500 writes a second; needs root.

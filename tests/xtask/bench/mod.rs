@@ -20,6 +20,7 @@ mod growth;
 mod outages;
 mod pauses;
 mod programs;
+mod requests;
 mod restarts;
 mod shell;
 mod slow_link;
@@ -129,6 +130,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Measured::SlowLink => slow_link::measure(&mut bench)?,
         Measured::Data => data::measure(&mut bench, arguments.megabytes)?,
         Measured::Archive => archive::measure(&mut bench, arguments.megabytes)?,
+        Measured::Requests => requests::measure(&bench, arguments.minutes)?,
         Measured::Shell => shell::measure(&mut bench, arguments)?,
     }
     bench.report(arguments.measured);
@@ -155,7 +157,7 @@ impl Bench {
         }
         let extent = match measured {
             Measured::SlowLink => format!("{rounds} joins"),
-            Measured::Endurance => "each once".to_owned(),
+            Measured::Endurance | Measured::Requests => "each once".to_owned(),
             Measured::Archive | Measured::Shell | Measured::Data | Measured::Pauses => {
                 format!("{rounds} rounds")
             }

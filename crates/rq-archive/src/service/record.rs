@@ -260,6 +260,10 @@ impl<'a> Recorder<'a> {
         }
         if waiting == 0 {
             self.shared.report_writing(Some(&no_room(draft.bytes())));
+        } else if self.uploads.stored() > 0 && lock(status).error.is_some() {
+            // The store is away, so the point that closes this gap becomes a snapshot too. One that is merely slow gets none:
+            // that would cause the next gap.
+            self.snapshot.1 = Timestamp::MIN;
         }
         // A first snapshot may exceed the limit; do not count that as a gap.
         if self.gap.is_none() && self.uploads.stored() > 0 {

@@ -142,6 +142,8 @@ fn a_store_that_is_away_costs_disk_up_to_the_limit_and_then_points() {
     let plan = |at| world.catalog().plan(at).unwrap();
     assert_eq!(plan(within).gap_until, Some(plan(At::Latest).point));
     assert_eq!(plan(At::Txid(plan(within).point.txid)).warning(), None);
+    wait(|| service.status().snapshots == 2);
+    assert_eq!(plan(At::Latest).files.len(), 1, "a snapshot closes the gap");
 }
 
 #[test]

@@ -119,10 +119,16 @@ impl Server {
         self.shared.planned.lock().unwrap().len()
     }
 
+    /// The requests so far, each beginning with its method and target.
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.shared.seen.lock().unwrap().clone()
+    }
+
     /// Whether a request came whose method and target contain these texts.
     pub(crate) fn has_seen(&self, method: &str, target: &str) -> bool {
-        let seen = self.shared.seen.lock().unwrap();
-        seen.iter().any(|request| request.starts_with(method) && request.contains(target))
+        self.requests()
+            .iter()
+            .any(|request| request.starts_with(method) && request.contains(target))
     }
 
     /// Where an object's bytes stand.

@@ -144,10 +144,12 @@ async function act(question, word, path, method, id) {
  * This node by its status.
  * @param {any} status
  */
-function own({ build, node, store, http, mux }) {
+function own({ build, node, store, http, mux, archive }) {
   if (!store.node_id) return [problem("The node is still opening its database.")];
   const { raft, sqlite3, leader, dir, dir_size, dir_free, impairments } = store;
   const warnings = [...impairments, ...http.warnings, ...mux.warnings];
+  const failing = [archive?.error, archive?.snapshot_error, archive?.upkeep_error, archive?.proof?.error];
+  warnings.push(...[...failing, ...(archive?.lost ?? [])].filter(Boolean).map((what) => `Archive: ${what}`));
   const room = make("meter", { max: dir_size + dir_free, value: dir_size, ariaLabel: "Disk" });
   return [
     ...warnings.map((warning) => make("p", { className: "warning" }, warning)),
@@ -161,6 +163,7 @@ function own({ build, node, store, http, mux }) {
         "Disk",
         make("span", {}, dir_free === null ? "unknown" : `${bytes(dir_free)} free `, dir_free === null ? "" : room),
       ],
+      ["Archive", archive ? `${archive.url}, last proved: ${archive.proof?.time ?? "never"}` : "none"],
       ["Directory", dir],
       ["Up for", node.uptime.replace(/\.\d+s$/, "s")],
       ["Version", `rq ${build.rq}, SQLite ${sqlite3.version}, API of rqlite ${build.version}`],

@@ -1,0 +1,62 @@
+//! How many requests an archive sends to S3, which bills each one.
+
+use std::{collections::BTreeMap, thread, time::Duration};
+
+use rq_tests::Node;
+use tokio::runtime::Runtime;
+
+use self::s3_server::{KEY_ID, SECRET, Server};
+use super::{Bench, steady::Load, table::Table};
+use crate::{failure::Failure, output};
+
+#[path = "../../../crates/rq-backup/tests/backup/s3_server.rs"]
+#[expect(dead_code, reason = "the tests use more of it")]
+#[expect(clippy::unwrap_used, reason = "it is a part of tests")]
+mod s3_server;
+
+/// Rows a second: enough for a change in each second.
+const RATE: u32 = 10;
+
+/// Counts for so many minutes, side by side for a database that changes all the time and one that is idle.
+pub(super) fn measure(bench: &Bench, minutes: u64) -> Result<(), Failure> {
+    let runtime = Runtime::new().map_err(Failure::system("starting threads"))?;
+    let archives = ["busy", "idle"].map(|name| {
+        let server = runtime.block_on(Server::start());
+        let node = Node::builder()
+            .program(&bench.programs.rqd)
+            .directory(&bench.directory.join(name))
+            .variable("AWS_ACCESS_KEY_ID", KEY_ID)
+            .variable("AWS_SECRET_ACCESS_KEY", SECRET)
+            .variable("AWS_ENDPOINT_URL", &server.address)
+            .variable("AWS_REGION", "eu-west-1")
+            .flags(["-archive", "s3://backups/archive"])
+            .start();
+        node.post("/db/execute?archived=1m", r#"["CREATE TABLE t(name, note)"]"#);
+        (name, node, server)
+    });
+    // The first listing and the first proof belong to the start.
+    thread::sleep(Duration::from_secs(90));
+    let before = archives.each_ref().map(|(.., server)| server.requests().len());
+    let flags = format!("-c 1 --rate {RATE}");
+    Load::inserts(bench, "t")?.send(archives[0].1.http_addr(), &flags, 60 * minutes)?;
+    let mut table = Table::new(&["database", "method", "requests", "an hour"]);
+    for ((name, _, server), before) in archives.iter().zip(before) {
+        let mut counts = BTreeMap::<String, u64>::new();
+        for request in &server.requests()[before..] {
+            let method = request.split(' ').next().unwrap_or_default();
+            *counts
+                .entry(if request.contains("list-type") { "LIST" } else { method }.to_owned())
+                .or_default() += 1;
+        }
+        for (method, count) in counts {
+            table.push(vec![
+                (*name).to_owned(),
+                method,
+                count.to_string(),
+                (count * 60 / minutes).to_string(),
+            ]);
+        }
+    }
+    output::line(&table.render());
+    Ok(())
+}
