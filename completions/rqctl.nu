@@ -2146,7 +2146,7 @@ module completions {
     --yes(-y)                 # Answer yes where yes or no is asked
     --confirm: string         # Name that must be typed before data or the quorum are put at stake
     --help(-h)                # Print help (see more with '--help')
-    file: path                # SQLite file, text of SQL, or rows as CSV, TSV or NDJSON (with --table); also compressed with gzip or zstd, or the URL of an object as for `backup create`; - for standard input
+    file: path                # SQLite file, text of SQL, or rows as CSV, TSV or JSON (with --table); also compressed with gzip or zstd, or the URL of an object as for `backup create`; - for standard input
   ]
 
   def "nu-complete rqctl recover tls" [] {

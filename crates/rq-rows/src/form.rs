@@ -19,7 +19,7 @@ pub enum Format {
     Csv,
     /// Tab-separated values with backslash escapes; `\N` is NULL.
     Tsv,
-    /// A JSON object a line.
+    /// JSON objects: one a line, or all in a list.
     Ndjson,
 }
 
@@ -53,6 +53,8 @@ pub struct Form {
     pub separator: u8,
     /// Whether it begins with a byte-order mark.
     pub has_mark: bool,
+    /// Whether its rows are the elements of a JSON list, so that a line may hold many.
+    pub is_list: bool,
     pub(crate) encoding: Encoding,
     pub(crate) null: Option<String>,
     pub(crate) escapes: Escapes,
@@ -84,14 +86,17 @@ impl Form {
         let named = match ending.as_deref() {
             Some("csv") => Some(Format::Csv),
             Some("tsv" | "tab") => Some(Format::Tsv),
-            Some("ndjson" | "jsonl") => Some(Format::Ndjson),
-            _ if text.trim_start().starts_with('{') => Some(Format::Ndjson),
+            Some("ndjson" | "jsonl" | "json") => Some(Format::Ndjson),
+            _ if text.trim_start().trim_start_matches('[').trim_start().starts_with('{') => {
+                Some(Format::Ndjson)
+            }
             _ => None,
         };
         let mut form = Self {
             format: told.format.or(named).unwrap_or(Format::Csv),
             separator: b'\t',
             has_mark,
+            is_list: false,
             encoding,
             null: told.null.clone(),
             escapes: if told.format.is_some() { Escapes::Yes } else { Escapes::Perhaps },
@@ -99,12 +104,10 @@ impl Form {
             names_separator: false,
         };
         match form.format {
-            Format::Ndjson if text.trim_start().starts_with('[') => {
-                return Err(wrong(
-                    "this is one list of JSON; rows need an object a line: jq -c '.[]' FILE",
-                ));
+            Format::Ndjson => {
+                form.is_list = text.trim_start().starts_with('[');
+                return Ok(form);
             }
-            Format::Ndjson => return Ok(form),
             Format::Tsv => {
                 form.separator = told.separator.unwrap_or(b'\t');
                 return Ok(form);
@@ -112,9 +115,7 @@ impl Form {
             Format::Csv => {}
         }
         if told.format.is_none() && text.trim_start().starts_with('[') {
-            return Err(wrong(
-                "this looks like a list of JSON; rows need an object a line: jq -c '.[]' FILE",
-            ));
+            return Err(wrong("this may be a list of JSON: --format json or --format csv decides"));
         }
         let first = text.lines().next().unwrap_or_default().trim_matches(['"', '\r']);
         if let Some([separator]) = first.strip_prefix("sep=").map(str::as_bytes) {

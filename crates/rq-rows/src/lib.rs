@@ -1,4 +1,4 @@
-//! Files of rows as people save them: CSV, TSV and NDJSON, in their encodings, with their separators and numbers.
+//! Files of rows as people save them: CSV, TSV and JSON, in their encodings, with their separators and numbers.
 //!
 //! [`Form::find`] looks at the beginning of a file and finds out how it is written; a [`Reader`] gives its rows; [`number`]
 //! reads the numbers of other countries. What can be read in two ways is not guessed: it is an error that names the place
@@ -6,6 +6,7 @@
 
 mod form;
 mod json;
+mod list;
 mod reader;
 mod separated;
 mod text;

@@ -6,12 +6,13 @@ use encoding_rs::{UTF_8, WINDOWS_1252};
 
 use crate::{
     Form, Format, Row, Wrong, json,
+    list::List,
     separated::{self, At},
     text::Decoded,
 };
 
 /// The most bytes of a row. Beyond it a quote is missing somewhere.
-const ROW_BYTES_MAX: usize = 128 << 20;
+pub(crate) const ROW_BYTES_MAX: usize = 128 << 20;
 
 /// How much is read at once.
 const PIECE_BYTES: usize = 128 << 10;
@@ -24,6 +25,7 @@ pub struct Reader {
     source: Box<dyn BufRead + Send>,
     form: Form,
     lines: usize,
+    list: List,
     is_ended: bool,
 }
 
@@ -35,7 +37,7 @@ impl Reader {
         } else {
             Box::new(BufReader::with_capacity(PIECE_BYTES, Decoded::new(source, form.encoding)))
         };
-        Self { source, form, lines: 0, is_ended: false }
+        Self { source, form, lines: 0, list: List::default(), is_ended: false }
     }
 
     /// Reads the bytes of a row, without what ends it.
@@ -86,8 +88,13 @@ impl Reader {
     /// Reads the next row, and passes over empty lines.
     fn read(&mut self) -> Result<Option<Row>, Wrong> {
         loop {
-            let line = self.lines + 1;
-            let Some(bytes) = self.bytes()? else { return Ok(None) };
+            let next = if self.form.is_list {
+                self.list.element(&mut self.source)?
+            } else {
+                let line = self.lines + 1;
+                self.bytes()?.map(|bytes| (line, bytes))
+            };
+            let Some((line, bytes)) = next else { return Ok(None) };
             let text = String::from_utf8(bytes).map_err(|error| {
                 foreign(line, error.as_bytes(), error.utf8_error().valid_up_to())
             })?;

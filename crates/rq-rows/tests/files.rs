@@ -94,6 +94,25 @@ fn objects_keep_their_names_and_their_numbers() {
 }
 
 #[test]
+fn the_objects_of_lists_are_rows() {
+    let text = r#"[
+  {
+    "a": "}], \"\\",
+    "b": [1, {"c": null}]
+  },
+  {"a": 1}, {}
+] []
+[{"a":2}]
+"#;
+    let expected = [r#"2:a,b=}], "\|[1,{"c":null}]"#, "6:a=Integer(1)", "6:=", "8:a=Integer(2)"];
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    for bytes in [text.as_bytes(), marked.as_bytes(), &utf16(&marked, true)] {
+        assert_eq!(read("a", bytes, &Told::default()), expected);
+    }
+    assert_eq!(read("a.json", b"[]", &Told::default()), [""; 0]);
+}
+
+#[test]
 fn what_is_wrong_or_ambiguous_has_its_place() {
     for (name, bytes, expected) in [
         (
@@ -113,7 +132,12 @@ fn what_is_wrong_or_ambiguous_has_its_place() {
         ("a.tsv", b"a\tb\n1\t", "2: column 2: \"\" has two meanings"),
         ("a.csv", b"PK\x03\x04", "1: this is a spreadsheet"),
         ("a.csv", b"a\0b", "1: this is no text"),
-        ("a", b"[{\"a\":1}]", "an object a line: jq"),
+        ("a", b"[1, 2]", "--format json or --format csv decides"),
+        ("a.json", b"[1]", "expected an object"),
+        ("a", b"[{\"a\": 1 2}]", "1: character 8: expected `,` or `}`"),
+        ("a", b"[{\"a\":1},\n{\"a\":2}", "2: the list is not closed"),
+        ("a", b"[{\"a\":1}]\nx", "2: there is text behind the end of the list"),
+        ("a", b"[{\"a\":1},\n{\"a:2}\n]", "2: a quote that is opened here is never closed"),
         ("a.csv", b"\xff\xfea\0\n\0\x00\xd8\n\0", "2: this is no text in UTF-16LE"),
     ] {
         let last = read(name, bytes, &Told::default()).pop().expect("it says something");

@@ -18,7 +18,7 @@ pub struct Boot {
 /// `load`.
 #[derive(Args, Clone, Debug)]
 pub struct Load {
-    /// SQLite file, text of SQL, or rows as CSV, TSV or NDJSON (with --table); also compressed with gzip or zstd, or the URL of an
+    /// SQLite file, text of SQL, or rows as CSV, TSV or JSON (with --table); also compressed with gzip or zstd, or the URL of an
     /// object as for `backup create`; - for standard input
     #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
     pub file: PathBuf,
@@ -98,7 +98,8 @@ pub enum RowFormat {
     Csv,
     /// Values with tabs between them and backslashes in them, as rqsh and the exports of other databases write them
     Tsv,
-    /// A JSON object a line
+    /// JSON objects: one a line, or all in a list; also called json
+    #[value(alias = "json")]
     Ndjson,
 }
 

@@ -153,9 +153,13 @@ impl<'a> Sender<'a> {
             place.push_str(&format!(", but for the refused ones of line {}", self.lost.join(", ")));
         }
         let passed = count + self.job.rows.skip_rows;
+        let last = if self.job.form.is_list {
+            format!("number {passed}")
+        } else {
+            format!("line {}", self.line)
+        };
         let message = format!(
-            "{reason}. The rows up to line {} are {place}, and none behind it: go on with --skip-rows {passed}",
-            self.line
+            "{reason}. The rows up to {last} are {place}, and none behind it: go on with --skip-rows {passed}"
         );
         Failure::new(exit, message)
     }

@@ -72,7 +72,7 @@ impl Walk {
             return Ok(walk);
         }
         let mut names = job.rows.columns.clone();
-        let mut line = 1;
+        let (mut line, mut is_renamed) = (1, false);
         if !job.rows.no_header {
             let header = walk.header_row(job.rows.header.unwrap_or(1))?;
             line = header.line;
@@ -89,7 +89,12 @@ impl Walk {
                 found.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1),
             );
             if names.is_empty() {
-                names = found;
+                // A load that goes on finds the table that it has made.
+                let distinct = distinct(&found);
+                is_renamed = distinct != found
+                    && (walk.table.is_new
+                        || distinct.iter().all(|name| walk.table.position(name).is_some()));
+                names = if is_renamed { distinct } else { found };
             } else if names.len() != found.len() {
                 let reason =
                     format!("--columns names {}, and the header has {}", names.len(), found.len());
@@ -103,7 +108,7 @@ impl Walk {
             }
             names = walk.table.columns.iter().map(|column| column.name.clone()).collect();
         }
-        if job.rows.no_header || !job.rows.columns.is_empty() {
+        if job.rows.no_header || is_renamed || !job.rows.columns.is_empty() {
             let quoted = names.iter().map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
             walk.header =
                 quoted.collect::<Vec<_>>().join(&char::from(job.form.separator).to_string());
@@ -249,6 +254,18 @@ fn name(value: &Value) -> String {
 
 fn unknown(table: &Table, name: &str) -> String {
     format!("table {} has no column {name:?}; it has: {}", table.name, table.names())
+}
+
+/// Adds its number to each name that is empty or that of an earlier column.
+fn distinct(names: &[String]) -> Vec<String> {
+    let name = |(at, name): (usize, &String)| match name.as_str() {
+        "" => format!("column_{}", at + 1),
+        _ if name != LEFT_OUT && names[..at].iter().any(|it| it.eq_ignore_ascii_case(name)) => {
+            format!("{name}_{}", at + 1)
+        }
+        _ => name.clone(),
+    };
+    names.iter().enumerate().map(name).collect()
 }
 
 /// Finds the columns that the names of a header mean.

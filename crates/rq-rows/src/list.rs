@@ -1,0 +1,75 @@
+//! Finds the elements of a JSON list without holding the list in memory.
+
+use std::io::{BufRead, Read as _};
+
+use crate::{Wrong, reader::ROW_BYTES_MAX};
+
+/// Reads one list, or several after each other.
+#[derive(Default)]
+pub(crate) struct List {
+    /// How many lists and objects are open.
+    depth: usize,
+    line_ends: usize,
+}
+
+impl List {
+    /// Reads the next element. Returns the line that it begins on, and its text as one line.
+    pub(crate) fn element(
+        &mut self,
+        source: &mut impl BufRead,
+    ) -> Result<Option<(usize, Vec<u8>)>, Wrong> {
+        let (mut element, mut begin) = (Vec::new(), self.line_ends + 1);
+        let (mut is_quoted, mut is_escaped) = (false, false);
+        for byte in source.bytes() {
+            let line = self.line_ends + 1;
+            let byte = byte.map_err(|error| Wrong::line(line, error.to_string()))?;
+            self.line_ends += usize::from(byte == b'\n');
+            if element.is_empty() {
+                begin = line;
+            }
+            match byte {
+                b'\n' if is_quoted => {
+                    return Err(Wrong::line(line, "a quote that is opened here is never closed"));
+                }
+                _ if is_quoted => {
+                    is_quoted = is_escaped || byte != b'"';
+                    is_escaped = !is_escaped && byte == b'\\';
+                }
+                _ if byte.is_ascii_whitespace() => {
+                    // One space stays where two words or numbers would become one.
+                    if element.last().is_some_and(u8::is_ascii_alphanumeric) {
+                        element.push(b' ');
+                    }
+                    continue;
+                }
+                _ if self.depth == 0 && "\u{feff}".as_bytes().contains(&byte) => continue,
+                b'[' if self.depth == 0 => {
+                    self.depth = 1;
+                    continue;
+                }
+                _ if self.depth == 0 => {
+                    return Err(Wrong::line(line, "there is text behind the end of the list"));
+                }
+                b',' | b']' if self.depth == 1 => {
+                    self.depth -= usize::from(byte == b']');
+                    if element.is_empty() {
+                        continue;
+                    }
+                    return Ok(Some((begin, element)));
+                }
+                b'"' => is_quoted = true,
+                b'[' | b'{' => self.depth += 1,
+                b']' | b'}' if self.depth > 1 => self.depth -= 1,
+                _ => {}
+            }
+            element.push(byte);
+            if element.len() > ROW_BYTES_MAX {
+                return Err(Wrong::line(begin, "the row has more than 128 MiB; is a } missing?"));
+            }
+        }
+        if self.depth > 0 {
+            return Err(Wrong::line(begin, "the list is not closed; is the file cut off?"));
+        }
+        Ok(None)
+    }
+}
