@@ -59,6 +59,27 @@ fn habits_from_other_shells_work_or_are_explained() {
 }
 
 #[test]
+fn files_are_what_their_names_say_and_can_be_imported() {
+    let nodes = [Node::start()];
+    let script = ".once a.json\nSELECT 1 AS n UNION SELECT 2;\n.import a.json t --create\n.once a.md\nSELECT * FROM t;\n.shell cat a.md\n\
+                  .shell printf ',a,a\\n0,x,y\\n' > b.csv\n.import b.csv u --create\nSELECT * FROM u;\n.import --help\n.once a.csv.gz\n";
+    let (code, printed, said) = rqsh(&nodes, &[], script);
+    for expected in ["|\n| 1 |\n| 2 |\n", "column_1,a,a_3\n0,x,y\n", "Usage: .import", "--rejects"]
+    {
+        assert!(
+            printed
+                .split(' ')
+                .filter(|word| !word.is_empty())
+                .collect::<Vec<_>>()
+                .join(" ")
+                .contains(expected),
+            "{expected}: {printed}{said}"
+        );
+    }
+    assert!(code == 2 && said.contains("a.csv.gz would be plain text"), "{said}");
+}
+
+#[test]
 fn scripts_of_rqlite_find_what_they_look_for() {
     let node = Node::start();
     let place = TempDir::new().unwrap();
@@ -179,17 +200,8 @@ fn the_flags_of_rqlite_reach_the_node() {
     }
 }
 
-/// What the page of the shell shows of a prompt, typed line by line. Times may differ.
-#[test]
-fn the_prompt_of_the_manual_is_a_real_one() {
-    let page = fs::read_to_string(binaries::workspace_root().join("man/shell.md")).unwrap();
-    let session = page.split("```text\n").nth(1).unwrap().split("```").next().unwrap();
-    let node = Node::start();
-    let session = session.replace("localhost:4001", node.http_addr());
-    let session = session.replace("localhost:4002", node.raft_addr());
-    let create = "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, born TEXT)";
-    let fill = "INSERT INTO users (name, born) VALUES ('Ada', '1815-12-10'), ('Grace', NULL)";
-    node.execute(&format!("[\"{create}\", \"{fill}\"]"));
+/// Types each line on a terminal once its prompt is there, and returns the screen.
+fn converse<'a>(node: &Node, typed: impl IntoIterator<Item = (String, &'a str)>) -> Vec<u8> {
     let home = TempDir::new().unwrap();
     let shell = format!("exec '{}' {}", binaries::rqsh().display(), node.http_addr());
     // On such a terminal lines are not edited, and the screen is what was written.
@@ -204,11 +216,9 @@ fn the_prompt_of_the_manual_is_a_real_one() {
         .unwrap();
     let (mut keys, mut screen) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
     let mut shown = Vec::new();
-    let typed = session.lines().filter_map(|line| line.split_once("> "));
-    for (prompt, line) in typed.filter(|(prompt, _)| !prompt.contains('│')) {
+    for (prompt, line) in typed {
         // Not the same one again.
         let before = shown.len();
-        let prompt = format!("{}> ", prompt.trim_start());
         while shown.len() == before || !shown.ends_with(prompt.as_bytes()) {
             let mut byte = [0];
             let read = screen.read(&mut byte).unwrap();
@@ -219,6 +229,60 @@ fn the_prompt_of_the_manual_is_a_real_one() {
     }
     screen.read_to_end(&mut shown).unwrap();
     assert!(child.wait().unwrap().success());
+    shown
+}
+
+#[test]
+fn slips_that_would_cost_rows_are_questioned_and_keys_explained() {
+    let node = Node::builder().flags(["-fk"]).start();
+    node.execute(
+        r#"["CREATE TABLE genre (id INTEGER PRIMARY KEY, name)", "CREATE TABLE track (genre REFERENCES genre, name)",
+            "INSERT INTO genre VALUES (1, 'Rock')", "INSERT INTO track VALUES (1, 'a'), (1, 'b')"]"#,
+    );
+    let typed = [
+        ("weak> ", r#"DELETE FROM track WHERE "name" = "zzz" OR "nmae" <> 'a';"#),
+        ("[y/N] ", "n"),
+        ("weak> ", r#"DELETE FROM "track" WHERE "name" = "zzz";"#),
+        ("weak> ", r#"SELECT "gerne" FROM track;"#),
+        ("weak> ", "DELETE FROM genre WHERE id = 1;"),
+        ("weak> ", "BEGIN;"),
+        ("tx(0)> ", "INSERT INTO kept SELECT * FROM track;"),
+        ("tx(0)!> ", "DELETE FROM track WHERE genre = 1;"),
+        ("tx(1)!> ", "COMMIT;"),
+        ("[y/N] ", "n"),
+        ("tx(1)!> ", "ROLLBACK;"),
+        ("weak> ", ".describe"),
+        ("weak> ", ".exit 0"),
+    ];
+    let shown = converse(&node, typed.map(|(prompt, line)| (prompt.to_owned(), line)));
+    let shown = String::from_utf8(shown).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
+    for expected in [
+        r#""nmae" is no column (did you mean name?), so SQLite takes it for text"#,
+        r#"warning: "gerne" is no column (did you mean genre?)"#,
+        "constraint failed track(genre) must be in genre(id)",
+        "without the 1 that failed when entered",
+        "genre table 1 4.1 kB track table 2 ",
+    ] {
+        assert!(shown.contains(expected), "{expected} is missing in {shown}");
+    }
+    assert_eq!(node.value("SELECT count(*) FROM track"), 2);
+}
+
+/// What the page of the shell shows of a prompt, typed line by line. Times may differ.
+#[test]
+fn the_prompt_of_the_manual_is_a_real_one() {
+    let page = fs::read_to_string(binaries::workspace_root().join("man/shell.md")).unwrap();
+    let session = page.split("```text\n").nth(1).unwrap().split("```").next().unwrap();
+    let node = Node::start();
+    let session = session.replace("localhost:4001", node.http_addr());
+    let session = session.replace("localhost:4002", node.raft_addr());
+    let create = "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, born TEXT)";
+    let fill = "INSERT INTO users (name, born) VALUES ('Ada', '1815-12-10'), ('Grace', NULL)";
+    node.execute(&format!("[\"{create}\", \"{fill}\"]"));
+    let typed = session.lines().filter_map(|line| line.split_once("> "));
+    let typed = typed.filter(|(prompt, _)| !prompt.contains('│'));
+    let shown =
+        converse(&node, typed.map(|(prompt, line)| (format!("{}> ", prompt.trim_start()), line)));
     // Times differ, and so does how far the prompt of a further line is indented.
     let plain = |text: &str| {
         let parts = text.split(", ").filter(|part| !part.ends_with(" ms") && !part.ends_with(" s"));

@@ -17,6 +17,7 @@ mod shell;
 mod input;
 mod script;
 
+mod quotes;
 mod rqlite;
 
 mod commands;

@@ -52,11 +52,18 @@ pub(crate) fn is_of_syntax(message: &str) -> bool {
     near(message).is_some() || message == "incomplete input"
 }
 
-/// Gives the message with the line it is about, a mark under the place, and what may have been `meant`.
-pub(crate) fn explain(text: &str, message: &str, place: Option<usize>, meant: &[String]) -> String {
+/// Gives the message with the line it is about, a mark under the place, and what may have been `meant`. The text begins on
+/// `first_line` of its file.
+pub(crate) fn explain(
+    text: &str,
+    first_line: usize,
+    message: &str,
+    place: Option<usize>,
+    meant: &[String],
+) -> String {
     let mut explained = message.to_owned();
     if let Some(place) = place {
-        explained.push_str(&mark(text, place));
+        explained.push_str(&mark(text, first_line, place));
     }
     if let Some(command) = text.lines().skip(1).find(|line| is_command(line.trim())) {
         let command = command.split_whitespace().next().unwrap_or_default();
@@ -188,19 +195,22 @@ pub(crate) fn places(text: &str, message: &str) -> Vec<Range<usize>> {
         .collect()
 }
 
-/// Shows a line of a text and points at a place in it.
-fn mark(text: &str, place: usize) -> String {
+/// Shows a line of a text, with its number if there are several, and points at a place in it.
+fn mark(text: &str, first_line: usize, place: usize) -> String {
+    let number = first_line + text[..place].matches('\n').count();
+    let margin = if text.contains('\n') { format!("line {number}: ") } else { "  ".to_owned() };
     let begin = text[..place].rfind('\n').map_or(0, |line_end| line_end + 1);
     let line = text[begin..].lines().next().unwrap_or_default();
     let before = text[begin..place].chars().count();
     // A long line is shown from shortly before the place.
     let columns = console::Term::stderr().size_checked().map(|(_, columns)| usize::from(columns));
-    let most = columns.map_or(SHOWN_MAX, |columns| columns.saturating_sub(2).min(SHOWN_MAX));
+    let most =
+        columns.map_or(SHOWN_MAX, |columns| columns.saturating_sub(margin.len()).min(SHOWN_MAX));
     let skipped =
         if before > most / 2 && line.chars().count() > most { before - most / 4 } else { 0 };
     let shown: String = line.chars().skip(skipped).take(most).map(plain).collect();
     let lead: String = shown.chars().take(before - skipped).collect();
-    format!("\n  {shown}\n  {}^", " ".repeat(crate::output::width(&lead)))
+    format!("\n{margin}{shown}\n{}^", " ".repeat(margin.len() + crate::output::width(&lead)))
 }
 
 /// A character that takes its place and does nothing else.
@@ -215,7 +225,7 @@ mod tests {
     fn explain(text: &str, message: &str, names: &[String]) -> String {
         let meant = unknown(message).and_then(|(name, _)| nearest(last_part(name), names));
         let place = places(text, message).first().map(|place| place.start);
-        super::explain(text, message, place, meant.map(str::to_owned).as_slice())
+        super::explain(text, 1, message, place, meant.map(str::to_owned).as_slice())
     }
 
     #[test]
@@ -225,7 +235,7 @@ mod tests {
             (
                 "SELECT 漢,\n\tnmae FROM users",
                 "no such column: nmae",
-                "no such column: nmae\n   nmae FROM users\n   ^\nDid you mean name?",
+                "no such column: nmae\nline 2:  nmae FROM users\n         ^\nDid you mean name?",
             ),
             (
                 "INSERT INTO users(id, nam) VALUES (1, 2)",
@@ -260,7 +270,7 @@ mod tests {
             (
                 "SELECT * FROM users\n.mode csv\nSELECT 1",
                 "near \"csv\": syntax error",
-                "near \"csv\": syntax error\n  .mode csv\n        ^\nThe statement before .mode lacks its ;",
+                "near \"csv\": syntax error\nline 2: .mode csv\n              ^\nThe statement before .mode lacks its ;",
             ),
             (
                 "SELECT t.x, x, x",

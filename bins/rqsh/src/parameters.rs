@@ -42,6 +42,10 @@ pub(crate) fn bind(sql: &str, values: &Parameters) -> Result<Statement, Failure>
         };
         let key = if name.is_empty() { (index + 1).to_string() } else { name.to_owned() };
         let Some(value) = values.get(&key) else {
+            if sql.contains(&format!("::{key}")) {
+                let message = format!("SQLite has no ::, write CAST(VALUE AS {key})");
+                return Err(Failure::new(Exit::Usage, message));
+            }
             let known: Vec<_> = values.keys().map(String::as_str).collect();
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             let message = format!(
@@ -155,6 +159,9 @@ mod tests {
         let failure = bind("SELECT :aa", &known()).expect_err("it is not known");
         assert!(failure.message.contains("aa has no value"), "{}", failure.message);
         bind("SELECT ?9", &known()).expect_err("it is not known");
+        assert!(
+            bind("SELECT a::int", &known()).unwrap_err().message.contains("CAST(VALUE AS int)")
+        );
     }
 
     #[test]

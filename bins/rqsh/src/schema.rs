@@ -77,13 +77,19 @@ pub(crate) struct Schema {
 impl Schema {
     /// Gives the nearest name of a kind. For a column that tables of the statement have, gives each with its table.
     fn meant(&self, text: &str, name: &str, kind: Missing) -> Vec<String> {
+        let statement: Vec<_> = tokens(text).filter(Token::is_significant).collect();
+        let derived = scope::derived(self, &statement);
         let names: Vec<&str> = match kind {
-            Missing::Table => self.tables.keys().map(String::as_str).collect(),
+            Missing::Table => self
+                .tables
+                .keys()
+                .chain(derived.iter().map(|it| &it.name))
+                .map(String::as_str)
+                .collect(),
             Missing::Index => self.indexes.iter().map(String::as_str).collect(),
             Missing::Function => complete::functions().collect(),
             Missing::Column => {
-                let statement: Vec<_> = tokens(text).filter(Token::is_significant).collect();
-                let named = scope::tables(self, &statement);
+                let named = scope::tables(self, &derived, &statement);
                 let columns =
                     named.iter().flat_map(|table| table.columns.iter().map(move |it| (table, it)));
                 let same = columns.clone().filter(|(_, column)| column.eq_ignore_ascii_case(name));
@@ -91,10 +97,37 @@ impl Schema {
                 if named.len() > 1 && !same.is_empty() && !scope::has_several(text) {
                     return same;
                 }
-                columns.map(|(_, column)| column.as_str()).collect()
+                columns
+                    .map(|(_, column)| column.as_str())
+                    .chain(scope::aliases(&statement))
+                    .collect()
             }
         };
         mistake::nearest(name, &names).map(str::to_owned).into_iter().collect()
+    }
+
+    /// Lists the foreign keys that a statement may have violated, each on a line of its own.
+    pub(crate) fn keys_of(&self, text: &str) -> String {
+        let statement: Vec<_> = tokens(text).filter(Token::is_significant).collect();
+        let named = scope::tables(self, &[], &statement);
+        let (Some(verb), Some(changed)) = (statement.first(), named.first()) else {
+            return String::new();
+        };
+        let is_concerned = |key: &&Key| {
+            (key.child == changed.table && !verb.is_word("delete") && !verb.is_word("drop"))
+                || (key.parent.eq_ignore_ascii_case(changed.table) && !verb.is_word("insert"))
+        };
+        let line = |key: &Key| {
+            let (from, to): (Vec<_>, Vec<_>) = key.columns.iter().cloned().unzip();
+            format!(
+                "\n  {}({}) must be in {}({})",
+                key.child,
+                from.join(", "),
+                key.parent,
+                to.join(", ")
+            )
+        };
+        self.keys.iter().filter(is_concerned).map(line).collect()
     }
 }
 
@@ -271,6 +304,8 @@ mod tests {
         for (text, name, expected) in [
             ("SELECT nam FROM track", "nam", "Name"),
             ("SELECT nam FROM album", "nam", ""),
+            ("WITH a AS (SELECT 1 revenue) SELECT revenu FROM a", "revenu", "revenue"),
+            ("SELECT 1 AS amount ORDER BY amout", "amout", "amount"),
             ("SELECT title FROM album UNION SELECT title FROM track", "title", ""),
             ("SELECT t.title FROM track t JOIN album AS a", "title", "a.Title"),
             ("SELECT id FROM track t, album WHERE 1", "id", "t.Id album.Id"),

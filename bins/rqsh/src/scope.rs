@@ -1,8 +1,13 @@
 //! Finds the tables that a statement names, and what it calls them.
 
-use rq_sql::token::{Token, tokens};
+use std::borrow::Cow;
+
+use rq_sql::token::{Token, TokenKind, tokens};
 
 use crate::{input::complete::is_keyword, output::value::quoted_name, schema::Schema};
+
+/// Queries in more parentheses than these get no names: each level reads all that is within it again.
+const DEPTH_MAX: usize = 8;
 
 /// A table in a statement.
 pub(crate) struct Named<'a> {
@@ -21,23 +26,45 @@ impl Named<'_> {
 }
 
 /// Lists the tables that stand where a statement takes one, in their order. `statement` has no spaces or comments.
-pub(crate) fn tables<'a>(schema: &'a Schema, statement: &[Token<'_>]) -> Vec<Named<'a>> {
+pub(crate) fn tables<'a>(
+    schema: &'a Schema,
+    derived: &'a [Derived],
+    statement: &[Token<'_>],
+) -> Vec<Named<'a>> {
     const BEFORE: [&str; 6] = ["from", "join", "into", "update", "table", "on"];
     let named = |at: usize| {
         let (before, after) = (&statement[at - 1], &statement[at + 1..]);
         let is_place =
             [",", "."].contains(&before.text) || BEFORE.iter().any(|word| before.is_word(word));
-        if !is_place || after.first().is_some_and(|next| next.text == ".") {
+        let is_alias = before.text == ")" || before.is_word("as");
+        if !(is_place || is_alias) || after.first().is_some_and(|next| next.text == ".") {
             return None;
         }
         let name = statement[at].name()?;
-        let (table, columns) =
-            schema.tables.iter().find(|(table, _)| table.eq_ignore_ascii_case(&name))?;
-        let alias = after.iter().find(|token| !token.is_word("as"));
-        let alias = alias.filter(|token| token.name().is_some() && !is_keyword(token.text));
-        Some(Named { table, columns, called: alias.unwrap_or(&statement[at]).text.to_owned() })
+        let queries = derived.iter().filter(|query| query.is_common == is_place);
+        let mut known = queries
+            .map(|query| (&query.name, &query.columns))
+            .chain(schema.tables.iter().take_while(|_| is_place));
+        let (table, columns) = known.find(|(table, _)| table.eq_ignore_ascii_case(&name))?;
+        Some(Named {
+            table,
+            columns,
+            called: alias(after).unwrap_or(&statement[at]).text.to_owned(),
+        })
     };
     (1..statement.len()).filter_map(named).collect()
+}
+
+/// The alias in what follows a table or a query.
+fn alias<'a, 'b>(after: &'a [Token<'b>]) -> Option<&'a Token<'b>> {
+    let alias = after.iter().find(|token| !token.is_word("as"));
+    alias.filter(|token| token.name().is_some() && !is_keyword(token.text))
+}
+
+/// Lists the names that follow `AS`, as they were typed.
+pub(crate) fn aliases<'a>(statement: &[Token<'a>]) -> impl Iterator<Item = &'a str> {
+    let named = statement.windows(2).filter(|two| two[0].is_word("as"));
+    named.filter_map(|two| Some(alias(&two[1..])?.text))
 }
 
 /// Whether a statement has queries within it or side by side, so that a name may be right in one and wrong in another.
@@ -46,21 +73,99 @@ pub(crate) fn has_several(text: &str) -> bool {
     tokens(text).filter(|token| words.iter().any(|word| token.is_word(word))).count() > 1
 }
 
-/// Lists the names that `WITH` gives to queries.
-pub(crate) fn common_tables(statement: &[Token<'_>]) -> Vec<String> {
-    let name = |at: usize| {
-        let rest = &statement[at + 1..];
-        // Pass over a list of columns.
-        let columns = if rest.first()?.text == "(" {
-            rest.iter().position(|it| it.text == ")")? + 1
-        } else {
-            0
-        };
-        let [keyword, next, ..] = &rest[columns..] else { return None };
-        let is_named = keyword.is_word("as") && next.text == "(" && statement[at].name().is_some();
-        is_named.then(|| statement[at].text.to_owned())
-    };
-    (0..statement.len()).filter_map(name).collect()
+/// A query within a statement that has a name: by `WITH`, or by an alias.
+pub(crate) struct Derived {
+    pub(crate) name: String,
+    pub(crate) columns: Vec<String>,
+    /// Whether `WITH` names it, so that it may follow `FROM`.
+    pub(crate) is_common: bool,
+}
+
+/// Lists the named queries of a statement. Those that are nested deeper than people type are left out.
+pub(crate) fn derived(schema: &Schema, statement: &[Token<'_>]) -> Vec<Derived> {
+    let (mut found, mut open) = (Vec::new(), Vec::new());
+    for (at, token) in statement.iter().enumerate() {
+        if token.text == "(" {
+            open.push(at);
+        } else if let Some(begin) = open.pop_if(|_| token.text == ")")
+            && open.len() < DEPTH_MAX
+        {
+            let parts = (&statement[..begin], &statement[begin + 1..at], &statement[at + 1..]);
+            found.extend(named_query(schema, &found, parts));
+        }
+    }
+    // A recursive query is used before it is closed.
+    for begin in open.into_iter().take(DEPTH_MAX) {
+        let parts = (&statement[..begin], &statement[begin + 1..], &[][..]);
+        found.extend(named_query(schema, &found, parts));
+    }
+    found
+}
+
+/// Looks at what stands before, in and behind a pair of parentheses.
+fn named_query(
+    schema: &Schema,
+    earlier: &[Derived],
+    (before, query, after): (&[Token<'_>], &[Token<'_>], &[Token<'_>]),
+) -> Option<Derived> {
+    let is_hint = |token: &Token<'_>| token.is_word("not") || token.is_word("materialized");
+    let (last, head) = before[..=before.iter().rposition(|token| !is_hint(token))?].split_last()?;
+    let is_common = last.is_word("as");
+    if !is_common
+        && !["select", "with"]
+            .iter()
+            .any(|word| query.first().is_some_and(|first| first.is_word(word)))
+    {
+        return None;
+    }
+    if is_common && head.last()?.text == ")" {
+        let (head, listed) = head.split_at(head.iter().rposition(|token| token.text == "(")?);
+        let columns = listed.iter().filter_map(|token| Some(token.name()?.into_owned())).collect();
+        return Some(Derived { name: head.last()?.name()?.into_owned(), columns, is_common });
+    }
+    let name = if is_common { head.last()? } else { alias(after)? }.name()?.into_owned();
+    Some(Derived { name, columns: result_columns(schema, earlier, query), is_common })
+}
+
+/// Lists the names of a query's columns. Expressions without an alias have none.
+fn result_columns(schema: &Schema, earlier: &[Derived], query: &[Token<'_>]) -> Vec<String> {
+    let mut depth = 0_usize;
+    let outside = query.iter().filter(|token| {
+        depth += usize::from(token.text == "(");
+        depth = depth.saturating_sub((token.text == ")").into());
+        depth == 0
+    });
+    let outside: Vec<_> = outside.skip_while(|token| !token.is_word("select")).copied().collect();
+    let sources = tables(schema, earlier, &outside);
+    let end = outside.iter().position(|token| token.is_word("from") || token.is_word("union"));
+    let mut columns = Vec::new();
+    for column in outside[..end.unwrap_or(outside.len())].split(|token| token.text == ",") {
+        let [.., last] = column else { continue };
+        if last.text == "*" {
+            let of = column.iter().rev().nth(2).filter(|_| column[column.len() - 2].text == ".");
+            let meant = sources
+                .iter()
+                .filter(|source| of.is_none_or(|of| of.text.eq_ignore_ascii_case(&source.called)));
+            columns.extend(meant.flat_map(|source| source.columns).cloned());
+        } else if last.kind != TokenKind::String && !is_keyword(last.text) {
+            columns.extend(last.name().map(Cow::into_owned));
+        }
+    }
+    columns
+}
+
+/// Lists the tables that foreign keys join to one of these.
+pub(crate) fn related(schema: &Schema, named: &[Named<'_>]) -> impl Iterator<Item = String> {
+    let is_named = |name: &str| named.iter().any(|it| it.table.eq_ignore_ascii_case(name));
+    let ends =
+        schema.keys.iter().flat_map(|key| [(&key.child, &key.parent), (&key.parent, &key.child)]);
+    ends.filter(move |(near, _)| is_named(near)).filter_map(|(_, far)| {
+        schema
+            .tables
+            .keys()
+            .find(|table| table.eq_ignore_ascii_case(far))
+            .map(|table| name_text(table))
+    })
 }
 
 /// Lists the conditions by which foreign keys join the last table to earlier ones.

@@ -75,11 +75,25 @@ impl Script {
         items
     }
 
-    /// Takes what was entered at the prompt. There `\g` and `\G` at the end of a line end a statement too. Each item comes
+    /// Takes what was entered at the prompt. There `\g`, `\g FILE` and `\G` at the end of a line end a statement too. Each item comes
     /// with whether `\G` has asked for a line for each value.
     pub(crate) fn push_typed(&mut self, typed: &str) -> Vec<(Item, bool)> {
         let mut items = Vec::new();
         for line in typed.split('\n') {
+            if let Some((sql, file)) = self.split_at_file(line) {
+                items.extend(self.push(sql).into_iter().map(|item| (item, false)));
+                let once = Item {
+                    kind: ItemKind::Command,
+                    text: format!(".once {file}"),
+                    line: self.lines,
+                };
+                items.extend(
+                    self.finish()
+                        .into_iter()
+                        .flat_map(|last| [(once.clone(), false), (last, false)]),
+                );
+                continue;
+            }
             items.extend(self.push(line).into_iter().map(|item| (item, false)));
             let is_vertical = line.trim_end().ends_with("\\G");
             if !is_vertical && !line.trim_end().ends_with("\\g") {
@@ -95,6 +109,16 @@ impl Script {
             }
         }
         items
+    }
+
+    /// Splits a line of SQL that ends with `\g FILE`.
+    fn split_at_file<'a>(&self, line: &'a str) -> Option<(&'a str, &'a str)> {
+        let (sql, file) = line.split_once("\\g ")?;
+        // Within a text or a comment the letter is no token of its own.
+        let text = format!("{}{sql}\\g", self.open_text());
+        let is_end =
+            tokens(&text).last()?.is_word("g") && !(self.is_idle() && is_command(line.trim()));
+        Some((sql, file.trim())).filter(|(_, file)| is_end && !file.is_empty())
     }
 
     /// Takes a line of SQL.
@@ -128,14 +152,20 @@ impl Script {
         self.command.is_none() && self.splitter.is_idle()
     }
 
-    /// Gives the first word of a line that a person took for a command, although a statement is open.
-    pub(crate) fn misplaced_command<'a>(&self, line: &'a str) -> Option<&'a str> {
+    /// Finds out whether the last typed line is a command, although the lines above it only continue or begin a statement.
+    /// Returns those lines and the first word of the command.
+    pub(crate) fn misplaced_command<'a>(&self, typed: &'a str) -> Option<(&'a str, &'a str)> {
+        let (above, line) = typed.split_at(typed.rfind('\n').map_or(0, |end| end + 1));
         let line = line.trim();
-        let is_misplaced = is_command(line)
-            && !matches!(line, "\\g" | "\\G")
-            && !self.is_idle()
-            && matches!(self.missing(), ";" | ")");
-        is_misplaced.then(|| line.split_whitespace().next())?
+        if !is_command(line) || matches!(line.split(' ').next(), Some("\\g" | "\\G")) {
+            return None;
+        }
+        let mut trial = Self { command: self.command.clone(), ..Self::new(self.is_by_line) };
+        trial.take(self.open_text());
+        let is_misplaced = trial.push_typed(above).is_empty()
+            && !trial.is_idle()
+            && matches!(trial.missing(), ";" | ")");
+        line.split_whitespace().next().filter(|_| is_misplaced).map(|command| (above, command))
     }
 
     /// The text of the statement that is open.
@@ -298,13 +328,33 @@ mod tests {
             ("SELECT 1", " .tables x", Some(".tables")),
             ("SELECT 1", "\\q", Some("\\q")),
             ("SELECT 1", ".5", None),
+            ("", "SELECT 1,\n.exit", Some(".exit")),
+            ("", "SELECT 1;\n.exit", None),
+            ("", ".tables\n.exit", None),
             ("SELECT '", ".tables", None),
             ("SELECT 1;", ".tables", None),
             (&format!("SELECT '{}", "long".repeat(10_000)), ".tables", None),
         ] {
             let mut script = Script::default();
             script.push(text);
-            assert_eq!(script.misplaced_command(line), expected, "{text} {line}");
+            let found = script.misplaced_command(line).map(|(_, command)| command);
+            assert_eq!(found, expected, "{text} {line}");
+        }
+    }
+
+    #[test]
+    fn a_file_behind_backslash_g_takes_the_result() {
+        for (typed, expected) in [
+            ("SELECT 1\n\\g a.csv", ".once a.csv|SELECT 1"),
+            ("SELECT 1; SELECT 2 \\g |wc", "SELECT 1;|.once |wc|SELECT 2"),
+            ("SELECT '\\g a'; -- \\g b", "SELECT '\\g a';"),
+            (".print \\g a", ".print \\g a"),
+        ] {
+            let items = Script::default().push_typed(typed);
+            assert_eq!(
+                items.iter().map(|(item, _)| &*item.text).collect::<Vec<_>>().join("|"),
+                expected
+            );
         }
     }
 

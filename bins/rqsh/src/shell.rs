@@ -127,6 +127,8 @@ pub(crate) struct Shell {
     depth: usize,
     /// How deep the script is that a person has just written, or 0.
     written_depth: usize,
+    /// The line of its script on which the running statement begins.
+    pub(crate) line: usize,
     /// The folder of the innermost running script.
     folder: Option<PathBuf>,
 }
@@ -166,6 +168,7 @@ impl Shell {
             leaving: None,
             depth: 0,
             written_depth: 0,
+            line: 1,
             folder: None,
         })
     }
@@ -292,7 +295,10 @@ impl Shell {
 
     /// Does one item of a script, and notes whether the script goes on.
     fn run_item(&mut self, outcome: &mut Outcome<'_>, item: &Item) {
-        let done = self.run(item).and_then(|()| match self.connection.is_interrupted() {
+        self.line = item.line;
+        let done = self.run(item);
+        self.line = 1;
+        let done = done.and_then(|()| match self.connection.is_interrupted() {
             // Ctrl-C came during a write, which was allowed to finish.
             true => Err(Failure::new(Exit::Interrupted, "interrupted; the script ends here")),
             false => Ok(()),
@@ -330,10 +336,16 @@ impl Shell {
     ///
     /// # Errors
     /// It is not to be run.
-    pub(crate) fn ask_before(&self, text: &str) -> Result<(), Failure> {
-        let production = self.access.production();
-        let Some(danger) = sql::danger(text, production.is_some()) else { return Ok(()) };
+    pub(crate) fn ask_before(&self, statement: &Statement) -> Result<(), Failure> {
+        let (text, production) = (&statement.sql, self.access.production());
         let is_typed = self.is_interactive && self.depth <= self.written_depth;
+        let mut misquoted = is_typed.then(|| self.misquoted(statement)).flatten();
+        if let Some(harmless) = misquoted.take_if(|_| !sql::overwrites(text)) {
+            terminal::warn(&harmless);
+        }
+        let Some(danger) = sql::danger(text, production.is_some()).or(misquoted) else {
+            return Ok(());
+        };
         let asked = match production {
             Some(name) => self.consent.ask(&danger, &Danger::Severe(name.to_owned())),
             None if is_typed => self.consent.ask(&danger, &Danger::Moderate),

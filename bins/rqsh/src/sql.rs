@@ -48,6 +48,12 @@ pub(crate) fn changes_rows(sql: &str) -> bool {
         })
 }
 
+/// Whether a statement is an UPDATE or a DELETE.
+pub(crate) fn overwrites(sql: &str) -> bool {
+    changes_rows(sql)
+        && main_verb(sql).is_some_and(|verb| verb.is_word("update") || verb.is_word("delete"))
+}
+
 /// Settings of a connection that change what later statements do.
 const SETTINGS: [&str; 11] = [
     "automatic_index",
@@ -142,12 +148,12 @@ pub(crate) fn danger(sql: &str, is_production: bool) -> Option<String> {
         Some(condition) if !is_constant(&sql[condition.start + condition.text.len()..]) => {
             return None;
         }
-        Some(_) => "its WHERE names no column",
-        None => "there is no WHERE",
+        Some(_) => "every row or none: its WHERE names no column",
+        None => "every row: there is no WHERE",
     };
     match main_verb(sql)? {
-        verb if verb.is_word("delete") => Some(format!("This deletes every row: {reason}")),
-        verb if verb.is_word("update") => Some(format!("This changes every row: {reason}")),
+        verb if verb.is_word("delete") => Some(format!("This deletes {reason}")),
+        verb if verb.is_word("update") => Some(format!("This changes {reason}")),
         _ => None,
     }
 }

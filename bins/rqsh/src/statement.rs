@@ -65,6 +65,17 @@ impl Shell {
             }
             _ => {}
         }
+        let done = self.run_or_collect(text);
+        // One that was declined has no message, and is not missed.
+        let is_missed = done.as_ref().is_err_and(|failure| !failure.message.is_empty());
+        if let Some(open) = self.transaction.as_mut().filter(|open| is_missed && !open.may_be_done)
+        {
+            open.refused += u64::from(sql::way(text) != Way::Reads);
+        }
+        done
+    }
+
+    fn run_or_collect(&mut self, text: &str) -> Result<(), Failure> {
         let is_first = self.transaction.as_ref().is_none_or(|open| open.statements.is_empty());
         if is_first
             && !self.is_rqlite
@@ -77,7 +88,7 @@ impl Shell {
             return Err(Failure::new(Exit::Usage, message));
         }
         let statement = parameters::bind(text, &self.parameters)?;
-        self.ask_before(text)?;
+        self.ask_before(&statement)?;
         if self.transaction.is_some() {
             return self.queue(statement);
         }
@@ -266,7 +277,11 @@ impl Shell {
     /// Turns what the server says of a statement into a message that shows the place and what to do.
     pub(crate) fn mistake(&mut self, text: &str, message: &str, code: Option<&str>) -> Failure {
         let names = self.meant(text, message);
-        let mut explained = mistake::explain(text, message, self.place(text, message), &names);
+        let mut explained =
+            mistake::explain(text, self.line, message, self.place(text, message), &names);
+        if message == "FOREIGN KEY constraint failed" {
+            explained.push_str(&self.schema.get().keys_of(text));
+        }
         let exit = match code.and_then(Code::from_name) {
             Some(Code::StaleRead | Code::LeaderNotFound | Code::DiskFull) => Exit::NotReady,
             Some(code) if code.outcome() == Outcome::Unknown && sql::way(text) == Way::Writes => {

@@ -33,6 +33,8 @@ pub(crate) struct Transaction {
     pub(crate) statements: Vec<Statement>,
     /// Whether they were sent and their outcome is unknown.
     pub(crate) may_be_done: bool,
+    /// How many writes were refused when they were entered. The others may rely on them.
+    pub(crate) refused: u64,
 }
 
 impl Shell {
@@ -119,6 +121,17 @@ impl Shell {
             let change =
                 "These statements were sent before and may have been done; this does them again";
             self.consent.ask(change, &Danger::Moderate)?;
+        }
+        if let Some(open) =
+            self.transaction.as_mut().filter(|open| open.refused > 0 && !open.statements.is_empty())
+        {
+            let (collected, refused) =
+                (counted(open.statements.len() as u64, "statement"), open.refused);
+            let change = format!(
+                "This commits {collected} (.tx lists them), without the {refused} that failed when entered"
+            );
+            self.consent.ask(&change, &Danger::Moderate)?;
+            open.refused = 0;
         }
         let mut transaction = self
             .transaction

@@ -1,20 +1,21 @@
 //! `.import`: the rows of a file into a table, as `rqctl load` does it.
 
+use clap::{Arg, ArgAction, Args as _};
 use rq_terminal::failure::Failure;
 
-use super::{arguments::Arguments, cluster};
+use super::{arguments::Arguments, cluster, schema::print};
 use crate::shell::Shell;
 
 /// `.import`. As in the shell of SQLite, the kind of the file may be said by `--csv` and `--tsv`.
 pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     if arguments.words.iter().any(|word| word == "--help") {
-        return cluster::run(shell, &["load"], arguments);
+        return print(shell, &definition().render_help().to_string());
     }
     let (kinds, mut words): (Vec<_>, Vec<_>) = arguments
         .words
         .iter()
         .cloned()
-        .partition(|word| ["--csv", "--tsv", "--ndjson"].contains(&word.as_str()));
+        .partition(|word| ["--csv", "--tsv", "--ndjson", "--json"].contains(&word.as_str()));
     // Flags may come first, as in sqlite3.
     if words.len() > 2 && words[0].starts_with("--") {
         words.rotate_right(2);
@@ -30,4 +31,15 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     words.insert(1, "--table".to_owned());
     words.extend(kinds.iter().map(|kind| format!("--format={}", kind.trim_start_matches('-'))));
     cluster::run(shell, &["load"], &Arguments { words, ..arguments.clone() })
+}
+
+/// The flags, for help and completion. `rqctl` parses them.
+pub(crate) fn definition() -> clap::Command {
+    let command = clap::Command::new(".import")
+        .about("Insert the rows of a file into a table. A file that is wrong or ambiguous changes nothing")
+        .disable_help_flag(true)
+        .arg(Arg::new("file").value_name("FILE").required(true).help("CSV, TSV or JSON, also packed with gzip or zstd"))
+        .arg(Arg::new("table").value_name("TABLE").required(true).help("Where the rows go"))
+        .arg(Arg::new("dry-run").long("dry-run").action(ArgAction::SetTrue).help("Show the first rows as they would be stored"));
+    rqctl::cli::Rows::augment_args(command)
 }

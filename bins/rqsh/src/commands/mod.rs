@@ -7,7 +7,7 @@ mod compare;
 pub(crate) mod edit;
 pub(crate) mod help;
 mod history;
-mod import;
+pub(crate) mod import;
 pub(crate) mod queries;
 mod run;
 mod schema;
@@ -31,14 +31,16 @@ const LOADING: [&str; 4] = ["import", "restore", "load", "boot"];
 const OPERATING: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];
 
 /// Commands of other shells, and what does the same here.
-const HABITS: [(&str, &str); 11] = [
+const HABITS: [(&str, &str); 13] = [
     ("dv", ".tables lists views too"),
     ("pset", ".mode, .nullvalue, .headers and .pager shape results"),
     ("r", "Ctrl-C forgets what was typed"),
     ("l", "a cluster has one database: .tables lists what is in it"),
     ("databases", "a cluster has one database: .tables lists what is in it"),
     ("copy", ".import FILE TABLE takes rows in, .once FILE writes the next result"),
-    ("g", "it ends a statement at the prompt, as ; does"),
+    ("g", "it ends a statement at the prompt, as ; does, and ↑ brings the last one back"),
+    ("p", "↑ brings the last statement back"),
+    ("df", "SELECT DISTINCT name FROM pragma_function_list; lists the functions"),
     ("gx", ".last line shows the last result again, a value a line"),
     ("du", "rqctl auth check shows what a user may do"),
     ("set", ".param set NAME VALUE gives :NAME a value"),
@@ -53,7 +55,11 @@ pub(crate) fn run(shell: &mut Shell, line: &str) -> Result<(), Failure> {
     let (name, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     // `\echo` prints text, as in psql; `.echo` is a switch, as in sqlite3.
     let is_print = name == "\\echo" && !matches!(rest.trim(), "on" | "off");
-    let command = find(if is_print { "print" } else { name })?;
+    let command = find(match name {
+        _ if is_print => "print",
+        "\\dt+" => "describe",
+        _ => name,
+    })?;
     let loads = LOADING.contains(&command.name);
     if loads && shell.transaction.is_some() {
         return Err(unfit(&format!(
@@ -89,6 +95,7 @@ pub(crate) fn takes_sql(name: &str) -> bool {
 
 /// Finds a command by its name or another name of it, with or without the dot.
 fn find(name: &str) -> Result<&'static Command, Failure> {
+    let sign = if name.starts_with('\\') { '\\' } else { '.' };
     // Accept psql's `+` suffix.
     let name = name.trim_start_matches(['.', '\\']).trim_end_matches('+').to_ascii_lowercase();
     let found = COMMANDS
@@ -102,7 +109,7 @@ fn find(name: &str) -> Result<&'static Command, Failure> {
             None => nearest(&name, &names)
                 .map_or_else(String::new, |nearest| format!("; did you mean .{nearest}?")),
         };
-        let message = format!("there is no command .{name}{offer} (.help lists all)");
+        let message = format!("there is no command {sign}{name}{offer} (.help lists all)");
         Failure::new(Exit::Usage, message)
     })
 }

@@ -173,8 +173,8 @@ fn rebind(shell: &Shell, before: &[Statement], edited: &str) -> Result<Vec<State
             statements.push(earlier[*used % earlier.len()].clone());
             *used += 1;
         } else {
-            shell.ask_before(text)?;
             let statement = bind(text, &shell.parameters)?;
+            shell.ask_before(&statement)?;
             has_bound_anew |= !statement.parameters.is_empty();
             statements.push(statement);
         }

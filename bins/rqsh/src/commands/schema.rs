@@ -11,12 +11,15 @@ use rq_terminal::{
 };
 
 use super::arguments::Arguments;
-use crate::{output::value::quoted_name, shell::Shell, statement::counted};
+use crate::{output::value::quoted_name, shell::Shell};
 
 type Rows = Vec<Vec<Cell>>;
 
 /// How many rows `.describe` counts.
 const COUNTED_MAX: u64 = 100_000;
+
+/// Of more tables than these `.describe` shows only the names.
+const MEASURED_MAX: usize = 200;
 
 /// How many pages of a table or index it counts.
 const PAGES_MAX: u64 = 10_000;
@@ -182,9 +185,40 @@ pub(super) fn refresh(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     Ok(())
 }
 
+/// Shows all tables and views, each on a line.
+fn overview(shell: &mut Shell) -> Result<(), Failure> {
+    let sql = "SELECT name, iif(rootpage = 0 AND type = 'table', 'virtual table', type) FROM sqlite_schema \
+               WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~' ORDER BY name";
+    let found = read(shell, sql, &[])?;
+    if found.is_empty() {
+        return print_names(shell, &found);
+    }
+    let mut lines = Vec::new();
+    for row in &found {
+        let [name, kind] = [0, 1].map(|at| row.get(at).map(text).unwrap_or_default());
+        // To count a view is to run it.
+        let (rows, size) = if kind == "table" && found.len() <= MEASURED_MAX {
+            (count_rows(shell, &name)?, sizes(shell, &name))
+        } else {
+            Default::default()
+        };
+        lines.push(vec![name, kind, rows, size.trim_start_matches(", ").to_owned()]);
+    }
+    print(shell, &table(&["NAME", "KIND", "ROWS", "SIZE"], lines))
+}
+
+/// Counts the rows of a table, up to a limit: counting all of a large one would read it.
+fn count_rows(shell: &mut Shell, name: &str) -> Result<String, Failure> {
+    let (name, limit) = (quoted_name(name), COUNTED_MAX + 1);
+    let rows =
+        read(shell, &format!("SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {limit})"), &[])?;
+    let count = first_column(&rows).trim_end().to_owned();
+    Ok(if count == limit.to_string() { format!("more than {COUNTED_MAX}") } else { count })
+}
+
 /// `.describe`.
 pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    let Some(name) = arguments.one()? else { return tables(shell, arguments) };
+    let Some(name) = arguments.one()? else { return overview(shell) };
     let sql = "SELECT name, type, CASE WHEN pk THEN 'key ' || pk ELSE '' END, CASE WHEN \"notnull\" THEN 'NOT NULL' ELSE '' END, \
                ifnull('DEFAULT ' || dflt_value, CASE hidden WHEN 0 THEN '' WHEN 1 THEN 'hidden' ELSE 'generated' END) \
                FROM pragma_table_xinfo(?1) ORDER BY cid";
@@ -200,27 +234,15 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
                WHERE m.type = 'table' AND f.\"table\" = ?1 COLLATE NOCASE \
                UNION ALL SELECT type, name, '', '' FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE";
     others.extend(read(shell, sql, &[name])?);
-    // Counting all rows of a large table would read it.
-    let sql = format!(
-        "SELECT count(*) FROM (SELECT 1 FROM {} LIMIT {})",
-        quoted_name(name),
-        COUNTED_MAX + 1
-    );
-    let count = read(shell, &sql, &[])?.first().and_then(|row| row.first()).map(text);
-    let count = count.unwrap_or_default();
+    let count = count_rows(shell, name)?;
     let row = |row: &Vec<Cell>| row.iter().map(text).collect();
     let mut shown = table(&["COLUMN", "TYPE", "KEY", "NULL", "DEFAULT"], columns.iter().map(row));
     if !others.is_empty() {
         shown.push('\n');
         shown.push_str(&table(&[], others.iter().map(row)));
     }
-    if let Ok(count) = count.parse::<u64>() {
-        let count = match count {
-            ..=COUNTED_MAX => counted(count, "row"),
-            _ => format!("more than {COUNTED_MAX} rows"),
-        };
-        shown.push_str(&format!("\n {count}{}\n", sizes(shell, name)));
-    }
+    let noun = if count == "1" { "row" } else { "rows" };
+    shown.push_str(&format!("\n {count} {noun}{}\n", sizes(shell, name)));
     print(shell, &shown)
 }
 

@@ -271,7 +271,9 @@ pub(super) fn tee(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
 /// `.expanded`. Toggles if there is no argument, as in psql.
 pub(super) fn expanded(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     let look = &mut shell.options.look;
-    let is_wanted = arguments.switch()?.unwrap_or(look.mode != Mode::Line);
+    // Tables that are too wide always become lines by themselves.
+    let switch = if arguments.rest == "auto" { Some(false) } else { arguments.switch()? };
+    let is_wanted = switch.unwrap_or(look.mode != Mode::Line);
     if is_wanted != (look.mode == Mode::Line) {
         let now = is_wanted.then_some((look.mode, shell.options.is_mode_chosen));
         let before = std::mem::replace(&mut shell.options.unexpanded, now);

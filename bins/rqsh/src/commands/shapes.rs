@@ -62,7 +62,7 @@ pub(super) fn chart(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
     let widest = |texts: &[String]| texts.iter().map(|text| width(text)).max().unwrap_or(0);
     let (label_width, number_width) = (widest(&labels), widest(&numbers));
     let room = shell.target.room().map_or(BAR_WIDTH, |room| {
-        room.saturating_sub(label_width + number_width + 3).clamp(10, 200)
+        room.columns.saturating_sub(label_width + number_width + 3).clamp(10, 200)
     });
     let largest = kept.rows.iter().map(|row| number(row).abs()).fold(0.0, f64::max);
     let mut chart = String::new();

@@ -101,7 +101,7 @@ commands! {
     "exit" or "quit" or "q" ("[CODE]") Takes::Nothing, Run::Here(run::exit), "Leave, with an exit code";
     "tables" or "dt" ("[PATTERN]") Takes::Table, Run::Here(schema::tables), "List tables and views; % and _ in the pattern stand for any characters";
     "schema" ("[NAME] [--indent]") Takes::Table, Run::Here(schema::schema), "Print the statements that make the tables, or some of them; % in the name stands for any characters";
-    "describe" or "d" ("[TABLE]") Takes::Table, Run::Here(schema::describe), "Show columns, indexes, foreign keys and triggers of a table; without one, list the tables";
+    "describe" or "d" ("[TABLE]") Takes::Table, Run::Here(schema::describe), "Show columns, indexes, foreign keys and triggers of a table; without one, all tables with their rows and sizes";
     "indexes" or "indices" or "di" ("[TABLE]") Takes::Table, Run::Here(schema::indexes), "List the indexes";
     "fkey" ("[TABLE]") Takes::Table, Run::Here(schema::fkey), "List the foreign keys";
     "refresh" ("") Takes::Nothing, Run::Here(schema::refresh), "Read the names of tables and columns again, for completion";
@@ -158,7 +158,7 @@ commands! {
     "expvar" ("[KEY]") Takes::Nothing, Run::Here(super::cluster::expvar), "Show the counters of a node";
     "extensions" ("") Takes::Nothing, Run::Here(super::cluster::extensions), "List the extensions of SQLite that are loaded";
     "sysdump" ("FILE") Takes::File, Run::Here(super::cluster::sysdump), "Write what all members say of themselves into a file";
-    "import" ("FILE TABLE [--dry-run] [--create] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or NDJSON file into a table; .import --help lists all flags";
+    "import" ("FILE TABLE [--dry-run] [--create] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
     "backup" ("FILE [--force] [--vacuum] [--compress] [--node NODE]") Takes::File, Run::Operator(&["backup", "create"]), "Copy the database into a SQLite file";
     "dump" ("[FILE [TABLE,TABLE]] [--force]") Takes::File, Run::Here(super::cluster::dump), "Print the database as SQL, or write it or some tables into a file";
     "restore" ("FILE") Takes::File, Run::Operator(&["restore", "run"]), "Replace the database by a backup";

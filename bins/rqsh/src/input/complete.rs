@@ -8,7 +8,7 @@ use rustyline::completion::{FilenameCompleter, Pair};
 
 use crate::{
     commands::{
-        queries,
+        import, queries,
         table::{COMMANDS, LEVELS, Takes},
     },
     output::mode::Mode,
@@ -114,6 +114,13 @@ fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize
             matching(word, profiles.into_keys())
         }
         Takes::Command => matching(word, COMMANDS.iter().map(|command| command.name.to_owned())),
+        Takes::FileAndTable if word.starts_with('-') => {
+            let import = import::definition();
+            matching(
+                word,
+                import.get_arguments().filter_map(|flag| Some(format!("--{} ", flag.get_long()?))),
+            )
+        }
         Takes::FileAndTable if rest.trim_start().contains(' ') => {
             matching(word, schema.tables.keys().map(|table| name_text(table)))
         }
@@ -201,7 +208,8 @@ fn candidates(
     word: &str,
 ) -> Vec<String> {
     let Some(last) = statement.last() else { return cased(BEGINNINGS, word).collect() };
-    let named = scope::tables(schema, whole);
+    let derived = scope::derived(schema, whole);
+    let named = scope::tables(schema, &derived, whole);
     if last.text == "." {
         let name = statement.iter().rev().nth(1).map_or("", |token| token.text);
         if name.eq_ignore_ascii_case("main") {
@@ -222,7 +230,14 @@ fn candidates(
             .get(..2)
             .filter(|it| it.eq_ignore_ascii_case("sq"))
             .map(|_| "sqlite_schema".to_owned());
-        return scope::common_tables(whole).into_iter().chain(tables).chain(own).collect();
+        let common = derived.iter().filter(|query| query.is_common);
+        let related = scope::related(schema, &named).take_while(|_| is_behind(&["join"]));
+        return common
+            .map(|query| name_text(&query.name))
+            .chain(related)
+            .chain(tables)
+            .chain(own)
+            .collect();
     }
     if is_behind(&["index", "reindex", "indexed"]) {
         return schema.indexes.iter().map(|index| name_text(index)).collect();
@@ -234,7 +249,7 @@ fn candidates(
         return cased("BY", last.text).map(|by| by + " ").collect();
     }
     if is_behind(&["on"]) && word.is_empty() {
-        let joins = scope::joins(schema, &scope::tables(schema, statement));
+        let joins = scope::joins(schema, &scope::tables(schema, &derived, statement));
         if !joins.is_empty() {
             return joins;
         }
@@ -248,9 +263,7 @@ fn candidates(
     if word.is_empty() {
         return columns.collect();
     }
-    let aliases =
-        statement.windows(2).filter(|two| two[0].is_word("as") && two[1].name().is_some());
-    let aliases = aliases.map(|two| two[1].text.to_owned()).filter(|alias| !is_keyword(alias));
+    let aliases = scope::aliases(statement).map(str::to_owned);
     let keywords = cased(KEYWORDS, word).chain(cased(TYPES, word));
     let functions = functions().map(|name| format!("{name}("));
     columns
@@ -366,6 +379,7 @@ mod tests {
         for (before, line, begin, expected) in [
             ("", ".ta", 1, "tables "),
             ("", ".describe \"my o", 10, "\"my orders\""),
+            ("", ".import a t --re", 12, "--rejects "),
             ("", ".ref", 1, "refresh"),
             ("", ".at w", 4, "weak "),
             ("", ".mode js", 6, "json"),
@@ -391,6 +405,27 @@ mod tests {
             ("", "SELECT * FROM sq", 14, "sqlite_schema"),
             ("", "create table t (a tex", 18, "text"),
             ("WITH RECURSIVE cnt(n) AS (SELECT 1)\n", "SELECT * FROM cn", 14, "cnt"),
+            ("WITH RECURSIVE c(n, m) AS (SELECT 1, 2 UNION\n", "SELECT c.| FROM c", 9, "n m"),
+            (
+                "WITH r AS MATERIALIZED (SELECT u.id, max(1, 2) AS top, 1 + 1, 'a' FROM users u)\n",
+                "SELECT x.| FROM r x",
+                9,
+                "id top",
+            ),
+            (
+                "WITH a AS (SELECT * FROM users), b AS (SELECT a.*, 1 one FROM a, \"my orders\")\n",
+                "SELECT b.| FROM b",
+                9,
+                "id name one",
+            ),
+            ("SELECT * FROM (SELECT count(*) n FROM users) AS s\n", "WHERE s.", 8, "n"),
+            (
+                "SELECT * FROM (SELECT count(*) total_n FROM users) s\n",
+                "WHERE total_",
+                6,
+                "total_n",
+            ),
+            ("SELECT * FROM \"my orders\"\n", "JOIN ", 5, "users \"my orders\""),
             ("SELECT * FROM users zed\n", "WHERE ze", 6, "zed zeroblob("),
             ("", "SELECT * FROM main.u", 19, "users"),
             ("", "CREATE INDEX i ON ", 18, "\"my orders\" users"),

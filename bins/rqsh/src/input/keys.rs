@@ -26,24 +26,25 @@ pub(super) struct Keys(Arc<Mutex<Shared>>);
 struct Shared {
     is_continued: bool,
     wish: Option<Wish>,
+    /// Whether Shift-Tab, and not Tab, asks for a completion.
+    is_backward: bool,
 }
 
 const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
 const VI_UP: KeyEvent = KeyEvent(KeyCode::Char('k'), Modifiers::NONE);
+const SHIFT_TAB: KeyEvent = KeyEvent(KeyCode::BackTab, Modifiers::NONE);
 const ALT_ENTER: KeyEvent = KeyEvent(KeyCode::Enter, Modifiers::ALT);
 
 impl Keys {
     /// Adds them to an editor.
-    pub(super) fn bind(editor: &mut Lines) -> Self {
-        let keys = Self::default();
-        let single = [UP, KeyEvent::ctrl('P'), VI_UP, ALT_ENTER].map(|key| vec![key]);
+    pub(super) fn bind(&self, editor: &mut Lines) {
+        let single = [UP, KeyEvent::ctrl('P'), VI_UP, ALT_ENTER, SHIFT_TAB].map(|key| vec![key]);
         for sequence in single.into_iter().chain([vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')]]) {
             editor.bind_sequence(
                 Event::KeySeq(sequence),
-                EventHandler::Conditional(Box::new(keys.clone())),
+                EventHandler::Conditional(Box::new(self.clone())),
             );
         }
-        keys
     }
 
     /// Says whether the next line continues a statement.
@@ -54,6 +55,11 @@ impl Keys {
     /// Says why the last line has ended, unless by Enter.
     pub(super) fn take_wish(&self) -> Option<Wish> {
         self.shared().wish.take()
+    }
+
+    /// Says whether Shift-Tab has asked for this completion.
+    pub(super) fn take_backward(&self) -> bool {
+        std::mem::take(&mut self.shared().is_backward)
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
@@ -69,6 +75,10 @@ impl ConditionalEventHandler for Keys {
         shared.wish = Some(match *event.get(0)? {
             // With the keys of vi, this is Escape and then Enter.
             ALT_ENTER => return Some(if is_vi { Cmd::AcceptLine } else { Cmd::Newline }),
+            SHIFT_TAB => {
+                shared.is_backward = true;
+                return Some(Cmd::Complete);
+            }
             key if key == KeyEvent::ctrl('X') => Wish::Editor,
             VI_UP if !is_vi || context.input_mode() != InputMode::Command => return None,
             _ if shared.is_continued && is_at_top => Wish::LineAbove,

@@ -4,9 +4,11 @@ pub(crate) mod complete;
 mod highlight;
 pub(crate) mod history;
 mod keys;
+mod menu;
 pub(crate) mod prompt;
+mod search;
 
-use std::{borrow::Cow, env, ops::ControlFlow, path::PathBuf};
+use std::{borrow::Cow, cell::RefCell, env, ops::ControlFlow, path::PathBuf};
 
 use rq_terminal::failure::{Exit, Failure};
 use rustyline::{
@@ -15,14 +17,16 @@ use rustyline::{
     config::{CompletionType, Configurer as _, EditMode},
     error::ReadlineError,
     highlight::{CmdKind, Highlighter},
-    hint::{Hinter, HistoryHinter},
-    history::DefaultHistory,
+    hint::{Hint, Hinter, HistoryHinter},
+    history::MemHistory,
     validate::Validator,
 };
 
 use self::{
     complete::{Typed, complete},
     keys::{Keys, Wish},
+    menu::Menu,
+    search::AnyCase,
 };
 use crate::{
     commands::{self, edit::edited},
@@ -32,15 +36,15 @@ use crate::{
 };
 
 /// The line editor with everything that helps.
-type Lines = Editor<Assistant, DefaultHistory>;
+type Lines = Editor<Assistant, AnyCase>;
 
 /// Reads and runs what a person types, until that person leaves.
 ///
 /// # Errors
 /// The terminal is gone.
 pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
-    let mut editor = open(shell).map_err(gone)?;
-    let keys = Keys::bind(&mut editor);
+    let keys = Keys::default();
+    let mut editor = open(shell, &keys).map_err(gone)?;
     let mut history = None;
     let mut script = Script::new(shell.is_rqlite);
     let mut typed = String::new();
@@ -90,7 +94,9 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
             begun = reopen(wish, &script.take_back(), &std::mem::take(&mut typed), &line);
             continue;
         }
-        if let Some(command) = script.misplaced_command(&line) {
+        if let Some((above, command)) = script.misplaced_command(&line) {
+            above.lines().for_each(|line| drop(script.push(line)));
+            typed.push_str(above);
             if run_misplaced(shell, command, &mut script, &mut typed).is_break() {
                 break;
             }
@@ -165,6 +171,7 @@ fn run_typed(shell: &mut Shell, item: &Item, is_vertical: bool) -> Result<(), Fa
 /// Tells the editor what the shell knows by now.
 fn prepare(editor: &mut Lines, shell: &Shell, typed: &str) {
     if let Some(assistant) = editor.helper_mut() {
+        assistant.menu.take();
         assistant.nodes = shell.connection.member_names();
         typed.clone_into(&mut assistant.before);
         assistant.is_production = shell.access.production().is_some();
@@ -209,19 +216,22 @@ fn gone(error: ReadlineError) -> Failure {
     Failure::new(Exit::Failed, format!("the terminal: {error}"))
 }
 
-fn open(shell: &Shell) -> rustyline::Result<Lines> {
+fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
     let config = Config::builder()
         .completion_type(CompletionType::List)
-        .completion_show_all_if_ambiguous(true)
         .auto_add_history(false)
         .max_history_size(history::ENTRIES_MAX)?
         .build();
-    let mut editor = Lines::with_config(config)?;
+    let history = AnyCase(MemHistory::with_config(&config));
+    let mut editor = Lines::with_history(config, history)?;
     let has_colours = env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     if !has_colours {
         editor.set_color_mode(rustyline::ColorMode::Disabled);
     }
+    keys.bind(&mut editor);
     editor.set_helper(Some(Assistant {
+        keys: keys.clone(),
+        menu: RefCell::default(),
         schema: shell.schema.clone(),
         nodes: Vec::new(),
         before: String::new(),
@@ -245,7 +255,7 @@ fn run_items(shell: &mut Shell, items: &[(Item, bool)]) {
         if done.is_err() || shell.connection.is_interrupted() {
             // Skip the rest of the line: it may depend on the item that failed.
             if index + 1 < items.len() {
-                shell.say("what follows on the same line was not run");
+                shell.say("what was entered behind it was not run; ↑ brings it all back");
             }
             break;
         }
@@ -264,6 +274,8 @@ fn prompt(shell: &Shell, script: &Script) -> String {
 
 /// Provides completion, hints and highlighting to the line editor.
 struct Assistant {
+    keys: Keys,
+    menu: RefCell<Option<Menu>>,
     schema: SharedSchema,
     /// The names of the members.
     nodes: Vec<String>,
@@ -289,18 +301,50 @@ impl Completer for Assistant {
         _context: &Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
         let (line, after) = line.split_at(position);
+        let (mut menu, is_backward) = (self.menu.borrow_mut(), self.keys.take_backward());
+        if let Some(menu) = menu.as_mut().filter(|menu| menu.is_for(line)) {
+            menu.step(is_backward);
+            return Ok(menu.replacement());
+        }
         let typed = Typed { before: &self.before, line, after };
-        Ok(complete(&self.schema.get(), &self.nodes, typed))
+        let (begin, proposals) = complete(&self.schema.get(), &self.nodes, typed);
+        if proposals.len() < 2 {
+            return Ok((begin, proposals));
+        }
+        Ok(menu.insert(Menu::open(line, begin, proposals)).replacement())
+    }
+}
+
+/// What is shown behind the typed text.
+enum Faint {
+    /// The rest of an earlier statement, which → takes.
+    Rest(String),
+    Menu(String),
+}
+
+impl Hint for Faint {
+    fn display(&self) -> &str {
+        let (Self::Rest(text) | Self::Menu(text)) = self;
+        text
+    }
+
+    fn completion(&self) -> Option<&str> {
+        if let Self::Rest(text) = self { Some(text) } else { None }
     }
 }
 
 impl Hinter for Assistant {
-    type Hint = String;
+    type Hint = Faint;
 
-    fn hint(&self, line: &str, position: usize, context: &Context<'_>) -> Option<String> {
+    fn hint(&self, line: &str, position: usize, context: &Context<'_>) -> Option<Faint> {
+        let mut menu = self.menu.borrow_mut();
+        menu.take_if(|menu| !menu.is_for(&line[..position]));
+        if let Some(menu) = &*menu {
+            return Some(Faint::Menu(menu.draw(console::Term::stdout().size().1.into())));
+        }
         // For a multi-line statement, hint only the rest of the current line.
         let hint = self.hinter.hint(line, position, context)?;
-        hint.lines().next().filter(|hint| !hint.is_empty()).map(str::to_owned)
+        hint.lines().next().filter(|hint| !hint.is_empty()).map(|hint| Faint::Rest(hint.to_owned()))
     }
 }
 

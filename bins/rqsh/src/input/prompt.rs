@@ -24,8 +24,9 @@ impl Shell {
             level.push_str(&format!(" ({}s)", freshness.as_secs_f64()));
         }
         let read_only = if self.options.is_read_only { "read-only" } else { "" };
-        let collected =
-            self.transaction.as_ref().map(|open| format!("tx({})", open.statements.len()));
+        let collected = self.transaction.as_ref().map(|open| {
+            format!("tx({}){}", open.statements.len(), if open.refused > 0 { "!" } else { "" })
+        });
         fill(form, |field| {
             Some(match field {
                 "profile" if self.access.settings.production => format!("{profile} PRODUCTION"),

@@ -37,8 +37,17 @@ pub(crate) trait Layout {
     }
 }
 
-/// Gives the layout of a result. `room` is the width of the terminal, if it must fit one.
-pub(crate) fn layout(look: &Look, columns: Vec<Column>, room: Option<usize>) -> Box<dyn Layout> {
+/// The part of a terminal that a result may take.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    pub(crate) columns: usize,
+    pub(crate) lines: usize,
+    /// Whether a longer result goes to a pager that scrolls sideways too.
+    pub(crate) scrolls: bool,
+}
+
+/// Gives the layout of a result, with its `room` if it must fit a terminal.
+pub(crate) fn layout(look: &Look, columns: Vec<Column>, room: Option<Room>) -> Box<dyn Layout> {
     let look = look.clone();
     if look.mode.is_tabular() {
         Box::new(table::Table::new(look, columns, room))

@@ -3,6 +3,7 @@
 //! The first rows are held back until it is known how wide that is. Beyond [`HELD_ROWS_MAX`] and [`HELD_BYTES_MAX`] rows are
 //! written as they come, so that memory stays bounded. A wider value then sticks out of its column, or on a terminal
 //! widens it. There texts are cut to fit, never numbers, and what cannot fit at all is written with a line for each value.
+//! But a result that fits the screen when wrapped is wrapped, and one for a pager that scrolls sideways keeps its width.
 
 use std::{
     borrow::Cow,
@@ -14,7 +15,7 @@ use rq_terminal::terminal::printable;
 use unicode_segmentation::UnicodeSegmentation as _;
 
 use super::{
-    Layout,
+    Layout, Room,
     mode::{Look, Mode},
     text::Text,
     value::{Column, display},
@@ -29,6 +30,12 @@ const HELD_BYTES_MAX: usize = 8 << 20;
 
 /// How narrow a column may become before a line for each value is easier to read.
 const WIDTH_MIN: usize = 8;
+
+/// The lines of a table that are no rows: its header and three rules.
+const FRAME_LINES: usize = 4;
+
+/// The widest separator of two columns.
+const BETWEEN_MAX: usize = 3;
 
 /// The borders and separators of rows and horizontal rules.
 struct Frame {
@@ -76,8 +83,8 @@ const MARKDOWN: Frame = Frame {
 pub(crate) struct Table {
     look: Look,
     columns: Vec<Column>,
-    /// The columns of the terminal, if there is one that must not be exceeded.
-    room: Option<usize>,
+    /// The terminal, if there is one that must not be exceeded.
+    room: Option<Room>,
     held: Vec<Vec<Cell>>,
     held_bytes: usize,
     state: LayoutPhase,
@@ -95,7 +102,7 @@ enum LayoutPhase {
 
 impl Table {
     /// Begins a result.
-    pub(crate) fn new(look: Look, columns: Vec<Column>, room: Option<usize>) -> Self {
+    pub(crate) fn new(look: Look, columns: Vec<Column>, room: Option<Room>) -> Self {
         let room = room.filter(|_| look.mode != Mode::Markdown);
         let (held, state) = (Vec::new(), LayoutPhase::Measuring);
         Self { look, columns, room, held, held_bytes: 0, state, is_cut: false }
@@ -133,7 +140,21 @@ impl Table {
         for row in &held {
             measure(&self.cells(row), &mut widths, &mut least);
         }
-        let fits = self.room_for_values().is_none_or(|room| fit(&mut widths, &least, room));
+        let natural = widths.clone();
+        let mut fits = self.room_for_values().is_none_or(|room| fit(&mut widths, &least, room));
+        if let Some(room) = self.room.as_mut().filter(|_| !fits || widths != natural) {
+            let lines =
+                if fits { held.len() + FRAME_LINES } else { held.len() * (widths.len() + 1) };
+            if room.scrolls && lines > room.lines && !self.look.wraps {
+                // One long text must not push the other columns out of reach.
+                widths = natural.iter().map(|width| room.columns.min(*width)).collect();
+                room.columns = widths.iter().map(|width| width + BETWEEN_MAX).sum::<usize>() + 1;
+                fits = true;
+            } else if fits && lines <= room.lines {
+                let most = room.lines;
+                self.look.wraps |= self.wrapped_height(&held, &widths) <= most;
+            }
+        }
         if !fits {
             let look = Look { mode: Mode::Line, ..self.look.clone() };
             let mut vertical = Box::new(Text::new(look, self.columns.clone()));
@@ -149,11 +170,27 @@ impl Table {
             self.write(out, &names.collect::<Vec<_>>(), &widths)?;
             self.rule(out, 1, &widths)?;
         }
-        for row in held {
-            self.write(out, &self.cells(&row), &widths)?;
+        // A rule between rows tells them from the lines of a wrapped text.
+        let is_ruled = self.look.wraps && self.room.is_some() && widths != natural;
+        for (number, row) in held.iter().enumerate() {
+            if is_ruled && number > 0 {
+                self.rule(out, 1, &widths)?;
+            }
+            self.write(out, &self.cells(row), &widths)?;
         }
         self.state = LayoutPhase::Writing(widths);
         Ok(())
+    }
+
+    /// How many lines the table takes if its texts are wrapped.
+    fn wrapped_height(&self, rows: &[Vec<Cell>], widths: &[usize]) -> usize {
+        let height = |row: &Vec<Cell>| {
+            let cells = row.iter().zip(widths).map(|(cell, wanted)| {
+                self.lines(cell).iter().map(|line| wrap(line, *wanted).len()).sum::<usize>()
+            });
+            cells.max().unwrap_or(1) + 1
+        };
+        rows.iter().map(height).sum::<usize>() + FRAME_LINES
     }
 
     /// The columns of the terminal that the borders leave.
@@ -161,7 +198,7 @@ impl Table {
         let frame = self.frame();
         let around = width(frame.left) + width(frame.right);
         let between = width(frame.between) * self.columns.len().saturating_sub(1);
-        Some(self.room?.saturating_sub(around + between))
+        Some(self.room?.columns.saturating_sub(around + between))
     }
 
     /// Gives the lines of each value of a row, and whether it is a number.
@@ -395,7 +432,11 @@ mod tests {
         assert_eq!(wrap("one two three", 9), ["one two ", "three"]);
     }
 
-    fn shown(rows: impl Iterator<Item = (i64, String)>, room: usize) -> String {
+    fn shown(rows: impl Iterator<Item = (i64, String)>, columns: usize) -> String {
+        shown_in(rows, Room { columns, lines: 0, scrolls: false })
+    }
+
+    fn shown_in(rows: impl Iterator<Item = (i64, String)>, room: Room) -> String {
         let columns = ["n", "t"].map(|name| Column::new(name.to_owned(), "")).to_vec();
         let (mut table, mut out) =
             (Table::new(Look::new(Mode::Table), columns, Some(room)), Vec::new());
@@ -415,6 +456,22 @@ mod tests {
         let text = shown(early.chain(late), 20);
         let end = "+------+-------+\n| 1234 | wider |\n+------+-----------+\n|    1 | xxxxxxxx… |\n| 123456 | a         |\n";
         assert!(text.contains(end), "{}", &text[text.len() - 200..]);
+    }
+
+    #[test]
+    fn a_short_result_is_wrapped_and_a_long_one_is_left_to_the_pager() {
+        let rows = |count| (1..=count).map(|n| (n, "one two three four".to_owned()));
+        let room = Room { columns: 20, lines: 10, scrolls: true };
+        let end = "| 1 | one two      |\n|   | three four   |\n+---+--------------+\n| 2 | one two      |\n";
+        assert!(shown_in(rows(2), room).contains(end), "{}", shown_in(rows(2), room));
+        assert!(shown_in(rows(3), room).contains("| 3 | one two thr… |"));
+        assert!(shown_in(rows(7), room).contains("| 7 | one two three four |"));
+        assert!(
+            shown_in(rows(7), Room { scrolls: false, ..room }).contains("| 7 | one two thr… |")
+        );
+        let narrow = Room { columns: 10, ..room };
+        assert!(shown_in(rows(3), narrow).contains("t = one two three four"));
+        assert!(shown_in(rows(4), narrow).contains("| 4 | one two t… |"));
     }
 
     #[test]

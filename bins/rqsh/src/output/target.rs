@@ -16,7 +16,7 @@ use rq_terminal::{
 
 use tempfile::SpooledTempFile;
 
-use super::{draft::Draft, mode::Mode, width};
+use super::{Room, draft::Draft, mode::Mode, width};
 
 /// How much is gathered before it is written.
 pub(super) const BUFFER_BYTES: usize = 64 << 10;
@@ -69,6 +69,9 @@ impl Target {
     /// # Errors
     /// There is no way there. Results go where they went.
     pub(crate) fn redirect(&mut self, to: &str, once: bool) -> Result<(), Failure> {
+        if let Some(reason) = misleading(to) {
+            return Err(Failure::new(Exit::Usage, reason));
+        }
         // A special file, such as a pipe, cannot be replaced by renaming.
         let is_special = Path::new(to).metadata().is_ok_and(|data| !data.is_file());
         if once && !is_special && !to.starts_with('|') && to != STDOUT {
@@ -178,17 +181,19 @@ impl Target {
     /// Gives the form that the file of the next result is named for, like `rows.csv`.
     pub(crate) fn named_mode(&self) -> Option<Mode> {
         match self.once.as_ref().unwrap_or(&self.lasting) {
-            Place::File(_, name) | Place::Draft(_, name) => {
-                Mode::find(&Path::new(name).extension()?.to_str()?.to_ascii_lowercase())
-            }
+            Place::File(_, name) | Place::Draft(_, name) => match ending(name)?.as_str() {
+                "md" => Some(Mode::Markdown),
+                "sql" => Some(Mode::Insert),
+                ending => Mode::find(ending),
+            },
             _ => None,
         }
     }
 
-    /// The columns of the terminal that the next result goes to, if it goes to one.
-    pub(crate) fn room(&self) -> Option<usize> {
+    /// The room on the terminal that the next result goes to, if it goes to one.
+    pub(crate) fn room(&self) -> Option<Room> {
         match self.once.as_ref().unwrap_or(&self.lasting) {
-            Place::Screen(_) => Some(usize::from(Term::stdout().size().1)),
+            Place::Screen(screen) => Some(screen.room()),
             _ => None,
         }
     }
@@ -223,6 +228,24 @@ impl Target {
         }
         self.lasting.finish()
     }
+}
+
+fn ending(name: &str) -> Option<String> {
+    Some(Path::new(name).extension()?.to_str()?.to_ascii_lowercase())
+}
+
+/// Says why a file of this name would not be what its user expects.
+fn misleading(name: &str) -> Option<String> {
+    if name.starts_with('-') && name != STDOUT {
+        return Some(format!("there is no flag {name}; a file of that name is ./{name}"));
+    }
+    let advice = match ending(name).filter(|_| !name.starts_with('|'))?.as_str() {
+        "gz" => "choose a form with .mode, and write to '|gzip > FILE'",
+        "zst" => "choose a form with .mode, and write to '|zstd > FILE'",
+        "xlsx" | "xls" | "ods" | "parquet" => "name a .csv file, which other programs read too",
+        _ => return None,
+    };
+    Some(format!("{name} would be plain text: {advice}"))
 }
 
 impl Write for Target {
@@ -349,15 +372,28 @@ impl Screen {
         written
     }
 
-    fn is_full(&self) -> bool {
+    fn room(&self) -> Room {
         let (height, columns) = Term::stdout().size();
+        let scrolls = self.frame.is_none()
+            && self
+                .pager
+                .as_ref()
+                .is_some_and(|pager| pager.contains(" -S") || pager.contains("pspg"));
         // Reserve lines for the prompt and the result's summary.
-        let lines_max = usize::from(height).saturating_sub(3);
-        self.held.lines().count() > lines_max
-            || self
-                .held
-                .lines()
-                .any(|line| line.len() > usize::from(columns) && width(line) > usize::from(columns))
+        Room {
+            columns: usize::from(columns).max(1),
+            lines: usize::from(height).saturating_sub(3),
+            scrolls,
+        }
+    }
+
+    /// Whether the output is too long for the screen, or a table that is too wide. The terminal wraps other lines.
+    fn is_full(&self) -> bool {
+        let (room, lines) = (self.room(), self.held.lines());
+        let height: usize =
+            lines.clone().map(|line| width(line).max(1).div_ceil(room.columns)).sum();
+        let is_rule = |line: &str| ["┌─", "+-", "--"].iter().any(|begin| line.starts_with(begin));
+        height > room.lines || lines.take(2).any(|line| is_rule(line) && width(line) > room.columns)
     }
 
     fn finish(&mut self) -> Result<(), Failure> {

@@ -245,8 +245,7 @@ fn scripts_end_at_their_first_error_and_say_where_it_is() {
         .unwrap();
     let ended = run(&home, &[&node.address, "-f", "outer.sql"], "");
     assert_eq!((ended.code, node.seen().len()), (Some(3), 1 + 1), "{ended:?}");
-    let expected =
-        "error: outer.sql:3: inner.sql:1: no such table: missing\n  FROM missing;\n       ^\n";
+    let expected = "error: outer.sql:3: inner.sql:1: no such table: missing\nline 3: FROM missing;\n             ^\n";
     assert_eq!(ended.stderr, expected);
     let ended = run(&home, &[&node.address, "--keep-going", "-f", "outer.sql"], "");
     assert_eq!(
@@ -369,7 +368,7 @@ fn results_go_where_they_are_sent() {
     let text = ".once named.json\nSELECT 1;\n.once named.md\nSELECT 1;\n.mode list\n.once list.json\nSELECT 1;";
     let ended = run(&home, &[&node.address], text);
     assert_eq!(ended.stderr, "it will have the form list; .mode json changes that\n");
-    let expected = ["[{\"b\":1,\"a\":\"x\"}]\n", "b,a\n1,x\n", "b|a\n1|x\n"];
+    let expected = ["[{\"b\":1,\"a\":\"x\"}]\n", "| b | a |\n|---|---|\n| 1 | x |\n", "b|a\n1|x\n"];
     assert_eq!(["named.json", "named.md", "list.json"].map(read), expected);
     // What is not whole replaces nothing.
     let one = home.path().join("one.csv");

@@ -197,7 +197,7 @@ fn an_interrupted_write_says_what_is_known() {
     interrupt(&mut terminal, "late");
     is_free.store(true, Ordering::SeqCst);
     terminal.expect("2 rows affected");
-    terminal.expect("what follows on the same line was not run");
+    terminal.expect("what was entered behind it was not run");
     interrupt(&mut terminal, "never");
     terminal.type_keys("\x03");
     terminal.expect("the cluster may still be doing it");
@@ -340,8 +340,8 @@ fn names_are_completed_and_earlier_statements_found() {
     terminal.expect("weak> ");
     terminal.type_keys("\x12");
     terminal.expect("reverse-i-search");
-    terminal.type_keys("users");
-    terminal.expect("users");
+    terminal.type_keys("from USERS");
+    terminal.expect("FROM users");
     terminal.type_keys("\r");
     terminal.expect("1 row, ");
     terminal.expect("weak> ");
@@ -407,7 +407,7 @@ fn a_large_paste_arrives_whole() {
 
 #[test]
 fn results_fit_the_terminal_as_it_is() {
-    let body = crate::ROW.replace("\"x\"", &format!("\"{}\"", "x".repeat(300)));
+    let body = crate::ROW.replace("\"x\"", &format!("\"{}\"", "x".repeat(5000)));
     let node = Server::start(move |seen| match seen.body.ends_with(b"wide;\"]") {
         true => answer("200 OK", &body),
         false => talkative(seen),
@@ -545,6 +545,21 @@ fn a_result_that_is_left_is_not_called_done() {
 }
 
 #[test]
+fn tab_shows_several_proposals_and_steps_through_them() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(".level \t");
+    terminal.expect(" linearizable ");
+    terminal.type_keys("\t\t\t");
+    terminal.expect("[linearizable]");
+    terminal.type_keys("\t\t\x1b[Z");
+    terminal.expect("[auto]");
+    terminal.type_keys("\r");
+    terminal.expect("strong> ");
+}
+
+#[test]
 fn earlier_lines_of_a_statement_can_be_changed() {
     let (home, node) = (home(), Server::start(talkative));
     let mut terminal = Terminal::start(&home, &node.address);
@@ -561,6 +576,9 @@ fn earlier_lines_of_a_statement_can_be_changed() {
     terminal.expect(";> ");
     terminal.type_keys("51\x10");
     terminal.expect("weak> SELECT 50,");
+    terminal.type_keys("\x1b[B\x05\x1b\r.tables\r");
+    terminal.expect(".tables is a command, but");
+    terminal.expect(";> ");
     terminal.type_keys("\x03");
     terminal.expect("weak> ");
     // What stays out of the file is still the last statement.

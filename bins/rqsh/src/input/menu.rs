@@ -1,0 +1,104 @@
+//! What Tab does with several proposals: shows them below the line, and steps through them.
+//!
+//! The line editor can list or step, but not both, and its list is overwritten when the line has wrapped.
+
+use rustyline::completion::{Pair, longest_common_prefix};
+
+use crate::output::width;
+
+/// The most rows that the proposals take.
+const ROWS_MAX: usize = 5;
+
+/// The proposals for one word.
+pub(super) struct Menu {
+    /// The line up to the word.
+    head: String,
+    /// What stands in the place of the word.
+    word: String,
+    proposals: Vec<Pair>,
+    chosen: Option<usize>,
+}
+
+impl Menu {
+    /// Opens it for the word from `begin` to the end of the line, which grows by what all proposals begin with.
+    pub(super) fn open(line: &str, begin: usize, proposals: Vec<Pair>) -> Self {
+        let (head, typed) = line.split_at(begin);
+        let common = longest_common_prefix(&proposals)
+            .filter(|common| common.to_lowercase().contains(&typed.to_lowercase()));
+        let word = common.unwrap_or(typed).to_owned();
+        Self { head: head.to_owned(), word, proposals, chosen: None }
+    }
+
+    /// Whether the line up to the cursor is still as the menu left it.
+    pub(super) fn is_for(&self, line: &str) -> bool {
+        line.strip_prefix(&self.head) == Some(&self.word)
+    }
+
+    /// Chooses the next proposal, or the one before.
+    pub(super) fn step(&mut self, is_backward: bool) {
+        let count = self.proposals.len();
+        let next = match self.chosen {
+            None if is_backward => count - 1,
+            None => 0,
+            Some(chosen) => (chosen + if is_backward { count - 1 } else { 1 }) % count,
+        };
+        self.chosen = Some(next);
+        self.word.clone_from(&self.proposals[next].replacement);
+    }
+
+    /// Where the word begins, and what it is to be.
+    pub(super) fn replacement(&self) -> (usize, Vec<Pair>) {
+        (self.head.len(), vec![Pair { display: String::new(), replacement: self.word.clone() }])
+    }
+
+    /// Draws the rows of proposals that hold the chosen one, which stands in brackets.
+    pub(super) fn draw(&self, columns: usize) -> String {
+        let widest = self.proposals.iter().map(|it| width(&it.display)).max().unwrap_or(0);
+        let across = (columns.saturating_sub(1) / (widest + 2)).max(1);
+        let page = across * ROWS_MAX;
+        let first = self.chosen.unwrap_or(0) / page * page;
+        let mut text = String::new();
+        for (number, proposal) in self.proposals.iter().enumerate().skip(first).take(page) {
+            if number % across == 0 {
+                text.push('\n');
+            }
+            let name = proposal.display.replace(char::is_control, "?");
+            let (open, close) = if Some(number) == self.chosen { ('[', ']') } else { (' ', ' ') };
+            let padding = " ".repeat(widest.saturating_sub(width(&name)));
+            text.push_str(&format!("{open}{name}{close}{padding}"));
+        }
+        if self.proposals.len() > first + page {
+            text.push_str(&format!("\n … {} more", self.proposals.len() - first - page));
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn open(line: &str, names: impl IntoIterator<Item = impl Into<String>>) -> Menu {
+        let pair = |name: String| Pair { display: name.clone(), replacement: name };
+        Menu::open(line, 5, names.into_iter().map(|name| pair(name.into())).collect())
+    }
+
+    #[test]
+    fn the_common_beginning_comes_first_and_then_each_proposal() {
+        let mut menu = open("FROM inv", ["Invoice", "InvoiceLine", "Invoices"]);
+        assert!(menu.is_for("FROM Invoice") && !menu.is_for("FROM InvoiceL"));
+        menu.step(true);
+        menu.step(true);
+        assert!(menu.is_for("FROM InvoiceLine"));
+        assert_eq!(menu.draw(30), "\n Invoice     [InvoiceLine]\n Invoices    ");
+        assert!(open("FROM ml", ["my_list", "my_lines"]).is_for("FROM ml"));
+    }
+
+    #[test]
+    fn many_proposals_are_shown_in_pages() {
+        let mut menu = open("FROM ", (10..22).map(|n| n.to_string()));
+        assert!(menu.draw(10).ends_with(" 18  19 \n … 2 more"));
+        menu.step(true);
+        assert_eq!(menu.draw(10), "\n 20 [21]");
+    }
+}
