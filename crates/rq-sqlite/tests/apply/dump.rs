@@ -280,6 +280,8 @@ fn chosen_tables_come_with_what_belongs_to_them() {
     assert!(!text.contains("page_setter"), "{text}");
     // None at all is a text that changes nothing but views.
     engine.execute(&["DROP VIEW v", &source.dump(Some(&[]))]);
+    engine.execute(&["DROP TABLE a", &source.dump(Some(&["a"]))]);
+    assert_eq!(answer(&connection, "SELECT id FROM a"), ["Integer(8)"], "the view is no obstacle");
 }
 
 #[test]

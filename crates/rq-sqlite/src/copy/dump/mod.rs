@@ -27,7 +27,8 @@
 //!
 //! Tables are selected to be put into another database. So they come with what belongs to them: the tables in which a
 //! virtual table keeps its data, their AUTOINCREMENT counters, their indexes and triggers. Those of other tables could
-//! not be created. All views are included, with their triggers, since SQLite accepts views of missing tables.
+//! not be created. All views are included, with their triggers, since SQLite accepts views of missing tables;
+//! they say `IF NOT EXISTS`, so that a table can go back into its own database.
 //! Statistics, `user_version` and `application_id` belong to the database as a whole and are left out.
 
 mod literal;
@@ -301,8 +302,17 @@ impl<W: Write> Dump<'_, W> {
             let is_chosen = |tables: &Vec<Table>| {
                 tables.iter().any(|chosen| chosen.name.eq_ignore_ascii_case(&table))
             };
-            if is_of_view || tables.is_none_or(is_chosen) {
+            if tables.is_none_or(is_chosen) {
                 self.statement(&text(&rows, 1, 0)?)?;
+            } else if is_of_view {
+                // SQLite stores these two beginnings in just this form.
+                let sql = text(&rows, 1, 0)?;
+                let begin = ["CREATE VIEW ", "CREATE TRIGGER "]
+                    .into_iter()
+                    .find(|begin| sql.starts_with(begin));
+                let careful =
+                    begin.map(|begin| format!("{begin}IF NOT EXISTS {}", &sql[begin.len()..]));
+                self.statement(&careful.unwrap_or(sql))?;
             }
         }
         Ok(())
