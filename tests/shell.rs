@@ -80,6 +80,35 @@ fn files_are_what_their_names_say_and_can_be_imported() {
 }
 
 #[test]
+fn definitions_charts_and_saved_queries_say_all() {
+    let nodes = [Node::start()];
+    let script = "CREATE TABLE t (a CHECK (a < 9), b); CREATE INDEX i ON t (lower(b)); CREATE INDEX plain ON t (a);\n.describe t\n.describe i\n\
+                  .param set x 1\n.param set y 1\nSELECT :x AS n, :y AS m UNION SELECT -:x, 0;\n.query save q\n.query q y=7 4\n.chart n\n.explain;\nSELECT :x + 100;";
+    let (code, printed, said) = rqsh(&nodes, &[], script);
+    let bars = format!("0 -4 {}\n7  4 {}{}\n", "░".repeat(25), " ".repeat(25), "█".repeat(25));
+    for expected in [
+        "a CHECK (a < 9),",
+        "(lower(b));\nCREATE INDEX i ON",
+        &bars,
+        "SCAN CONSTANT ROW",
+        "\n101\n",
+    ] {
+        assert!(code == 0 && printed.contains(expected), "{expected}: {printed}{said}");
+    }
+    assert!(!printed.contains("CREATE INDEX plain"), "{printed}");
+    let help = rqsh(&nodes, &[], ".help mode\n.help level\n.help prompt\n.help psql").1;
+    for expected in [
+        "markdown  Table for Markdown",
+        "strong: the same, through the log",
+        "Alt-Enter: adds",
+        "psql: \\d",
+    ] {
+        assert!(help.contains(expected), "{expected}: {help}");
+    }
+    assert!(rqsh(&nodes, &["--json"], "").2.contains("-o json chooses that form"));
+}
+
+#[test]
 fn scripts_of_rqlite_find_what_they_look_for() {
     let node = Node::start();
     let place = TempDir::new().unwrap();
@@ -494,7 +523,7 @@ fn what_is_wrong_with_foreign_keys_is_found() {
         CREATE INDEX c_ba ON c (b, a); CREATE INDEX c_q ON c (q); INSERT INTO c (p) VALUES (7);\n.fkey c\n.lint";
     let (code, stdout, _) = rqsh(&nodes, &[], script);
     let expected = "c(a, b) → p(a, b)\nc(q) → p(id)\nc(p) → p\n\
-                    c(p) refers to p without an index: changes there read all of c\n\
+                    c(p) refers to p without an index: changes there read all of c\n  CREATE INDEX \"c_p\" ON \"c\" (\"p\");\n\
                     c: 1 rows refer to rows of p that are not there\n";
     assert_eq!((code, stdout.as_str()), (8, expected));
     assert_eq!(rqsh(&nodes, &[], "DROP TABLE c;\n.lint").0, 0);

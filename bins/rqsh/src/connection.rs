@@ -1,12 +1,15 @@
 //! The connection to the cluster: makes one call at a time, handles Ctrl-C, and tracks which node answered.
 
 use std::{
+    convert::Infallible,
+    env,
     io::{self, Read},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
 use bytes::{Buf as _, Bytes};
+use console::Term;
 use rq_api::{
     error::{Code, read_header},
     headers,
@@ -32,6 +35,12 @@ const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How old the list of members may be when a result is described. Scripts that take no longer do without one.
 const MEMBERS_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// How long an answer may take before the seconds are counted on the terminal, and the host is probed.
+const SILENCE: Duration = Duration::from_secs(2);
+
+/// How long a host that has not answered may take to show that it lives.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(3);
 
 /// Talks to the cluster on behalf of a shell.
 pub(crate) struct Connection {
@@ -202,8 +211,12 @@ impl Connection {
             return Err(Failure::new(Exit::Interrupted, "interrupted; nothing was sent"));
         }
         let began = Instant::now();
-        let begin = self.client.begin(call.path, call.effect, call.statements, &call.params);
-        let begin = async { begin.await.map_err(mistake::of_request) };
+        let begin = async {
+            tokio::select! {
+                response = self.begin(call) => response.map_err(mistake::of_request),
+                never = count_seconds(), if self.catches_interrupts => match never {},
+            }
+        };
         let response = match call.effect {
             Effect::Read => self.wait(begin),
             Effect::Write => self.wait_for_write(begin),
@@ -245,6 +258,39 @@ impl Connection {
             self.note_leader(address);
         }
         Ok(answer)
+    }
+
+    /// Sends statements. If the host falls silent, a read goes to another one; a write stays, since it may be done.
+    async fn begin(&self, call: &Call<'_>) -> Result<Response, rq_client::Error> {
+        loop {
+            let host = self.client.preferred_host();
+            let mut sent = std::pin::pin!(self.client.begin(
+                call.path,
+                call.effect,
+                call.statements,
+                &call.params
+            ));
+            let silent = async {
+                loop {
+                    tokio::time::sleep(SILENCE).await;
+                    if self.client.leave_silent_host(SIGN_OF_LIFE).await {
+                        break;
+                    }
+                }
+            };
+            tokio::select! {
+                response = &mut sent => return response,
+                () = silent => {}
+            }
+            let other = self.client.preferred_host();
+            if call.effect == Effect::Write {
+                say(&format!(
+                    "{host} gives no sign of life, and may still do this write; what follows goes to {other}"
+                ));
+                return sent.await;
+            }
+            say(&format!("{host} gives no sign of life; this read goes to {other}"));
+        }
     }
 
     /// Asks for the members if they were not asked for lately, without waiting for the answer.
@@ -309,6 +355,28 @@ impl Connection {
             }
             Contact::Reached { .. } | Contact::Failed { .. } => None,
         })
+    }
+}
+
+/// Shows on a terminal how long an answer has been awaited, until it is dropped.
+async fn count_seconds() -> Infallible {
+    struct Shown(Term);
+    impl Drop for Shown {
+        fn drop(&mut self) {
+            drop(self.0.clear_line());
+        }
+    }
+    let began = Instant::now();
+    tokio::time::sleep(SILENCE).await;
+    let can_erase = env::var_os("TERM").is_some_and(|kind| kind != "dumb");
+    if !can_erase || !Term::stderr().is_term() {
+        return std::future::pending().await;
+    }
+    let shown = Shown(Term::stderr());
+    loop {
+        // The cursor goes back, so that a message overwrites this.
+        drop(shown.0.write_str(&format!("no answer for {} s\r", began.elapsed().as_secs())));
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 

@@ -40,6 +40,7 @@ use std::{
     process::ExitCode,
 };
 
+use clap::error::{ContextKind, ContextValue};
 use rq_api::params::Level;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -72,7 +73,14 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let (cli, sources) = match parsed {
         Ok(parsed) => parsed,
-        Err(error) => {
+        Err(mut error) => {
+            // Other shells have a flag for each form.
+            let flag =
+                error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+            if let Some(mode) = Mode::find(flag.trim_start_matches('-')) {
+                let tip = format!("-o {} chooses that form", mode.name());
+                error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+            }
             // A closed stream leaves nowhere to report the error.
             drop(error.print());
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
@@ -191,6 +199,14 @@ fn prompt(shell: &mut Shell, no_init: bool) -> Result<u8, Failure> {
 fn access(cli: &Cli) -> Result<Access, Failure> {
     let mut flags = cli.settings.clone();
     if let Some(host) = &cli.host {
+        let is_of_sqlite =
+            [".sql", ".db", ".sqlite", ".sqlite3"].iter().any(|end| host.ends_with(end));
+        if is_of_sqlite && PathBuf::from(host).is_file() {
+            let message = format!(
+                "{host} is a file, and a host is expected there: -f FILE runs a script, .load FILE brings a database into a cluster"
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
         flags.hosts = host.split(',').map(str::to_owned).collect();
     }
     let profile = match &cli.profile {

@@ -70,6 +70,12 @@ pub(crate) fn explain(
         explained.push_str(&format!("\nThe statement before {command} lacks its ;"));
     } else if near(message) == Some("\\") && text.to_lowercase().contains("\\g") {
         explained.push_str("\nHere a statement ends with ; and \\x shows a value a line");
+    } else if message.contains('\u{a0}') {
+        explained
+            .push_str("\nThere is a no-break space (U+00A0), which SQL does not take for a space");
+    } else if message.contains(['‘', '’', '“', '”']) {
+        explained
+            .push_str("\nThese are typographic quotes; SQL needs ' for a text and \" for a name");
     } else if let Some(advice) = foreign(text) {
         explained.push_str(&format!("\nHere that is {advice}"));
     } else if let Some(keyword) = near(message).and_then(|near| misspelt(&text[..place?], near)) {
@@ -155,6 +161,9 @@ fn foreign(text: &str) -> Option<&'static str> {
     match first_keyword(text)?.to_ascii_lowercase().as_str() {
         "show" => Some(".tables, .schema or .show"),
         "describe" | "desc" => Some(".describe TABLE"),
+        "explain" if tokens(text).any(|token| token.is_word("analyze")) => {
+            Some(".explain SQL for the plan, and .timer on for the time")
+        }
         "use" => Some(".connect: a cluster has one database"),
         _ => None,
     }

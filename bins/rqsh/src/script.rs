@@ -95,16 +95,20 @@ impl Script {
                 continue;
             }
             items.extend(self.push(line).into_iter().map(|item| (item, false)));
-            let is_vertical = line.trim_end().ends_with("\\G");
-            if !is_vertical && !line.trim_end().ends_with("\\g") {
+            let end = line.trim_end().rsplit_once('\\').map_or("", |(_, end)| end);
+            let is_known = matches!(end, "g" | "G" | "gx");
+            // The others of psql end it too, for an error that explains them.
+            if !is_known && !matches!(end, "gset" | "gexec" | "gdesc") {
                 continue;
             }
-            // Within a text or a comment the letter is no token of its own.
+            // Within a text or a comment the word is no token of its own.
             let last = tokens(self.open_text().trim_end()).last();
-            if last.is_some_and(|last| last.is_word("g")) && self.missing() == ";" {
+            if last.is_some_and(|last| last.text == end) && self.missing() == ";" {
                 items.extend(self.finish().map(|mut item| {
-                    item.text.truncate(item.text.rfind('\\').unwrap_or(item.text.len()));
-                    (item, is_vertical)
+                    if is_known {
+                        item.text.truncate(item.text.rfind('\\').unwrap_or(item.text.len()));
+                    }
+                    (item, matches!(end, "G" | "gx"))
                 }));
             }
         }
@@ -348,6 +352,7 @@ mod tests {
             ("SELECT 1\n\\g a.csv", ".once a.csv|SELECT 1"),
             ("SELECT 1; SELECT 2 \\g |wc", "SELECT 1;|.once |wc|SELECT 2"),
             ("SELECT '\\g a'; -- \\g b", "SELECT '\\g a';"),
+            ("SELECT 1 \\gx\nSELECT 2 \\gset", "SELECT 1 |SELECT 2 \\gset"),
             (".print \\g a", ".print \\g a"),
         ] {
             let items = Script::default().push_typed(typed);

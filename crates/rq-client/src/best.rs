@@ -10,9 +10,10 @@ use std::{
 };
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use rq_api::paths;
 use tokio::time::{Instant, timeout_at};
 
-use crate::{Client, Error, Host, Options};
+use crate::{Client, Error, Host, Options, Request};
 
 /// How long the first host is waited for before the others are asked, too.
 const HEAD_START: Duration = Duration::from_millis(500);
@@ -73,6 +74,19 @@ impl Client {
         let Some((_, index, answer)) = best else { return Err(common_failure(failures)) };
         self.preferred.store(index, Ordering::Relaxed);
         Ok(answer)
+    }
+
+    /// Turns to another host if the preferred one gives no sign of life in time, and another does. Returns whether it did.
+    pub async fn leave_silent_host(&self, patience: Duration) -> bool {
+        let (first, host) = (self.preferred.load(Ordering::Relaxed), self.preferred_host());
+        let greet = |client: Self| async move {
+            client.send(Request::get(format!("{}?noleader", paths::READYZ))).await
+        };
+        if self.candidates().len() == 1 || greet(self.of_host(&host, patience)).await.is_ok() {
+            return false;
+        }
+        self.best(Duration::ZERO, greet, |_| BEST).await.is_ok()
+            && self.preferred.load(Ordering::Relaxed) != first
     }
 
     /// Gives a client for one of the hosts, which shares the connections.

@@ -63,7 +63,10 @@ pub(super) fn run(
                 .to_owned(),
             ..failure
         },
-        _ => failure,
+        _ => {
+            let message = failure.message.replace("with --table", "as in .import FILE TABLE");
+            Failure { message: message.replace("rqctl load", ".load"), ..failure }
+        }
     })?;
     // The command may have changed the schema.
     shell.refresh_schema();

@@ -8,6 +8,7 @@ pub(crate) mod edit;
 pub(crate) mod help;
 mod history;
 pub(crate) mod import;
+mod passages;
 pub(crate) mod queries;
 mod run;
 mod schema;
@@ -31,7 +32,7 @@ const LOADING: [&str; 4] = ["import", "restore", "load", "boot"];
 const OPERATING: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];
 
 /// Commands of other shells, and what does the same here.
-const HABITS: [(&str, &str); 13] = [
+const HABITS: [(&str, &str); 15] = [
     ("dv", ".tables lists views too"),
     ("pset", ".mode, .nullvalue, .headers and .pager shape results"),
     ("r", "Ctrl-C forgets what was typed"),
@@ -39,6 +40,11 @@ const HABITS: [(&str, &str); 13] = [
     ("databases", "a cluster has one database: .tables lists what is in it"),
     ("copy", ".import FILE TABLE takes rows in, .once FILE writes the next result"),
     ("g", "it ends a statement at the prompt, as ; does, and ↑ brings the last one back"),
+    (
+        "expert",
+        ".explain marks where a whole table is read, .lint finds foreign keys without an index",
+    ),
+    ("t", ".headers off leaves the names of columns out"),
     ("p", "↑ brings the last statement back"),
     ("df", "SELECT DISTINCT name FROM pragma_function_list; lists the functions"),
     ("gx", ".last line shows the last result again, a value a line"),

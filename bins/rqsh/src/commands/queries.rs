@@ -2,6 +2,7 @@
 
 use std::{fs, io::ErrorKind, path::PathBuf};
 
+use rq_sql::token::{TokenKind, tokens};
 use rq_terminal::{
     failure::{Exit, Failure},
     profile,
@@ -9,7 +10,11 @@ use rq_terminal::{
 };
 
 use super::{arguments::Arguments, unfit};
-use crate::{mistake::nearest, shell::Shell};
+use crate::{
+    mistake::nearest,
+    parameters::{self, Parameters},
+    shell::Shell,
+};
 
 /// `.query`.
 pub(super) fn query(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
@@ -21,6 +26,9 @@ pub(super) fn query(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
                 return Err(unfit("no statement was run yet that could be kept"));
             }
             let path = path(arguments, name)?;
+            if let Ok(former) = fs::read_to_string(&path) {
+                shell.say(&format!("replaced: {former}"));
+            }
             let write =
                 fs::create_dir_all(folder()?).and_then(|()| fs::write(&path, &shell.last_text));
             write.map_err(|error| cannot(&path, &error))?;
@@ -31,13 +39,44 @@ pub(super) fn query(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
             let path = path(arguments, name)?;
             fs::remove_file(&path).map_err(|error| missing(name, &error))
         }
-        [name] => {
+        [name, values @ ..] => {
             let text = fs::read_to_string(path(arguments, name)?);
             let text = text.map_err(|error| missing(name, &error))?;
-            shell.run_script(name, text.as_bytes())
+            let given = assigned(&text, values).map_err(|reason| arguments.wrong(&reason))?;
+            if given.is_empty() {
+                return shell.run_script(name, text.as_bytes());
+            }
+            let usual = shell.parameters.clone();
+            shell.parameters.extend(given);
+            let done = shell.run_script(name, text.as_bytes());
+            shell.parameters = usual;
+            done
         }
-        _ => Err(arguments.wrong("these arguments are not understood")),
     }
+}
+
+/// Gives words to the variables of a text: `NAME=VALUE` to that one, the others in their order.
+fn assigned(text: &str, words: &[&str]) -> Result<Parameters, String> {
+    let mut names = Vec::new();
+    for token in tokens(text).filter(|token| token.kind == TokenKind::Variable) {
+        let name = if token.text == "?" {
+            (names.len() + 1).to_string()
+        } else {
+            token.text[1..].to_owned()
+        };
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    let named =
+        |word: &str| parameters::assignment(word).ok().filter(|(name, _)| names.contains(name));
+    let mut given: Parameters = words.iter().filter_map(|word| named(word)).collect();
+    for word in words.iter().filter(|word| named(word).is_none()) {
+        let name = names.iter().find(|name| !given.contains_key(*name));
+        let name = name.ok_or_else(|| format!("the query has no variable for {word:?}"))?;
+        given.insert(name.clone(), parameters::value(word));
+    }
+    Ok(given)
 }
 
 fn list() -> Result<(), Failure> {

@@ -83,7 +83,13 @@ pub(super) fn at(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
 
 /// `.explain`.
 pub(super) fn explain(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    let plan = shell.plan(arguments.text("the statement")?)?;
+    let last = shell.last_text.clone();
+    let text = if arguments.rest.is_empty() && !last.is_empty() {
+        &last
+    } else {
+        arguments.text("the statement")?
+    };
+    let plan = shell.plan(text)?;
     drop(shell.target.write_all(plan.as_bytes()));
     shell.target.finish()
 }
@@ -245,6 +251,7 @@ pub(super) fn connect(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
         shell.options.level = level.into();
         shell.options.freshness = None;
     }
+    shell.connection.ask_for_members();
     shell.settings.clear();
     shell.last_index = None;
     *shell.schema.get() = Schema::default();

@@ -159,9 +159,11 @@ pub(super) fn lint(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     arguments.at_most(0)?;
     // An index serves a key if it begins with its columns, in any order.
     let sql = "WITH keys AS (SELECT m.name AS child, f.\"table\" AS parent, count(*) AS width, \
-               json_group_array(f.\"from\") AS names, group_concat(f.\"from\", ', ') AS list \
+               json_group_array(f.\"from\") AS names, group_concat(f.\"from\", ', ') AS list, \
+               group_concat(printf('\"%w\"', f.\"from\"), ', ') AS quoted \
                FROM sqlite_schema m, pragma_foreign_key_list(m.name) f WHERE m.type = 'table' GROUP BY m.name, f.id) \
                SELECT child || '(' || list || ') refers to ' || parent || ' without an index: changes there read all of ' || child \
+               || printf('%s  CREATE INDEX \"%w\" ON \"%w\" (%s);', char(10), child || '_' || replace(list, ', ', '_'), child, quoted) \
                FROM keys WHERE NOT EXISTS (SELECT 1 FROM pragma_index_list(child) l WHERE NOT l.partial AND width = \
                (SELECT count(*) FROM pragma_index_info(l.name) i WHERE i.seqno < width AND i.name IN (SELECT value FROM json_each(names)))) \
                AND NOT EXISTS (SELECT 1 FROM pragma_table_info(child) c WHERE c.pk = 1 AND c.name = list AND c.type = 'INTEGER') \
@@ -172,6 +174,9 @@ pub(super) fn lint(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     rows.extend(read(shell, sql, &[])?);
     print(shell, &first_column(&rows))?;
     if rows.is_empty() {
+        if shell.is_interactive {
+            shell.say("all foreign keys have an index, and all rows fit them");
+        }
         Ok(())
     } else {
         Err(Failure::new(Exit::Invalid, "there is something to mend"))
@@ -223,7 +228,10 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
                ifnull('DEFAULT ' || dflt_value, CASE hidden WHEN 0 THEN '' WHEN 1 THEN 'hidden' ELSE 'generated' END) \
                FROM pragma_table_xinfo(?1) ORDER BY cid";
     let columns = read(shell, sql, &[name])?;
-    expect_some(shell, name, &columns)?;
+    if columns.is_empty() {
+        // It may be an index or a trigger.
+        return schema(shell, arguments);
+    }
     let sql = "SELECT CASE WHEN l.\"unique\" THEN 'unique index' ELSE 'index' END, l.name, \
                (SELECT group_concat(ifnull(name, '(expression)'), ', ') FROM pragma_index_info(l.name)), \
                CASE WHEN l.partial THEN 'of some rows' ELSE '' END FROM pragma_index_list(?1) l ORDER BY l.name";
@@ -243,7 +251,24 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     }
     let noun = if count == "1" { "row" } else { "rows" };
     shown.push_str(&format!("\n {count} {noun}{}\n", sizes(shell, name)));
+    shown.push_str(&definitions(shell, name, arguments.name.ends_with('+'))?);
     print(shell, &shown)
+}
+
+/// Gives the statements that make a table and what belongs to it: all, or those that say more than a list of columns.
+fn definitions(shell: &mut Shell, table: &str, wants_all: bool) -> Result<String, Failure> {
+    const MORE: [&str; 9] =
+        ["check", "collate", "strict", "without", "as", "where", "desc", "begin", "using"];
+    let sql = "SELECT sql || ';' FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE AND sql IS NOT NULL ORDER BY rowid";
+    let statements = read(shell, sql, &[table])?.into_iter().flatten().map(|cell| text(&cell));
+    let says_more = |sql: &String| {
+        let is_of_expression = sql.contains(" INDEX ") && sql.matches('(').count() > 1;
+        is_of_expression || tokens(sql).any(|token| MORE.iter().any(|word| token.is_word(word)))
+    };
+    Ok(statements
+        .filter(|sql| wants_all || says_more(sql))
+        .map(|sql| format!("\n{}\n", indent(&sql)))
+        .collect())
 }
 
 /// Says how large a table is on disk, and its indexes together.

@@ -32,17 +32,21 @@ fn text(row: &[Cell], index: usize) -> String {
     printable(&text).replace(['\n', '\t'], " ")
 }
 
-/// `.chart`: a bar for each row, as long as its last number.
+/// `.chart`: a bar for each row, as long as its last number. Negative ones go to the left.
 pub(super) fn chart(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
-    arguments.at_most(0)?;
-    let kept = last(shell)?;
+    let (wanted, kept) = (arguments.one()?, last(shell)?);
     let is_number = |index: &usize| {
-        kept.rows
-            .iter()
-            .all(|row| matches!(row[*index], Cell::Integer(_) | Cell::Real(_) | Cell::Null))
+        wanted.is_none_or(|wanted| wanted.eq_ignore_ascii_case(&kept.columns[*index].name))
+            && kept
+                .rows
+                .iter()
+                .all(|row| matches!(row[*index], Cell::Integer(_) | Cell::Real(_) | Cell::Null))
     };
     let Some(values) = (0..kept.columns.len()).rev().find(is_number) else {
-        return Err(unfit("the last result has no column of numbers"));
+        return Err(unfit(&format!(
+            "the last result has no column {}of numbers",
+            wanted.map(|name| format!("{name} ")).unwrap_or_default()
+        )));
     };
     let number = |row: &Vec<Cell>| match row[values] {
         #[expect(clippy::cast_precision_loss, reason = "a bar is not that exact")]
@@ -64,22 +68,23 @@ pub(super) fn chart(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
     let room = shell.target.room().map_or(BAR_WIDTH, |room| {
         room.columns.saturating_sub(label_width + number_width + 3).clamp(10, 200)
     });
-    let largest = kept.rows.iter().map(|row| number(row).abs()).fold(0.0, f64::max);
+    let finite = kept.rows.iter().map(number).filter(|number| number.is_finite());
+    let (least, most) = finite.fold((0.0, 0.0), |(least, most), it| (it.min(least), it.max(most)));
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        clippy::cast_precision_loss,
+        reason = "it lies between 0 and the room; 0 / 0 becomes 0"
+    )]
+    let place = |number: f64| {
+        ((number.clamp(least, most) - least) / (most - least) * room as f64).round() as usize
+    };
     let mut chart = String::new();
     for ((row, label), shown) in kept.rows.iter().zip(&labels).zip(&numbers) {
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            clippy::cast_precision_loss,
-            reason = "it lies between 0 and the room"
-        )]
-        let length = if largest > 0.0 {
-            (number(row).abs() / largest * room as f64).round() as usize
-        } else {
-            0
-        };
+        let (zero, end) = (place(0.0), place(number(row)));
         let pad = " ".repeat(label_width - width(label));
-        let bar = "█".repeat(length);
+        let stroke = if end < zero { "░" } else { "█" };
+        let bar = " ".repeat(zero.min(end)) + &stroke.repeat(zero.abs_diff(end));
         chart.push_str(format!("{label}{pad} {shown:>number_width$} {bar}").trim_end());
         chart.push('\n');
     }
@@ -104,6 +109,10 @@ pub(super) fn crosstab(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
         if !down.contains(&row[0]) {
             down.push(row[0].clone());
         }
+    }
+    // Numbers get their order; other values keep that of the query.
+    if across.iter().all(|name| name.parse::<i64>().is_ok()) {
+        across.sort_by_key(|name| name.parse::<i64>().ok());
     }
     if across.len() > COLUMNS_MAX {
         return Err(unfit(&format!("{} columns are too many", across.len())));

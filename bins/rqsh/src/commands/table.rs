@@ -97,7 +97,7 @@ macro_rules! commands {
 }
 
 commands! {
-    "help" or "?" or "h" ("[COMMAND]") Takes::Command, Run::Here(help::help), "List the commands, or explain one";
+    "help" or "?" or "h" ("[WORD]") Takes::Command, Run::Here(help::help), "List the commands, explain one, or search the manual";
     "exit" or "quit" or "q" ("[CODE]") Takes::Nothing, Run::Here(run::exit), "Leave, with an exit code";
     "tables" or "dt" ("[PATTERN]") Takes::Table, Run::Here(schema::tables), "List tables and views; % and _ in the pattern stand for any characters";
     "schema" ("[NAME] [--indent]") Takes::Table, Run::Here(schema::schema), "Print the statements that make the tables, or some of them; % in the name stands for any characters";
@@ -108,23 +108,23 @@ commands! {
     "lint" ("") Takes::Nothing, Run::Here(schema::lint), "Find foreign keys that lack an index, and rows they do not fit";
     "read" or "i" ("FILE | '|COMMAND'") Takes::File, Run::Here(run::read), "Run the statements and commands in a file, or those that a program prints; in a script the file may also stand beside that";
     "at" ("LEVEL SQL") Takes::Sql, Run::Here(run::at), "Run one read at another level, and outside of a transaction";
-    "explain" ("SQL") Takes::Sql, Run::Here(run::explain), "Show how SQLite would run a statement";
+    "explain" ("[SQL]") Takes::Sql, Run::Here(run::explain), "Show how SQLite would run a statement, or the last one";
     "param" or "parameter" ("[set NAME VALUE | unset NAME | clear]") Takes::Words(&["set", "unset", "clear", "list"]), Run::Here(run::param), "Show and set the values of :name, @name, $name and ?1";
     "tx" ("[list | edit | drop NUMBER | save FILE]") Takes::Words(&["list", "edit", "drop", "save"]), Run::Here(run::tx), "Show and change what was collected since BEGIN";
     "edit" or "e" ("[FILE]") Takes::File, Run::Here(edit::edit), "Write statements in $VISUAL or $EDITOR, the last one to begin with, and run them";
     "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") Takes::Sql, Run::Here(watch::watch), "Run a read, or the last one, again and again until Ctrl-C, a number of times, or until it gives no rows; --diff prints what came and went";
-    "query" ("[NAME | save NAME | drop NAME]") Takes::Query, Run::Here(queries::query), "Run a statement that is kept under a name, or keep the last one";
+    "query" ("[NAME [[VARIABLE=]VALUE ...] | save NAME | drop NAME]") Takes::Query, Run::Here(queries::query), "Run a statement that is kept under a name, or keep the last one";
     "diff" ("[levels] SQL") Takes::Sql, Run::Here(compare::diff), "Run a read on every node, or at every level, and compare: finds nodes that are behind or differ";
     "mode" ("[MODE [TABLE]]") Takes::Mode, Run::Here(settings::mode), "Show or choose the form of results";
     "expanded" or "x" ("[on | off]") SWITCH, Run::Here(settings::expanded), "Show each value on a line of its own, or tables again";
-    "headers" or "header" or "t" ("[on | off]") SWITCH, Run::Here(settings::headers), "Print the names of columns";
+    "headers" or "header" ("[on | off]") SWITCH, Run::Here(settings::headers), "Print the names of columns";
     "nullvalue" ("[TEXT]") Takes::Nothing, Run::Here(settings::nullvalue), "Choose what stands for NULL; without a text each form has its own";
     "separator" ("TEXT") Takes::Nothing, Run::Here(settings::separator), "Choose what stands between values in the modes list and csv";
     "wrap" ("[on | off]") SWITCH, Run::Here(settings::wrap), "Spread values that are too wide for the terminal over several lines instead of cutting them";
     "maxrows" ("[NUMBER | off]") Takes::Nothing, Run::Here(settings::maxrows), "Show that many rows of a result on a terminal at most; .last shows all";
     "defuse" ("[on | off]") SWITCH, Run::Here(settings::defuse), "Put a quote before values of csv and tsv that a spreadsheet would run as formulas";
     "last" ("[MODE]") Takes::Mode, Run::Here(settings::last), "Print the last result again, with nothing cut off";
-    "chart" ("") Takes::Nothing, Run::Here(shapes::chart), "Draw the last result with a bar for each row";
+    "chart" ("[COLUMN]") Takes::Nothing, Run::Here(shapes::chart), "Draw the last result with a bar for each row";
     "crosstab" ("") Takes::Nothing, Run::Here(shapes::crosstab), "Print the last result with the values of its second column across";
     "output" or "o" ("[FILE | '|COMMAND']") Takes::File, Run::Here(settings::output), "Send results to a file or program, or back to the terminal";
     "once" ("FILE | '|COMMAND'") Takes::File, Run::Here(settings::once), "Send the next result to a file or program";

@@ -100,6 +100,10 @@ fn look_often(shell: &mut Shell, wanted: &Wanted, statement: &Statement) -> Resu
         if shell.target.is_abandoned() || look == wanted.count || wanted.until_empty && is_empty {
             break;
         }
+        if shell.target.room().is_some() && !wanted.shows_changes {
+            let (now, seconds) = (jiff::Zoned::now(), wanted.interval.as_secs_f64());
+            shell.say(&format!("at {}, every {seconds} s; Ctrl-C ends", now.strftime("%T")));
+        }
         shell.connection.wait(async {
             tokio::time::sleep(wanted.interval).await;
             Ok::<_, Failure>(())

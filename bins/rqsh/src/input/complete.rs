@@ -31,6 +31,9 @@ const KEYWORDS: &str = "ABORT ADD AFTER ALL ALTER ANALYZE AND AS ASC AUTOINCREME
 /// Words that statements begin with, those that are typed most first.
 const BEGINNINGS: &str = "SELECT INSERT UPDATE DELETE CREATE DROP ALTER BEGIN COMMIT ROLLBACK WITH VALUES REPLACE EXPLAIN PRAGMA ANALYZE REINDEX VACUUM";
 
+/// Words that may follow a table in a query.
+const CLAUSES: &str = "WHERE JOIN LEFT INNER CROSS NATURAL RIGHT FULL ON USING GROUP ORDER LIMIT UNION EXCEPT INTERSECT WINDOW RETURNING";
+
 /// The types that all tables take.
 const TYPES: &str = "INTEGER TEXT REAL BLOB";
 
@@ -80,7 +83,21 @@ pub(super) fn complete(schema: &Schema, nodes: &[String], typed: Typed<'_>) -> (
     if typed.before.is_empty() && typed.line.starts_with(['.', '\\']) {
         return command(schema, nodes, typed.line, typed.after);
     }
+    let is_continued = !typed.before.is_empty() || typed.line.contains('\n');
+    if is_continued && typed.line.rsplit('\n').next().is_some_and(|last| last.trim().is_empty()) {
+        return (
+            typed.line.len(),
+            vec![Pair { display: String::new(), replacement: "\t".to_owned() }],
+        );
+    }
     sql(schema, typed)
+}
+
+/// The same if the line ends in a variable.
+pub(super) fn variables(names: &[String], line: &str) -> Option<(usize, Vec<Pair>)> {
+    let last = tokens(line).last().filter(|last| last.text.starts_with([':', '@', '$']))?;
+    Some((last.start + 1, matching(&last.text[1..], names.iter().cloned())))
+        .filter(|(_, found)| !found.is_empty())
 }
 
 fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize, Vec<Pair>) {
@@ -254,6 +271,15 @@ fn candidates(
             return joins;
         }
     }
+    let is_table = |table: &scope::Named<'_>| {
+        last.name().is_some_and(|name| name.eq_ignore_ascii_case(table.table))
+    };
+    let is_source =
+        statement.iter().rev().nth(1).is_some_and(|it| it.is_word("from") || it.is_word("join"));
+    if is_source && named.iter().any(is_table) && !word.is_empty() {
+        // A word that begins no clause is an alias.
+        return cased(CLAUSES, word).filter(|clause| clause.starts_with(word)).collect();
+    }
     // The columns of the tables that are named, and of all if none is.
     let mut sources: Vec<_> = named.iter().map(|table| table.columns).collect();
     if sources.is_empty() {
@@ -268,7 +294,7 @@ fn candidates(
     let functions = functions().map(|name| format!("{name}("));
     columns
         .chain(aliases)
-        .chain(named.iter().map(|table| table.called.clone()))
+        .chain(named.iter().map(|table| table.called.clone()).filter(|called| called != word))
         .chain(tables)
         .chain(keywords)
         .chain(functions)
@@ -360,6 +386,16 @@ mod tests {
     }
 
     #[test]
+    fn variables_are_completed() {
+        let first = |line| {
+            variables(&["big".to_owned()], line)
+                .map(|(begin, found)| (begin, found[0].replacement.clone()))
+        };
+        assert_eq!(first("SELECT :b"), Some((8, "big".to_owned())));
+        assert_eq!(first("SELECT ':b"), None);
+    }
+
+    #[test]
     fn files_with_spaces_get_quotes() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().to_str().unwrap();
@@ -380,6 +416,8 @@ mod tests {
             ("", ".ta", 1, "tables "),
             ("", ".describe \"my o", 10, "\"my orders\""),
             ("", ".import a t --re", 12, "--rejects "),
+            ("", "select * from users whe", 20, "where"),
+            ("select\n", " ", 1, "\t"),
             ("", ".ref", 1, "refresh"),
             ("", ".at w", 4, "weak "),
             ("", ".mode js", 6, "json"),

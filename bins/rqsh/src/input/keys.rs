@@ -32,13 +32,16 @@ struct Shared {
 
 const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
 const VI_UP: KeyEvent = KeyEvent(KeyCode::Char('k'), Modifiers::NONE);
+const VI_SEARCH: KeyEvent = KeyEvent(KeyCode::Char('/'), Modifiers::NONE);
 const SHIFT_TAB: KeyEvent = KeyEvent(KeyCode::BackTab, Modifiers::NONE);
 const ALT_ENTER: KeyEvent = KeyEvent(KeyCode::Enter, Modifiers::ALT);
 
 impl Keys {
     /// Adds them to an editor.
     pub(super) fn bind(&self, editor: &mut Lines) {
-        let single = [UP, KeyEvent::ctrl('P'), VI_UP, ALT_ENTER, SHIFT_TAB].map(|key| vec![key]);
+        editor.bind_sequence(KeyEvent::ctrl('L'), Cmd::ClearScreen);
+        let single =
+            [UP, KeyEvent::ctrl('P'), VI_UP, VI_SEARCH, ALT_ENTER, SHIFT_TAB].map(|key| vec![key]);
         for sequence in single.into_iter().chain([vec![KeyEvent::ctrl('X'), KeyEvent::ctrl('E')]]) {
             editor.bind_sequence(
                 Event::KeySeq(sequence),
@@ -80,7 +83,10 @@ impl ConditionalEventHandler for Keys {
                 return Some(Cmd::Complete);
             }
             key if key == KeyEvent::ctrl('X') => Wish::Editor,
-            VI_UP if !is_vi || context.input_mode() != InputMode::Command => return None,
+            VI_UP | VI_SEARCH if !is_vi || context.input_mode() != InputMode::Command => {
+                return None;
+            }
+            VI_SEARCH => return Some(Cmd::ReverseSearchHistory),
             _ if shared.is_continued && is_at_top => Wish::LineAbove,
             _ => return None,
         });

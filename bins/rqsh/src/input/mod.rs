@@ -23,7 +23,7 @@ use rustyline::{
 };
 
 use self::{
-    complete::{Typed, complete},
+    complete::{Typed, complete, variables},
     keys::{Keys, Wish},
     menu::Menu,
     search::AnyCase,
@@ -172,6 +172,7 @@ fn run_typed(shell: &mut Shell, item: &Item, is_vertical: bool) -> Result<(), Fa
 fn prepare(editor: &mut Lines, shell: &Shell, typed: &str) {
     if let Some(assistant) = editor.helper_mut() {
         assistant.menu.take();
+        assistant.parameters = shell.parameters.keys().cloned().collect();
         assistant.nodes = shell.connection.member_names();
         typed.clone_into(&mut assistant.before);
         assistant.is_production = shell.access.production().is_some();
@@ -234,6 +235,7 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
         menu: RefCell::default(),
         schema: shell.schema.clone(),
         nodes: Vec::new(),
+        parameters: Vec::new(),
         before: String::new(),
         hinter: HistoryHinter::new(),
         is_production: false,
@@ -279,6 +281,8 @@ struct Assistant {
     schema: SharedSchema,
     /// The names of the members.
     nodes: Vec<String>,
+    /// The names of the parameters that have values.
+    parameters: Vec<String>,
     /// The earlier lines of the statement.
     before: String,
     hinter: HistoryHinter,
@@ -307,7 +311,8 @@ impl Completer for Assistant {
             return Ok(menu.replacement());
         }
         let typed = Typed { before: &self.before, line, after };
-        let (begin, proposals) = complete(&self.schema.get(), &self.nodes, typed);
+        let (begin, proposals) = variables(&self.parameters, line)
+            .unwrap_or_else(|| complete(&self.schema.get(), &self.nodes, typed));
         if proposals.len() < 2 {
             return Ok((begin, proposals));
         }
@@ -319,12 +324,13 @@ impl Completer for Assistant {
 enum Faint {
     /// The rest of an earlier statement, which → takes.
     Rest(String),
-    Menu(String),
+    /// Lines for the eye alone.
+    Below(String),
 }
 
 impl Hint for Faint {
     fn display(&self) -> &str {
-        let (Self::Rest(text) | Self::Menu(text)) = self;
+        let (Self::Rest(text) | Self::Below(text)) = self;
         text
     }
 
@@ -340,7 +346,12 @@ impl Hinter for Assistant {
         let mut menu = self.menu.borrow_mut();
         menu.take_if(|menu| !menu.is_for(&line[..position]));
         if let Some(menu) = &*menu {
-            return Some(Faint::Menu(menu.draw(console::Term::stdout().size().1.into())));
+            return Some(Faint::Below(menu.draw(console::Term::stdout().size().1.into())));
+        }
+        if line.lines().count() >= usize::from(console::Term::stdout().size().0) {
+            return Some(Faint::Below(
+                "\nthis is higher than the window: Ctrl-X Ctrl-E edits it".to_owned(),
+            ));
         }
         // For a multi-line statement, hint only the rest of the current line.
         let hint = self.hinter.hint(line, position, context)?;

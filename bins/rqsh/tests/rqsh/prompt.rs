@@ -97,6 +97,14 @@ impl Terminal {
     }
 }
 
+/// A shell that is left behind would keep the output of the test open for ever.
+impl Drop for Terminal {
+    fn drop(&mut self) {
+        drop(self.child.kill());
+        drop(self.child.wait());
+    }
+}
+
 /// A node that says who it is, and never answers `SELECT slow`.
 pub(crate) fn talkative(seen: &Seen) -> Vec<Step> {
     match seen.line.split('?').next().unwrap() {
@@ -557,6 +565,36 @@ fn tab_shows_several_proposals_and_steps_through_them() {
     terminal.expect("[auto]");
     terminal.type_keys("\r");
     terminal.expect("strong> ");
+}
+
+#[test]
+fn a_read_leaves_a_frozen_host_for_a_member_that_connect_has_found() {
+    let (home, second, is_frozen) =
+        (home(), Server::start(talkative), Arc::new(AtomicBool::new(false)));
+    let nodes = json!({ "nodes": [{ "id": "n2", "addr": "h:1", "api_addr": format!("http://{}", second.address),
+        "voter": true, "reachable": true, "leader": false }] });
+    let freezes = Arc::clone(&is_frozen);
+    let first = Server::start(move |seen| match seen.line.split('?').next().unwrap() {
+        _ if freezes.load(Ordering::Relaxed) => vec![Step::Hold],
+        "GET /nodes" => answer("200 OK", nodes.to_string()),
+        _ => talkative(seen),
+    });
+    let mut terminal = Terminal::start(&home, &second.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(&format!(".connect {}\r", first.address));
+    terminal.expect(&format!("{} weak> ", first.address));
+    // The members are asked for beside the shell. Once Tab names one it knows them.
+    loop {
+        terminal.type_keys(".stepdown \t\x01.print \r");
+        if terminal.expect("\n.stepdown").contains("n2") {
+            break;
+        }
+    }
+    is_frozen.store(true, Ordering::Relaxed);
+    terminal.type_keys("SELECT 1;\r");
+    terminal.expect("no answer for ");
+    terminal.expect(&format!("this read goes to http://{}", second.address));
+    terminal.expect("1 row, ");
 }
 
 #[test]

@@ -1,0 +1,33 @@
+//! Finds what the shell's page of the manual says of a word, for `.help`.
+
+use rqctl::commands::PAGES;
+
+/// Lists the paragraphs, list items and table rows that hold `text`, and those below a heading that holds `word`.
+pub(super) fn passages(word: &str, text: &str) -> Vec<String> {
+    let page = PAGES.iter().find(|(name, _)| *name == "shell").map_or("", |(_, page)| page);
+    let mut found = Vec::new();
+    for section in page.split("\n## ").skip(1) {
+        let (heading, body) = section.split_once('\n').unwrap_or_default();
+        let is_topic = heading
+            .to_lowercase()
+            .split(' ')
+            .any(|it| it.trim_end_matches('s') == word.trim_end_matches('s'));
+        let prose = body.split("```").step_by(2).collect::<String>();
+        let prose =
+            prose.replace("\n- ", "\n\n").replace("\n| ", "\n\n| ").replace("\n|-", "\n\n|-");
+        let parts = prose
+            .split("\n\n")
+            .map(str::trim)
+            .filter(|part| !part.is_empty() && !part.starts_with("|-"));
+        found
+            .extend(parts.filter(|part| is_topic || part.to_lowercase().contains(text)).map(plain));
+    }
+    found
+}
+
+/// Takes the marks of Markdown away.
+fn plain(part: &str) -> String {
+    let words =
+        part.trim_matches(['|', ' ']).replacen(" | ", ": ", 1).replace("**", "").replace('`', "");
+    words.split_whitespace().collect::<Vec<_>>().join(" ")
+}
