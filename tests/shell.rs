@@ -277,6 +277,7 @@ fn slips_that_would_cost_rows_are_questioned_and_keys_explained() {
         ("weak> ", "BEGIN;"),
         ("tx(0)> ", "INSERT INTO kept SELECT * FROM track;"),
         ("tx(0)!> ", "DELETE FROM track WHERE genre = 1;"),
+        ("tx(1)!> ", ".tx try"),
         ("tx(1)!> ", "COMMIT;"),
         ("[y/N] ", "n"),
         ("tx(1)!> ", "ROLLBACK;"),
@@ -289,6 +290,7 @@ fn slips_that_would_cost_rows_are_questioned_and_keys_explained() {
         r#""nmae" is no column (did you mean name?), so SQLite takes it for text"#,
         r#"warning: "gerne" is no column (did you mean genre?)"#,
         "constraint failed track(genre) must be in genre(id)",
+        "tried and undone; rows affected: 2 ",
         "without the 1 that failed when entered",
         "genre table 1 4.1 kB track table 2 ",
     ] {

@@ -94,7 +94,7 @@ impl Schema {
                     named.iter().flat_map(|table| table.columns.iter().map(move |it| (table, it)));
                 let same = columns.clone().filter(|(_, column)| column.eq_ignore_ascii_case(name));
                 let same: Vec<_> = same.map(|(table, column)| table.column(column)).collect();
-                if named.len() > 1 && !same.is_empty() && !scope::has_several(text) {
+                if !same.is_empty() && !scope::has_several(text) {
                     return same;
                 }
                 columns
@@ -103,7 +103,11 @@ impl Schema {
                     .collect()
             }
         };
-        mistake::nearest(name, &names).map(str::to_owned).into_iter().collect()
+        let name = name.to_lowercase();
+        let holds_it =
+            |other: &&str| other.len() > name.len() && other.to_lowercase().ends_with(&name);
+        let longer = || names.iter().copied().find(holds_it).filter(|_| name.len() > 3);
+        mistake::nearest(&name, &names).or_else(longer).map(str::to_owned).into_iter().collect()
     }
 
     /// Lists the foreign keys that a statement may have violated, each on a line of its own.
@@ -304,6 +308,8 @@ mod tests {
         for (text, name, expected) in [
             ("SELECT nam FROM track", "nam", "Name"),
             ("SELECT nam FROM album", "nam", ""),
+            ("SELECT track.name FROM track t", "name", "t.Name"),
+            ("SELECT 1 AS BillingCountry ORDER BY country", "country", "BillingCountry"),
             ("WITH a AS (SELECT 1 revenue) SELECT revenu FROM a", "revenu", "revenue"),
             ("SELECT 1 AS amount ORDER BY amout", "amout", "amount"),
             ("SELECT title FROM album UNION SELECT title FROM track", "title", ""),

@@ -35,7 +35,7 @@ pub(crate) struct Done {
     /// The result of each statement.
     pub(crate) ended: Vec<Ended>,
     /// Whether each statement was to change rows.
-    changes_rows: Vec<bool>,
+    pub(crate) changes_rows: Vec<bool>,
     /// Whether something was left out to fit the terminal.
     is_cut: bool,
     /// The rows of a result whose reader left before its end.
@@ -378,7 +378,9 @@ impl Shell {
             let is_kept = self.kept.as_ref().is_some_and(|kept| !kept.is_cut_off);
             let whole =
                 if is_kept { ".last shows all" } else { "a file gets all, with .once FILE" };
-            parts.push(format!("cut to fit: {whole}"));
+            let most = self.options.look.rows_max.filter(|most| rows > Some(*most));
+            let cut = most.map_or_else(|| "cut to fit".to_owned(), |most| format!("{most} shown"));
+            parts.push(format!("{cut}: {whole}"));
         }
         self.say(&parts.join(", "));
     }

@@ -7,6 +7,7 @@ use rq_api::{
     results::stream::ResultEnd,
 };
 use rq_client::{Effect, Statement};
+use rq_sql::classify::{Kind, kind};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
@@ -17,7 +18,7 @@ use crate::{
     mistake,
     shell::Shell,
     sql::{self, Way},
-    statement::counted,
+    statement::{Done, counted},
 };
 
 /// How many statements are better sent as a file.
@@ -25,6 +26,9 @@ const LARGE: usize = 10_000;
 
 /// How many statements of a transaction are checked on entry. Longer transactions are unlikely to be typed by hand.
 const TYPED_MAX: usize = 100;
+
+/// A statement that fails on any server, so that its transaction is undone.
+const FAILING: &str = "SELECT abs(-9223372036854775807 - 1)";
 
 /// The statements since BEGIN.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +47,11 @@ impl Shell {
     /// # Errors
     /// A transaction is open.
     pub(crate) fn begin(&mut self) -> Result<(), Failure> {
+        if self.options.is_read_only && self.is_interactive {
+            return Err(misplaced(
+                "this shell only reads (--read-only), and sends no transactions",
+            ));
+        }
         if self.transaction.is_some() {
             return Err(misplaced("a transaction is open already; COMMIT or ROLLBACK ends it"));
         }
@@ -163,7 +172,30 @@ impl Shell {
         })
     }
 
-    fn send_whole(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+    /// `.tx try`: runs the collected statements, and has the server undo them.
+    ///
+    /// # Errors
+    /// One of them fails.
+    pub(crate) fn try_out(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+        if statements.iter().any(|statement| kind(&statement.sql) == Kind::Commit) {
+            return Err(misplaced("a COMMIT among the statements could not be undone"));
+        }
+        let tried = [statements, &[Statement::new(FAILING)]].concat();
+        let done = self.send_atomic(&tried, statements.len())?;
+        if !done.ended.iter().any(|ended| matches!(ended.end, ResultEnd::Error { .. })) {
+            self.transaction.get_or_insert_default().may_be_done = true;
+            return Err(Failure::new(
+                Exit::OutcomeUnknown,
+                "the server did not say that it undid the statements: look at the data",
+            ));
+        }
+        let counts = affected(&done).unwrap_or_else(|| "none".to_owned());
+        self.say(&format!("tried and undone; rows affected: {counts}"));
+        Ok(())
+    }
+
+    /// Sends statements as a transaction. Fails if one of the first `checked` does.
+    fn send_atomic(&mut self, statements: &[Statement], checked: usize) -> Result<Done, Failure> {
         let writes_alone =
             statements.iter().all(|statement| sql::way(&statement.sql) == Way::Writes);
         // Use the write endpoint if possible: it needs no permission to read.
@@ -173,7 +205,7 @@ impl Shell {
         }
         let params = Params { transaction: true, ..self.params(self.options.level) };
         let done = self.call(&Call { path, effect: Effect::Write, statements, params })?;
-        for (index, ended) in done.ended.iter().enumerate() {
+        for (index, ended) in done.ended.iter().take(checked).enumerate() {
             if let ResultEnd::Error { message, code } = &ended.end {
                 let text = statements.get(index).map_or("", |statement| statement.sql.as_str());
                 let mut failure = self.mistake(text, message, code.as_deref());
@@ -185,11 +217,22 @@ impl Shell {
                 return Err(failure);
             }
         }
+        Ok(done)
+    }
+
+    fn send_whole(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+        let done = self.send_atomic(statements, statements.len())?;
         if statements.iter().any(|statement| sql::changes_schema(&statement.sql)) {
             self.refresh_schema();
         }
         if self.is_interactive {
-            self.say(&format!("committed: {}", counted(statements.len() as u64, "statement")));
+            let counts = affected(&done).filter(|_| (2..=TYPED_MAX).contains(&statements.len()));
+            let counts =
+                counts.map(|counts| format!("; rows affected: {counts}")).unwrap_or_default();
+            self.say(&format!(
+                "committed: {}{counts}",
+                counted(statements.len() as u64, "statement")
+            ));
         }
         self.describe(&done);
         Ok(())
@@ -234,6 +277,18 @@ impl Shell {
             }
         }
     }
+}
+
+/// Lists how many rows each statement has changed, with - for one of another kind. `None` if all are of another kind.
+fn affected(done: &Done) -> Option<String> {
+    let counts =
+        done.ended.iter().zip(&done.changes_rows).filter_map(|(ended, changes)| match ended.end {
+            ResultEnd::Error { .. } => None,
+            ResultEnd::Done { rows_affected, .. } if *changes => Some(rows_affected.to_string()),
+            ResultEnd::Rows if *changes => Some(ended.rows.to_string()),
+            _ => Some("-".to_owned()),
+        });
+    done.changes_rows.contains(&true).then(|| counts.collect::<Vec<_>>().join(", "))
 }
 
 fn misplaced(message: &str) -> Failure {

@@ -156,6 +156,10 @@ pub(super) fn tx(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Fai
                 Failure::new(Exit::Failed, format!("{path} cannot be written: {error}"))
             })
         }
+        ["try"] => {
+            let statements = statements.clone();
+            shell.try_out(&statements)
+        }
         ["edit"] => {
             let before = statements.clone();
             let Some(text) = edited(&lines(&before))? else { return Ok(()) };

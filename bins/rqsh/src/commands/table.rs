@@ -110,7 +110,7 @@ commands! {
     "at" ("LEVEL SQL") Takes::Sql, Run::Here(run::at), "Run one read at another level, and outside of a transaction";
     "explain" ("[SQL]") Takes::Sql, Run::Here(run::explain), "Show how SQLite would run a statement, or the last one";
     "param" or "parameter" ("[set NAME VALUE | unset NAME | clear]") Takes::Words(&["set", "unset", "clear", "list"]), Run::Here(run::param), "Show and set the values of :name, @name, $name and ?1";
-    "tx" ("[list | edit | drop NUMBER | save FILE]") Takes::Words(&["list", "edit", "drop", "save"]), Run::Here(run::tx), "Show and change what was collected since BEGIN";
+    "tx" ("[list | try | edit | drop NUMBER | save FILE]") Takes::Words(&["list", "try", "edit", "drop", "save"]), Run::Here(run::tx), "Show, try out and change what was collected since BEGIN";
     "edit" or "e" ("[FILE]") Takes::File, Run::Here(edit::edit), "Write statements in $VISUAL or $EDITOR, the last one to begin with, and run them";
     "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") Takes::Sql, Run::Here(watch::watch), "Run a read, or the last one, again and again until Ctrl-C, a number of times, or until it gives no rows; --diff prints what came and went";
     "query" ("[NAME [[VARIABLE=]VALUE ...] | save NAME | drop NAME]") Takes::Query, Run::Here(queries::query), "Run a statement that is kept under a name, or keep the last one";

@@ -228,16 +228,11 @@ fn candidates(
     let derived = scope::derived(schema, whole);
     let named = scope::tables(schema, &derived, whole);
     if last.text == "." {
-        let name = statement.iter().rev().nth(1).map_or("", |token| token.text);
-        if name.eq_ignore_ascii_case("main") {
-            return schema.tables.keys().map(|table| name_text(table)).collect();
-        }
-        let called = named.iter().find(|table| table.called.eq_ignore_ascii_case(name));
-        let columns = called.map(|table| table.columns).or_else(|| {
-            let mut all = schema.tables.iter();
-            Some(all.find(|(table, _)| name_text(table).eq_ignore_ascii_case(name))?.1)
-        });
-        return columns.into_iter().flatten().map(|column| name_text(column)).collect();
+        return parts_of(
+            schema,
+            &named,
+            statement.iter().rev().nth(1).map_or("", |token| token.text),
+        );
     }
     let tables = schema.tables.keys().map(|table| name_text(table));
     let is_behind = |words: &[&str]| words.iter().any(|word| last.is_word(word));
@@ -299,6 +294,19 @@ fn candidates(
         .chain(keywords)
         .chain(functions)
         .collect()
+}
+
+/// Lists what may follow a name and a dot.
+fn parts_of(schema: &Schema, named: &[scope::Named<'_>], name: &str) -> Vec<String> {
+    if name.eq_ignore_ascii_case("main") {
+        return schema.tables.keys().map(|table| name_text(table)).collect();
+    }
+    let called = named.iter().find(|table| table.called.eq_ignore_ascii_case(name));
+    let columns = called.map(|table| table.columns).or_else(|| {
+        let mut all = schema.tables.iter();
+        Some(all.find(|(table, _)| name_text(table).eq_ignore_ascii_case(name))?.1)
+    });
+    columns.into_iter().flatten().map(|column| name_text(column)).collect()
 }
 
 /// Returns keywords in the same case as the word typed so far.
