@@ -55,7 +55,7 @@ pub(crate) async fn spool(
         let mut out = file.create().map_err(Trouble::Damaged)?;
         let (mut bytes, mut beginning) = (0, Vec::new());
         let mut buffer = vec![0; 256 << 10];
-        let mut next_look = 0;
+        let (mut next_look, last_change) = (0, node.last_change());
         loop {
             let count = unpacked.read(&mut buffer).map_err(Trouble::Damaged)?;
             let is_judged = beginning.len() >= BEGINNING_BYTES;
@@ -74,6 +74,7 @@ pub(crate) async fn spool(
                     return Err(Trouble::NoRoom);
                 }
             }
+            out.set_alone(node.last_change() == last_change);
             out.write_all(&buffer[..count]).map_err(|error| match error.kind() {
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Trouble::NoRoom,
                 _ => Trouble::Damaged(error),

@@ -317,7 +317,7 @@ impl ScratchFile {
     ///
     /// # Errors
     /// It cannot be created.
-    pub fn create(&self) -> io::Result<impl Write + Send + use<>> {
+    pub fn create(&self) -> io::Result<SteadyFile> {
         SteadyFile::create(self.path(), 0)
     }
 

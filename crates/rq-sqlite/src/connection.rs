@@ -29,7 +29,7 @@ use crate::{
     limits::{BUSY_TIMEOUT, LONGEST_PATTERN, LONGEST_VALUE},
     rules::PLAIN_SQL,
     statement::pragma::{self, InForce, Verdict},
-    vfs::Vfs,
+    vfs::{Vfs, remote::PageSource},
 };
 
 /// The page size of a new database in bytes.
@@ -222,8 +222,20 @@ pub(crate) fn open_reader(
 /// # Errors
 /// What SQLite says.
 pub(crate) fn open_copy(path: &Path, access: Access) -> Result<Guarded, SqliteError> {
+    open_copy_through(path, access, None)
+}
+
+/// The same; with a `source`, the pages come from there.
+///
+/// # Errors
+/// As [`open_copy`].
+pub(crate) fn open_copy_through(
+    path: &Path,
+    access: Access,
+    source: Option<Arc<dyn PageSource>>,
+) -> Result<Guarded, SqliteError> {
     let scratch = path.parent().unwrap_or(Path::new("."));
-    let vfs = Vfs::register(scratch, None, None).map_err(|error| SqliteError {
+    let vfs = Vfs::register_with(scratch, None, None, source).map_err(|error| SqliteError {
         code: rusqlite::ffi::SQLITE_IOERR,
         message: error.to_string(),
     })?;

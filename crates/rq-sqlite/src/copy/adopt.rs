@@ -19,9 +19,10 @@ use rusqlite::{Connection, ffi};
 use thiserror::Error;
 
 use crate::{
-    connection::{Access, Guarded, PAGE_SIZE, open_copy},
+    connection::{Access, Guarded, PAGE_SIZE, open_copy, open_copy_through},
     copy::dump::{self, DumpError},
     copy::indexes,
+    copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
     entry::EntryId,
     error::{OpenError, SqliteError},
@@ -163,7 +164,7 @@ const PROBLEMS_MAX: usize = 100;
 /// Checks the whole file: its pages on this thread, its indexes on another.
 pub(crate) fn check(path: &Path) -> Result<(), AdoptError> {
     const ALL: &str = "PRAGMA integrity_check(2147483647)";
-    let connection = open(path)?;
+    let connection = open_to_scan(path)?;
     let tables = tables(&connection).map_err(|error| AdoptError::Damaged(error.message))?;
     let is_damaged = Arc::new(AtomicBool::new(false));
     let (checked, sound) = thread::scope(|scope| {
@@ -188,13 +189,20 @@ pub(crate) fn check(path: &Path) -> Result<(), AdoptError> {
     Ok(())
 }
 
+/// Opens a file of which all will be read.
+fn open_to_scan(path: &Path) -> Result<Guarded, OpenError> {
+    let source = Shape::read(path).ok().and_then(|shape| ReadAhead::open(path, shape.page_size));
+    open_copy_through(path, Access::Frozen, source.map(|source| Arc::new(source) as _))
+        .map_err(|error| error.into_open_error(path, "opening it"))
+}
+
 /// Whether the indexes of each table are certainly sound. Gives up once damage is known: a damaged tree may have no end.
 fn sound_indexes(
     path: &Path,
     tables: &[String],
     is_damaged: Arc<AtomicBool>,
 ) -> Result<Vec<bool>, AdoptError> {
-    let mut connection = open(path)?;
+    let mut connection = open_to_scan(path)?;
     let watched =
         connection.progress_handler(100_000, Some(move || is_damaged.load(Ordering::Relaxed)));
     watched.map_err(|error| AdoptError::Sqlite(error.to_string()))?;

@@ -5,5 +5,6 @@ pub(crate) mod dump;
 pub(crate) mod export;
 mod indexes;
 pub(crate) mod look;
+mod read_ahead;
 pub(crate) mod script;
 pub(crate) mod survey;

@@ -31,6 +31,9 @@ use crate::error::SqliteError;
 /// that comes in between waits for no more than this.
 const PIECE: u64 = 256 << 10;
 
+/// How much of a new file the disk may have before it while nobody else writes. A disk needs that for its full speed.
+const QUEUED_ALONE: u64 = 16 << 20;
+
 /// After how many bytes the disk must also empty its own cache.
 const SYNCED_AFTER: u64 = 4 << 20;
 
@@ -106,6 +109,8 @@ pub struct SteadyFile {
     /// Everything before this offset was handed to the disk.
     written_back: u64,
     cached: u64,
+    /// How far the disk may be behind.
+    queued: u64,
 }
 
 impl SteadyFile {
@@ -115,7 +120,12 @@ impl SteadyFile {
     /// # Errors
     /// It cannot be created.
     pub fn create(path: &Path, cached: u64) -> io::Result<Self> {
-        Ok(Self { file: File::create_new(path)?, end: 0, written_back: 0, cached })
+        Ok(Self { file: File::create_new(path)?, end: 0, written_back: 0, cached, queued: PIECE })
+    }
+
+    /// Says whether nobody else waits for the disk. Then the file is written faster.
+    pub fn set_alone(&mut self, is_alone: bool) {
+        self.queued = if is_alone { QUEUED_ALONE } else { PIECE };
     }
 }
 
@@ -125,7 +135,7 @@ impl Write for SteadyFile {
         self.end += written as u64;
         while self.end > self.cached && self.end >= self.written_back + PIECE {
             // The disk writes one piece while the caller makes the next.
-            if let Some(before) = self.written_back.checked_sub(PIECE) {
+            if let Some(before) = self.written_back.checked_sub(self.queued) {
                 write_back(self.file.as_raw_fd(), before, PIECE, true)?;
             }
             write_back(self.file.as_raw_fd(), self.written_back, PIECE, false)?;
