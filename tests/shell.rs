@@ -105,6 +105,8 @@ fn definitions_charts_and_saved_queries_say_all() {
     ] {
         assert!(help.contains(expected), "{expected}: {help}");
     }
+    let script = "BEGIN; INSERT INTO t (a) VALUES (1); INSERT INTO t (a) VALUES (:unset); COMMIT; SELECT count(*) AS n FROM t;";
+    assert_eq!(rqsh(&nodes, &["--keep-going"], script).1, "n\n0\n");
     assert!(rqsh(&nodes, &["--json"], "").2.contains("-o json chooses that form"));
 }
 
@@ -236,6 +238,7 @@ fn converse<'a>(node: &Node, typed: impl IntoIterator<Item = (String, &'a str)>)
     // On such a terminal lines are not edited, and the screen is what was written.
     let mut child = Command::new("timeout")
         .args(["60", "script", "-qefc", &shell, "/dev/null"])
+        .current_dir(home.path())
         .env("HOME", home.path())
         .env("TERM", "dumb")
         .env("NO_COLOR", "1")
@@ -281,6 +284,8 @@ fn slips_that_would_cost_rows_are_questioned_and_keys_explained() {
         ("tx(1)!> ", "COMMIT;"),
         ("[y/N] ", "n"),
         ("tx(1)!> ", "ROLLBACK;"),
+        ("weak> ", r"SELECT :unset \g spared.csv"),
+        ("weak> ", "SELECT 40 + 2 AS shown;"),
         ("weak> ", ".describe"),
         ("weak> ", ".exit 0"),
     ];
@@ -291,6 +296,7 @@ fn slips_that_would_cost_rows_are_questioned_and_keys_explained() {
         r#"warning: "gerne" is no column (did you mean genre?)"#,
         "constraint failed track(genre) must be in genre(id)",
         "tried and undone; rows affected: 2 ",
+        "│ 42 │",
         "without the 1 that failed when entered",
         "genre table 1 4.1 kB track table 2 ",
     ] {

@@ -1,10 +1,13 @@
 //! Finds misspelt names in double quotes. SQLite takes them for text, so that `WHERE "nmae" <> 'x'` holds for every row.
 
+use std::time::Duration;
+
 use rq_client::Statement;
 use rq_sql::token::{Token, tokens};
 
 use crate::{
     mistake::{self, Missing},
+    schema::PATIENCE,
     shell::Shell,
     sql,
 };
@@ -20,10 +23,13 @@ impl Shell {
         if !sql::has_plan(text) || collected.any(|earlier| sql::changes_schema(&earlier.sql)) {
             return None;
         }
+        // A slow node must not cost the question that saves rows.
+        let patience = if sql::overwrites(text) { Duration::MAX } else { PATIENCE };
         let mut texts = Vec::new();
         for _ in 0..TEXTS_MAX {
             let strict = format!("EXPLAIN QUERY PLAN {}", with_backticks(text, &texts)?);
-            let (message, _) = self.refusal(Statement { sql: strict, ..statement.clone() })?;
+            let (message, _) =
+                self.refusal(Statement { sql: strict, ..statement.clone() }, patience)?;
             let (name, Missing::Column) = mistake::unknown(&message)? else { return None };
             let quoted = format!("\"{}\"", name.replace('"', "\"\""));
             // What SQLite refuses anyway needs no warning.

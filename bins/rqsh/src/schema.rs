@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// How long a message waits for the names that would make it better.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// How long the cached schema is used before checking for changes.
 const AGE_MAX: Duration = Duration::from_secs(1);
@@ -209,8 +209,11 @@ async fn read(
 }
 
 /// Waits no longer than a person would.
-async fn in_time<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Failure> {
-    match tokio::time::timeout(PATIENCE, answer).await {
+async fn in_time<T>(
+    patience: Duration,
+    answer: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Failure> {
+    match tokio::time::timeout(patience, answer).await {
         Ok(answer) => answer.map_err(Failure::from),
         Err(_) => Err(Failure::new(Exit::TimedOut, "no answer")),
     }
@@ -253,16 +256,20 @@ impl Shell {
         if kind != Missing::Function && self.schema.get().tables.is_empty() {
             let refresh = self.schema.refresh(self.connection.client(), self.last_index);
             // A failure only means fewer suggestions.
-            drop(self.connection.wait(in_time(refresh)));
+            drop(self.connection.wait(in_time(PATIENCE, refresh)));
         }
         self.schema.get().meant(text, mistake::last_part(named), kind)
     }
 
     /// Returns SQLite's error for a read and the name of its code; `None` on success or timeout.
-    pub(crate) fn refusal(&self, statement: Statement) -> Option<(String, Option<String>)> {
+    pub(crate) fn refusal(
+        &self,
+        statement: Statement,
+        patience: Duration,
+    ) -> Option<(String, Option<String>)> {
         let (query, params) = ([statement], self.params(self.options.level));
         let received = self.connection.client().query(&query, &params);
-        let received = self.connection.wait(in_time(received)).ok()?;
+        let received = self.connection.wait(in_time(patience, received)).ok()?;
         match received.results.into_iter().next()? {
             StatementResult::Error { message, code } => {
                 let is_of_sql = code.as_deref().is_none_or(|code| code == Code::SqlError.name());

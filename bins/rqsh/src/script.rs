@@ -13,6 +13,9 @@ use crate::commands;
 /// The prompt does not say of longer statements what they wait for: each line of a paste would have to look at all before it.
 const EXPLAINED_BYTES_MAX: usize = 16 << 10;
 
+/// How the command begins that `\g FILE` puts before its statement.
+pub(crate) const ONCE_FOR_STATEMENT: &str = "\\once ";
+
 /// Something to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Item {
@@ -81,17 +84,14 @@ impl Script {
         let mut items = Vec::new();
         for line in typed.split('\n') {
             if let Some((sql, file)) = self.split_at_file(line) {
-                items.extend(self.push(sql).into_iter().map(|item| (item, false)));
-                let once = Item {
-                    kind: ItemKind::Command,
-                    text: format!(".once {file}"),
-                    line: self.lines,
-                };
-                items.extend(
-                    self.finish()
-                        .into_iter()
-                        .flat_map(|last| [(once.clone(), false), (last, false)]),
+                let mut ended = self.push(sql);
+                ended.extend(self.finish());
+                let text = format!("{ONCE_FOR_STATEMENT}{file}");
+                ended.insert(
+                    ended.len().saturating_sub(1),
+                    Item { kind: ItemKind::Command, text, line: self.lines },
                 );
+                items.extend(ended.into_iter().map(|item| (item, false)));
                 continue;
             }
             items.extend(self.push(line).into_iter().map(|item| (item, false)));
@@ -349,8 +349,9 @@ mod tests {
     #[test]
     fn a_file_behind_backslash_g_takes_the_result() {
         for (typed, expected) in [
-            ("SELECT 1\n\\g a.csv", ".once a.csv|SELECT 1"),
-            ("SELECT 1; SELECT 2 \\g |wc", "SELECT 1;|.once |wc|SELECT 2"),
+            ("SELECT 1\n\\g a.csv", "\\once a.csv|SELECT 1"),
+            ("SELECT 1; \\g a.csv", "\\once a.csv|SELECT 1;"),
+            ("SELECT 1; SELECT 2 \\g |wc", "SELECT 1;|\\once |wc|SELECT 2"),
             ("SELECT '\\g a'; -- \\g b", "SELECT '\\g a';"),
             ("SELECT 1 \\gx\nSELECT 2 \\gset", "SELECT 1 |SELECT 2 \\gset"),
             (".print \\g a", ".print \\g a"),

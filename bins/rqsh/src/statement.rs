@@ -305,7 +305,7 @@ impl Shell {
         let explain = if kind(text) == Kind::Explain { "" } else { "EXPLAIN " };
         let has_error = |place: &Range<usize>| {
             let begun = Statement::new(format!("{explain}{}", &text[..place.end]));
-            self.refusal(begun).is_some_and(|(said, _)| said == message)
+            self.refusal(begun, crate::schema::PATIENCE).is_some_and(|(said, _)| said == message)
         };
         places.get(places.partition_point(|place| !has_error(place))).map(|place| place.start)
     }

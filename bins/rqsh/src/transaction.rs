@@ -112,7 +112,9 @@ impl Shell {
             sql: format!("EXPLAIN QUERY PLAN {}", statement.sql),
             parameters: statement.parameters.clone(),
         };
-        let Some((message, code)) = self.refusal(plan) else { return Ok(()) };
+        let Some((message, code)) = self.refusal(plan, crate::schema::PATIENCE) else {
+            return Ok(());
+        };
         if makes_tables && !mistake::is_of_syntax(&message) {
             return Ok(());
         }
@@ -134,6 +136,12 @@ impl Shell {
         if let Some(open) =
             self.transaction.as_mut().filter(|open| open.refused > 0 && !open.statements.is_empty())
         {
+            if !self.is_interactive {
+                self.transaction = None;
+                return Err(misplaced(
+                    "a statement of the transaction has failed, so nothing of it was done",
+                ));
+            }
             let (collected, refused) =
                 (counted(open.statements.len() as u64, "statement"), open.refused);
             let change = format!(
@@ -177,8 +185,13 @@ impl Shell {
     /// # Errors
     /// One of them fails.
     pub(crate) fn try_out(&mut self, statements: &[Statement]) -> Result<(), Failure> {
-        if statements.iter().any(|statement| kind(&statement.sql) == Kind::Commit) {
-            return Err(misplaced("a COMMIT among the statements could not be undone"));
+        if statements
+            .iter()
+            .any(|statement| matches!(kind(&statement.sql), Kind::Commit | Kind::Rollback))
+        {
+            return Err(misplaced(
+                "with a COMMIT or ROLLBACK among them the statements could not be undone",
+            ));
         }
         let tried = [statements, &[Statement::new(FAILING)]].concat();
         let done = self.send_atomic(&tried, statements.len())?;

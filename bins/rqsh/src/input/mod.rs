@@ -31,7 +31,7 @@ use self::{
 use crate::{
     commands::{self, edit::edited},
     schema::SharedSchema,
-    script::{Item, ItemKind, Script},
+    script::{Item, ItemKind, ONCE_FOR_STATEMENT, Script},
     shell::{Shell, report},
 };
 
@@ -248,6 +248,13 @@ fn run_items(shell: &mut Shell, items: &[(Item, bool)]) {
     for (index, (item, is_vertical)) in items.iter().enumerate() {
         shell.connection.forget_interrupt();
         let done = run_typed(shell, item, *is_vertical);
+        // The file was meant for this statement alone, even if that gave no result.
+        if items[..index]
+            .last()
+            .is_some_and(|(before, _)| before.text.starts_with(ONCE_FOR_STATEMENT))
+        {
+            shell.target.spare_file();
+        }
         if let Err(failure) = &done {
             report(failure);
         }

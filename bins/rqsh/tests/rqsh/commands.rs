@@ -365,7 +365,9 @@ fn what_a_transaction_did_is_said_in_one_line() {
     terminal.expect("weak> ");
     let insert = "INSERT INTO t VALUES (1);";
     terminal.type_keys(&format!(".changes on\rBEGIN; {insert} {insert} COMMIT;\r"));
-    terminal.expect("committed: 2 statements; rows affected: 2, 1\r\n3 rows affected, last insert ID 8, ");
+    terminal.expect(
+        "committed: 2 statements; rows affected: 2, 1\r\n3 rows affected, last insert ID 8, ",
+    );
     terminal.type_keys(".exit\r");
     assert_eq!(terminal.end(), Some(0));
 }

@@ -584,7 +584,9 @@ fn a_read_leaves_a_frozen_host_for_a_member_that_connect_has_found() {
     terminal.type_keys(&format!(".connect {}\r", first.address));
     terminal.expect(&format!("{} weak> ", first.address));
     // The members are asked for beside the shell. Once Tab names one it knows them.
+    let began = Instant::now();
     loop {
+        assert!(began.elapsed() < PATIENCE, "the members are never known");
         terminal.type_keys(".stepdown \t\x01.print \r");
         if terminal.expect("\n.stepdown").contains("n2") {
             break;
