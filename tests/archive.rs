@@ -507,3 +507,36 @@ fn mistakes_are_named() {
     }
     assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
 }
+
+#[test]
+fn no_change_is_lost_when_the_wal_starts_over_between_two_points() {
+    let folder = TempDir::new().unwrap();
+    let (archive, file) = (folder.path().join("archive"), folder.path().join("restored"));
+    let node = archiving(archive.to_str().unwrap())
+        .flags(["-archive-interval=1h", "-archive-proof-interval=0"])
+        .start();
+    write(&node, SCHEMA);
+    // The header of a WAL has a number that changes whenever it starts over.
+    let salt = || {
+        fs::read(node.directory().join("db.sqlite-wal")).unwrap().get(16..24).map(<[u8]>::to_vec)
+    };
+    let (mut salts, mut count, point) = (vec![salt()], 0, status(&node)["txid"].clone());
+    wait(|| {
+        count += 1;
+        node.execute(
+            &json!([["INSERT INTO t VALUES (?, randomblob(2000000))", count]]).to_string(),
+        );
+        salts.push(salt());
+        salts.dedup();
+        node.post("/snapshot", "");
+        salts.len() > 1
+    });
+    assert_eq!(status(&node)["txid"], point, "no point was made meanwhile");
+    write(&node, "INSERT INTO done VALUES (1)");
+    rqctl(&format!("restore run {} --to {}", archive.display(), file.display()), 0, "");
+    let restored = Connection::open(file).unwrap();
+    assert_eq!(
+        restored.query_row("SELECT count(*) FROM t", [], |row| row.get::<_, i64>(0)).unwrap(),
+        count
+    );
+}
