@@ -297,6 +297,11 @@ impl Node {
 
     /// Sends SIGTERM, waits for the end and returns the exit code.
     pub fn stop(&mut self) -> i32 {
+        // On a busy machine a process that was just started has no handler yet.
+        let start = Instant::now();
+        while is_killed_by_term(&self.process.id().to_string()) && start.elapsed() < PATIENCE {
+            thread::sleep(Duration::from_millis(2));
+        }
         self.process.signal(Signal::TERM);
         let status = self.process.wait(PATIENCE);
         status.code().unwrap_or_else(|| panic!("ended by a signal ({status}):\n{}", self.log()))
@@ -422,4 +427,13 @@ pub fn free_addresses() -> (String, String) {
         .filter(|address| TcpStream::connect(address).is_err());
     let mut next = || free.next().expect("two free ports among those tried");
     (next(), next())
+}
+
+/// Whether the system says that a process runs and does not catch SIGTERM.
+fn is_killed_by_term(id: &str) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
+    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
+    let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    !status.contains("(zombie)")
+        && caught.is_some_and(|mask| mask & (1 << (Signal::TERM.as_raw() - 1)) == 0)
 }
