@@ -768,3 +768,18 @@ fn wait_until(node: &Node, is_so: impl Fn() -> bool) {
         thread::sleep(Duration::from_millis(5));
     }
 }
+
+#[test]
+fn a_signal_while_the_store_opens_is_an_ordinary_stop() {
+    let mut node = Node::start();
+    for _ in 0..25 {
+        assert_eq!(node.stop(), 0, "{}", node.log());
+        node.launch_again();
+        // The window ends a few milliseconds after this line.
+        let began = Instant::now();
+        while !node.log().contains("raft log is") {
+            assert!(began.elapsed() < PATIENCE, "{}", node.log());
+            thread::sleep(Duration::from_micros(200));
+        }
+    }
+}

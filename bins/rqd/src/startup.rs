@@ -157,6 +157,8 @@ async fn serve(
     let running =
         Running { server, node, archive, backups, changes, metrics, network, users, config };
     let restore = tokio::select! {
+        // With nothing to fetch, a signal that has come meanwhile is an ordinary stop.
+        biased;
         fetched = running.fetch(restore, &slot) => fetched,
         () = signals.first() => Err("told to stop while a backup was downloaded".to_owned()),
     };
