@@ -136,9 +136,8 @@ async fn serve(
     let (server, slot) = serve_http(&config, &users, &internode).await?;
     let set_aside = SetAside::of(&config.data_directory).map_err(|error| no_place(&error))?;
     extensions::load(&config)?;
-    let opening = open_store(&config, &users, &internode.network, &set_aside);
     let node = tokio::select! {
-        node = opening => node?,
+        node = open_store(&config, &users, &internode.network, &set_aside) => node?,
         () = signals.first() => {
             server.stop(Duration::ZERO).await;
             return Ok(());
