@@ -23,7 +23,7 @@ impl Shell {
         if !sql::has_plan(text) || collected.any(|earlier| sql::changes_schema(&earlier.sql)) {
             return None;
         }
-        // A slow node must not cost the question that saves rows.
+        // Before an UPDATE or DELETE, wait for the check however slow the node is.
         let patience = if sql::overwrites(text) { Duration::MAX } else { PATIENCE };
         let mut texts = Vec::new();
         for _ in 0..TEXTS_MAX {

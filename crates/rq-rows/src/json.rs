@@ -1,4 +1,4 @@
-//! Rows of NDJSON: an object a line.
+//! Reads one JSON object as a row: a line of NDJSON, or an element of a list.
 
 use std::fmt;
 

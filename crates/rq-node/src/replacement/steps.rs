@@ -40,7 +40,7 @@ impl Loads {
             (Err(error), true) => error,
             (certain, _) => return certain,
         };
-        // An attempt without an answer may have done it. Behind an abort the load has ended, in one way or the other.
+        // An unanswered attempt may have committed the load. Once an abort is applied here, this node knows whether it did.
         if let Ok(index) = self.step(Step::new(load, Part::Abort), route).await {
             drop(self.progress.wait_applied(index, STEP_TIMEOUT).await);
         }

@@ -1,4 +1,4 @@
-//! A database file that is not on this machine: SQLite reads its pages from a [`PageSource`].
+//! Lets SQLite read a database from a [`PageSource`] instead of a file: an archive, or a file that is read ahead.
 
 use std::{
     ffi::{c_int, c_void},

@@ -31,7 +31,7 @@ use crate::error::SqliteError;
 /// that comes in between waits for no more than this.
 const PIECE: u64 = 256 << 10;
 
-/// How much of a new file the disk may have before it while nobody else writes. A disk needs that for its full speed.
+/// Bytes of a new file that may wait for the disk while nobody else writes. A disk needs a queue to reach its full speed.
 const QUEUED_ALONE: u64 = 16 << 20;
 
 /// After how many bytes the disk must also empty its own cache.
