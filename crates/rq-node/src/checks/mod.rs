@@ -2,8 +2,8 @@
 //!
 //! All members compute the checksum of their pages after the same *check entries*: the first entry that the leader
 //! stamped in each period of its clock, and the last entry if nothing more is written. So a check adds nothing to the log,
-//! and members with an older program simply have no vote. Each member asks the voters for their recent checksums
-//! (`verdict`). If a majority agrees on another one, it takes itself out and fetches the pages that differ (`repair`).
+//! and needs no new rules. Each member asks the voters for their recent checksums (`verdict`). If a majority agrees on
+//! another one, it takes itself out and fetches the pages that differ (`repair`). Databases of rules 1 are not compared.
 
 pub(crate) mod repair;
 mod verdict;
@@ -82,7 +82,9 @@ pub(crate) async fn watch(node: Weak<Checks>) {
         let engine = Arc::clone(&checks.engine);
         drop(checks);
         let Some((known, check)) = next_check(known, engine, interval).await else { continue };
-        tracker = Some(known);
+        if !tracker.insert(known).is_comparable() {
+            continue;
+        }
         let Some(checks) = running() else { return };
         checks.note_check(check);
         // The others need a moment for theirs.

@@ -227,6 +227,11 @@ impl Writer {
             || (has_rules && entry.extensions != self.session.extensions())
     }
 
+    /// Whether the database has the table of rules 1.
+    pub(crate) fn has_state_table(&self) -> bool {
+        self.state.has_table()
+    }
+
     /// Whether a database with entries of these rules keeps its state elsewhere.
     fn is_misplaced(&self, rules: u32) -> bool {
         self.state.has_table() != (rules < PLAIN_SQL)

@@ -43,6 +43,8 @@ pub struct Tracker {
     version: Option<i64>,
     /// The last page that [`Self::doubt_some`] chose.
     doubted: u32,
+    /// Whether the database had the table of rules 1 at the last cut.
+    had_state_table: bool,
     reader: Option<PageReader>,
     snapshot: Option<PageSnapshot>,
 }
@@ -70,6 +72,7 @@ impl Tracker {
             was_scanned: false,
             version: None,
             doubted: 0,
+            had_state_table: false,
             reader: None,
             snapshot: None,
         }
@@ -116,12 +119,19 @@ impl Tracker {
         self.snapshot.is_some()
     }
 
+    /// Whether other nodes must have the same pages at the last cut. By rules 1 they need not: the membership is in a
+    /// page, as the program that applied it knew it.
+    pub fn is_comparable(&self) -> bool {
+        !self.had_state_table
+    }
+
     /// Fixes the moment: it holds what the writer has applied now.
     ///
     /// # Errors
     /// See [`PageReadError`]; [`Self::prepare`] must follow.
     pub fn cut(&mut self, writer: &Writer) -> Result<(), PageReadError> {
         self.begin()?;
+        self.had_state_table = writer.has_state_table();
         let version =
             writer.connection().pragma_query_value(None, "data_version", |row| row.get(0));
         let version = version.map_err(|error| {

@@ -102,12 +102,14 @@ pub(super) fn create(writer: &Connection, state: &StoredState) -> Result<Table, 
     })
 }
 
-/// Drops the table and writes the header, in one transaction.
+/// Drops the table, fills its pages with zeros and writes the header, in one transaction.
 ///
 /// # Errors
 /// What SQLite says.
 pub(crate) fn drop(writer: &Connection, mark: Mark) -> Result<(), SqliteError> {
-    as_one_change(writer, || {
+    // Its page differs among nodes: the first release stores a membership without the fields that it does not know.
+    writer.pragma_update(None, "secure_delete", true)?;
+    let dropped = as_one_change(writer, || {
         let sql = CREATE.replace(TABLE, &format!("\"{LAST_NAME}\""));
         writer.execute(
             "UPDATE sqlite_schema SET name = ?1, tbl_name = ?1, sql = ?2 WHERE name = ?3",
@@ -116,7 +118,9 @@ pub(crate) fn drop(writer: &Connection, mark: Mark) -> Result<(), SqliteError> {
         writer
             .execute_batch(&format!("PRAGMA writable_schema=RESET; DROP TABLE \"{LAST_NAME}\""))?;
         mark.write(writer)
-    })
+    });
+    writer.pragma_update(None, "secure_delete", false)?;
+    dropped
 }
 
 /// Makes a change for which the schema must be writable, in a transaction of its own.
