@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     sync::{Mutex, PoisonError},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use rq_tests::{
@@ -44,6 +44,11 @@ pub(super) fn suites() -> Vec<Suite> {
             name: "format_1_cluster_is_upgraded_under_load",
             need: || can_unpack().and(old_program().map(drop)),
             run: a_cluster_is_upgraded_one_node_after_the_other,
+        },
+        Suite {
+            name: "format_1_cluster_is_upgraded_leader_first",
+            need: || can_unpack().and(old_program().map(drop)),
+            run: an_upgrade_ends_in_equal_pages_although_old_members_forget_who_is_new,
         },
     ]
 }
@@ -99,7 +104,12 @@ fn a_single_node_opens_whole() {
         .start();
     assert_whole(&node, &data);
     node.execute(r#"["CREATE TABLE new (x)", "INSERT INTO new VALUES (random())"]"#);
-    assert_eq!(node.value(HAS_TABLE), 0);
+    // Writes that come before the node has stored which rules it knows go by the old ones.
+    let began = Instant::now();
+    while node.value(HAS_TABLE) != 0 {
+        assert!(began.elapsed() < Duration::from_secs(60), "the new rules are not in force");
+        node.execute(r#"["UPDATE new SET x = random()"]"#);
+    }
     node.kill();
     node.restart();
     assert_whole(&node, &data);
@@ -188,4 +198,39 @@ fn a_cluster_is_upgraded_one_node_after_the_other() {
         assert_whole(cluster.node(member), &data);
     }
     cluster.assert_equal_images();
+}
+
+/// The old program drops from the membership which rules each member knows, also in the pages of its database.
+fn an_upgrade_ends_in_equal_pages_although_old_members_forget_who_is_new() {
+    let _addresses = ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner);
+    let directory = unpack();
+    let mut cluster = start(&directory.path().join("three"), &old_program().unwrap());
+    for member in 0..3 {
+        cluster.stop(member);
+        // Without -join a node does not ask the leader for anything when it starts.
+        let flags = [format!("-node-id={}", member + 1), "-check-interval=200ms".to_owned()];
+        cluster.node_mut(member).reconfigure(None, &flags);
+        cluster.node_mut(member).use_program(binaries::rqd());
+        cluster.launch_again(member);
+        cluster.wait_ready(member);
+        cluster.wait("the first node does not lead", || {
+            let leader = cluster.leader()?;
+            (leader != 0).then(|| cluster.node(leader).post("/leader?wait=true", r#"{"id":"1"}"#));
+            (leader == 0).then_some(())
+        });
+        cluster.wait_settled();
+    }
+    cluster.wait("all are upgraded, and the old rules are in force", || {
+        cluster.node(0).post("/db/execute", r#"["UPDATE sqlite_sequence SET seq = seq"]"#);
+        (cluster.node(0).value(HAS_TABLE) == 0).then_some(())
+    });
+    cluster.wait_settled();
+    for member in 0..3 {
+        let checks =
+            || cluster.node(member).get("/debug/vars").json()["store"]["num_checks"].as_u64();
+        let enough = checks().unwrap() + 3;
+        cluster.wait("nothing is compared", || (checks() >= Some(enough)).then_some(()));
+        let log = cluster.node(member).log();
+        assert!(!log.contains("differ"), "{log}");
+    }
 }

@@ -21,12 +21,12 @@ use std::{
 };
 
 use rq_security::Credentials;
-use rq_sqlite::OLDEST_RULES;
 
 use crate::{
     Error,
     cluster::Membership,
     raft::{Peer, change::RaftMember},
+    service::client::GREETING_TIMEOUT,
     status::Member,
     threads::lock,
 };
@@ -59,17 +59,7 @@ impl Membership {
     pub(crate) fn outdated_entry(&self) -> Option<RaftMember> {
         let own = self.own_entry()?;
         let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
-        // A leader that only knows rules 1 cannot store newer ones.
-        let leaders_rules = || {
-            let leader = self.consensus.leader()?;
-            let members = self.consensus.members();
-            let leader = members.into_iter().find(|member| member.peer.name == leader.id)?;
-            Some(leader.peer.rules)
-        };
-        let is_untold = own.peer.rules < peer.rules
-            && (self.consensus.leads() || leaders_rules() > Some(OLDEST_RULES));
-        let has_moved = Peer { rules: own.peer.rules, ..peer } != own.peer;
-        (has_moved || is_untold).then_some(own)
+        (peer != own.peer).then_some(own)
     }
 
     fn own_entry(&self) -> Option<RaftMember> {
@@ -95,14 +85,26 @@ impl Membership {
                 );
             }
         }
-        self.compare_settings(&leader).await;
-        let Some(outdated) = self.outdated_entry() else { return };
         if leader.id == self.cluster.name {
-            self.refresh_addresses().await;
-        } else if let Err(error) = self.ask_to_be_moved(&leader).await {
-            let Peer { raft_addr, api_url, .. } = self.own_peer();
-            let known = outdated.peer;
-            let warning = if (&known.raft_addr, &known.api_url) == (&raft_addr, &api_url) {
+            self.compare_settings(&self.options.settings());
+            return self.refresh_addresses().await;
+        }
+        // The first release reports no settings.
+        let metadata = self.client.metadata(&leader.raft_addr, GREETING_TIMEOUT).await;
+        let settings = metadata.ok().and_then(|metadata| metadata.settings);
+        if let Some(settings) = &settings {
+            self.compare_settings(settings);
+        }
+        let Some(RaftMember { peer: known, .. }) = self.outdated_entry() else { return };
+        let Peer { raft_addr, api_url, .. } = self.own_peer();
+        let is_upgrade = (&known.raft_addr, &known.api_url) == (&raft_addr, &api_url);
+        // Nor can it store rules. The membership here does not show whether the leader can: it lacks all rules if the
+        // first release has stored it.
+        if is_upgrade && settings.is_none() {
+            return;
+        }
+        if let Err(error) = self.ask_to_be_moved(&leader).await {
+            let warning = if is_upgrade {
                 format!(
                     "the leader does not take note that this node was upgraded, so the cluster goes on as the old \
                      version does: {error}"

@@ -5,7 +5,7 @@
 
 use rq_sqlite::Settings;
 
-use crate::{cluster::Membership, status::Member};
+use crate::cluster::Membership;
 
 /// Describes how a node's settings differ from the leader's; `None` if they do not.
 pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
@@ -33,18 +33,8 @@ pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
 
 impl Membership {
     /// Compares this node's settings with the leader's, and logs once if they differ.
-    pub(crate) async fn compare_settings(&self, leader: &Member) {
-        let differing = if leader.id == self.cluster.name {
-            None
-        } else {
-            let answer =
-                self.client.metadata(&leader.raft_addr, crate::service::client::GREETING_TIMEOUT);
-            // An older program does not report its settings.
-            let Some(theirs) = answer.await.ok().and_then(|metadata| metadata.settings) else {
-                return;
-            };
-            difference(&self.options.settings(), &theirs)
-        };
+    pub(crate) fn compare_settings(&self, leaders: &Settings) {
+        let differing = difference(&self.options.settings(), leaders);
         if let Some(sentence) = self.progress.note_differing(differing) {
             tracing::warn!(component = "store", "{sentence}");
         }
