@@ -2088,6 +2088,10 @@ module completions {
     [ "point" "comma" ]
   }
 
+  def "nu-complete rqctl load existing" [] {
+    [ "skip" "update" ]
+  }
+
   def "nu-complete rqctl load tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -2119,6 +2123,7 @@ module completions {
     --mixed                   # Insert also texts into columns for numbers
     --keep-empty              # Insert rows without any value, which are passed over otherwise
     --create                  # Make the table if it is missing, with the columns and types of the file
+    --existing: string@"nu-complete rqctl load existing" # What becomes of a row whose primary key or unique value the table has already [default: it is refused]
     --rejects: path           # File for rows that are refused, with the reason, so that the others are inserted
     --skip-rows: string       # Pass over the first rows, to go on with what was interrupted
     --batch: string           # How many rows are sent together

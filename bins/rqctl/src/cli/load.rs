@@ -74,6 +74,9 @@ pub struct Rows {
     /// Make the table if it is missing, with the columns and types of the file
     #[arg(long, requires = "table")]
     pub create: bool,
+    /// What becomes of a row whose primary key or unique value the table has already [default: it is refused]
+    #[arg(long, value_enum, value_name = "ACTION", requires = "table")]
+    pub existing: Option<Existing>,
     /// File for rows that are refused, with the reason, so that the others are inserted
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "table")]
     pub rejects: Option<PathBuf>,
@@ -89,6 +92,15 @@ pub struct Rows {
     /// How many rows are sent together
     #[arg(long, value_name = "ROWS", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000), requires = "table")]
     pub batch: u32,
+}
+
+/// What becomes of a row that the table has already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Existing {
+    /// The table keeps its row
+    Skip,
+    /// The row of the table gets the values of the file, and keeps its primary key and its other columns
+    Update,
 }
 
 /// The kinds of files with rows.

@@ -35,7 +35,7 @@ pub use self::{
     },
     bench::{Bench, BenchLoad, BenchQuestion, Figure, Workload},
     cluster::{Health, Leader, Node, Snapshot, Status, Wanted},
-    load::{Boot, Load, Rows},
+    load::{Boot, Existing, Load, Rows},
     recover::{Diag, EXPIRY_DAYS, Reader, Recover, Tls},
 };
 

@@ -12,6 +12,7 @@ use rq_terminal::failure::Failure;
 
 use super::{
     Job, failure,
+    keys::Keys,
     table::{Column, Kind, Table},
     walk::Walk,
 };
@@ -30,6 +31,8 @@ const LOOK_INTERVAL: u64 = 4096;
 pub(super) struct Checked {
     /// The table, with the columns of the file if it is missing.
     pub(super) table: Table,
+    /// Its keys, if rows that it has already are expected.
+    pub(super) keys: Keys,
     /// The decimal separator.
     pub(super) mark: Mark,
     /// How many rows can be read.
@@ -91,7 +94,7 @@ pub(super) fn check(
             *column = Column::new(column.name.clone(), found.type_name(mark).to_owned());
         }
     }
-    Ok(Checked { table, mark, rows, blank, header, first })
+    Ok(Checked { table, keys: Keys::default(), mark, rows, blank, header, first })
 }
 
 /// A number in a file.

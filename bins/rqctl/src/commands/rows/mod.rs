@@ -5,6 +5,7 @@
 //! gives each value its column of the `table`. `rejects` writes down what was refused.
 
 mod check;
+mod keys;
 mod preview;
 mod rejects;
 mod send;
@@ -26,7 +27,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use self::{check::Checked, rejects::Rejects, send::Sender, table::Table};
+use self::{check::Checked, keys::Keys, rejects::Rejects, send::Sender, table::Table};
 use super::spread::everywhere;
 use crate::{Context, cli, signals::stopped, spool};
 
@@ -90,9 +91,10 @@ pub(super) async fn load(
     let (name, is_new, blank) = (table.name.clone(), table.is_new, checked.blank);
     let mut sender = Sender::new(&client, &job, rejects);
     sender.run(file, checked, stop).await?;
-    let (done, refused) = (sender.done, sender.refused);
-    let mut text = format!("{} inserted into table {name}", counted(done, "row"));
-    let mut data = json!({ "table": name, "rows": done, "refused": refused, "empty": blank, "created": is_new });
+    let (done, skipped, refused) = (sender.done - sender.skipped, sender.skipped, sender.refused);
+    let how = if rows.existing == Some(cli::Existing::Update) { "or updated in" } else { "into" };
+    let mut text = format!("{} inserted {how} table {name}", counted(done, "row"));
+    let mut data = json!({ "table": name, "rows": done, "skipped": skipped, "refused": refused, "empty": blank, "created": is_new });
     // In the shell, do not wait for all nodes, just as an INSERT does not.
     if !context.is_of_program() {
         let spread = everywhere(&client).await.map_err(|failure| {
@@ -102,6 +104,9 @@ pub(super) async fn load(
         text.push_str(&format!(" {}", spread.words()));
         data["nodes"] = json!(spread.have);
         data["silent"] = json!(spread.silent);
+    }
+    if skipped > 0 {
+        text.push_str(&format!("; it had {} already", counted(skipped, "other row")));
     }
     if blank > 0 {
         let blank = counted(blank, "row");
@@ -130,6 +135,10 @@ async fn prepare(
     let mut file = spool::open(path, context.progress()).await?;
     let name = spool::name(path);
     let table = Table::find(client, table).await?;
+    let keys = match rows.existing {
+        Some(_) => Some(Keys::find(client, &table.name).await?),
+        None => None,
+    };
     let form = form(path, &mut file, rows).map_err(|wrong| failure(&name, &wrong))?;
     let (is_quiet, progress) = (context.common.quiet, context.progress());
     let job = Job {
@@ -141,7 +150,11 @@ async fn prepare(
         progress,
     };
     let checked = spool::in_thread(move |is_wanted| {
-        let checked = check::check(&job, &file, table, is_wanted)?;
+        let mut checked = check::check(&job, &file, table, is_wanted)?;
+        if let Some(keys) = keys {
+            keys.expect_one(&checked)?;
+            checked.keys = keys;
+        }
         file.rewind().map_err(|error| failure(&job.name, &unreadable(&error)))?;
         Ok((job, file, checked))
     });

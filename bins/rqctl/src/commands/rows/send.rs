@@ -85,8 +85,10 @@ pub(super) struct Sender<'a> {
     rejects: Option<Rejects>,
     /// The header for refused rows.
     header: String,
-    /// How many rows went into the table.
+    /// How many rows are in the table.
     pub(super) done: u64,
+    /// How many of those it had already, and left as they were.
+    pub(super) skipped: u64,
     /// How many were refused.
     pub(super) refused: u64,
     /// The lines of refused rows that their file did not take.
@@ -105,6 +107,7 @@ impl<'a> Sender<'a> {
             rejects,
             header: String::new(),
             done: 0,
+            skipped: 0,
             refused: 0,
             lost: Vec::new(),
             line: 0,
@@ -193,8 +196,11 @@ impl<'a> Sender<'a> {
                         }
                         message
                     }
-                    Some(_) => {
+                    Some(result) => {
                         done += 1;
+                        let is_skipped =
+                            matches!(result, StatementResult::Done { rows_affected: 0, .. });
+                        self.skipped += u64::from(is_skipped && self.job.rows.existing.is_some());
                         continue;
                     }
                     None => {
@@ -325,5 +331,9 @@ fn statement(
         let column = &checked.table.columns[*column];
         *value = column.value(std::mem::take(value), checked.mark, job.rows.mixed)?;
     }
-    Ok(checked.table.insertion(cells))
+    let clause =
+        job.rows.existing.map(|existing| checked.keys.clause(existing, &checked.table, &cells));
+    let mut statement = checked.table.insertion(cells);
+    statement.sql.extend(clause);
+    Ok(statement)
 }

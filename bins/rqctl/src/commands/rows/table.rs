@@ -129,15 +129,7 @@ impl Table {
     pub(super) async fn find(client: &Client, name: &str) -> Result<Self, Failure> {
         // Hidden columns take no values, nor do computed ones.
         let sql = "SELECT name, type, hidden FROM pragma_table_xinfo(?) WHERE hidden <> 1";
-        let statement = Statement::with(sql, [Value::text(name)]);
-        let received = client.query(&[statement], &Params::default()).await?;
-        let rows = match received.results.into_iter().next() {
-            Some(StatementResult::Rows(table)) => table.rows,
-            Some(StatementResult::Error { message, .. }) => {
-                return Err(Failure::new(Exit::Sql, message));
-            }
-            Some(StatementResult::Done { .. }) | None => Vec::new(),
-        };
+        let rows = ask_about(client, sql, name).await?;
         let (mut columns, mut computed) = (Vec::new(), Vec::new());
         for row in rows {
             match <[Cell; 3]>::try_from(row) {
@@ -204,7 +196,22 @@ impl Table {
     }
 }
 
+/// Runs a query whose one parameter is the name of a table.
+pub(super) async fn ask_about(
+    client: &Client,
+    sql: &str,
+    table: &str,
+) -> Result<Vec<Vec<Cell>>, Failure> {
+    let statement = Statement::with(sql, [Value::text(table)]);
+    let received = client.query(&[statement], &Params::default()).await?;
+    match received.results.into_iter().next() {
+        Some(StatementResult::Rows(table)) => Ok(table.rows),
+        Some(StatementResult::Error { message, .. }) => Err(Failure::new(Exit::Sql, message)),
+        Some(StatementResult::Done { .. }) | None => Ok(Vec::new()),
+    }
+}
+
 /// Puts a name in SQL's double quotes.
-fn quoted(name: &str) -> String {
+pub(super) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
