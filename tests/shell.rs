@@ -646,3 +646,58 @@ fn watch_repeats_the_last_read_and_expanded_gives_the_form_back() {
     let (code, printed, said) = rqsh(&[Node::start()], &[], script);
     assert_eq!((code, printed.matches("'x'").count()), (0, 3), "{printed}{said}");
 }
+
+#[test]
+fn rows_that_a_table_has_already_are_skipped_or_updated() {
+    let nodes = [Node::start()];
+    nodes[0].execute(
+        r#"["CREATE TABLE t (id INTEGER PRIMARY KEY, mail TEXT UNIQUE, name, age)", "CREATE TABLE plain (id)",
+            "INSERT INTO t VALUES (1, 'a@x', 'Ada', 36)"]"#,
+    );
+    let import = |rows: &str, rest: &str| {
+        let script = format!(".import '|printf \"{rows}\"' {rest}\nSELECT * FROM t;");
+        let (code, printed, said) = rqsh(&nodes, &[], &script);
+        (code, printed + &said)
+    };
+    for (rows, rest, expected_code, expected) in [
+        (r"id,name\n1,Eve\n", "t", 3, "UNIQUE constraint failed"),
+        (r"id,name\n1,Eve\n2,Bob\n", "t --existing skip", 0, "1,a@x,Ada,36\n2,,Bob,\n"),
+        (
+            r"id\n1\n2\n3\n",
+            "t --existing skip",
+            0,
+            "1 row inserted into table t; it had 2 other rows",
+        ),
+        (r"id,name\n1,Eve\n", "t --existing update", 0, "1,a@x,Eve,36\n"),
+        (r"id,mail,age\n,a@x,37\n", "t --existing update", 0, "1,a@x,Eve,37\n"),
+        (r"name\nEve\n", "t --existing update", 8, "the file has no key of table t, such as id"),
+        (r"id\n1\n", "plain --existing skip", 8, "no primary key and no unique index"),
+        (r"id,age\n9\n", "t", 8, "|printf"),
+    ] {
+        let (code, text) = import(rows, rest);
+        assert!(code == expected_code && text.contains(expected), "{rows} {rest}: {code} {text}");
+    }
+    let (code, _, said) = rqsh(&nodes, &[], ".import '|echo id; echo 7; exit 1' t");
+    assert!(code == 1 && said.contains("nothing that it printed"), "{said}");
+    assert_eq!(nodes[0].value("SELECT count(*) FROM t"), 3);
+}
+
+#[test]
+fn the_schema_is_shown_as_json_and_beginnings_of_commands_do() {
+    let nodes = [Node::start()];
+    nodes[0].execute(r#"["CREATE TABLE t (a)", "CREATE INDEX i ON t (a)", "CREATE VIRTUAL TABLE f USING fts5(b)"]"#);
+    for (script, expected_code, expected) in [
+        (".tab t", 0, r#"{"name":"t"}"#),
+        (".ind t", 0, r#"{"name":"i"}"#),
+        (".desc", 0, r#"{"name":"f_data","kind":"shadow table"}"#),
+        (".desc t", 0, r#"{"cid":0,"name":"a","#),
+        (".mode auto\n.once a.md\nSELECT 1 AS a;\n.shell cat a.md", 0, "| a |"),
+        (".sh", 2, "did you mean .shell or .show?"),
+        (".rem 1", 2, "did you mean .remove?"),
+        (".once a.db\nSELECT 1;\n.open a.db", 2, ".load a.db"),
+    ] {
+        let (code, printed, said) = rqsh(&nodes, &["-o", "ndjson"], script);
+        let text = printed + &said;
+        assert!(code == expected_code && text.contains(expected), "{script}: {code} {text}");
+    }
+}

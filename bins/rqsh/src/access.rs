@@ -141,7 +141,8 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
     let (node, state) = (text("/store/node_id"), text("/store/raft/state").to_lowercase());
     let host = client.preferred_host();
     let server = if text("/build/rq").is_empty() { Server::Rqlite } else { Server::Rq };
-    Ok((format!("connected to {host} ({version}, node {node}, {state})"), Some(server)))
+    let who = if node.is_empty() { "starting".to_owned() } else { format!("node {node}, {state}") };
+    Ok((format!("connected to {host} ({version}, {who})"), Some(server)))
 }
 
 /// Whether a server's version has more to offer than this program knows.

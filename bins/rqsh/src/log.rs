@@ -42,12 +42,8 @@ impl Log {
         &mut self,
         text: &str,
         elapsed: Duration,
-        done: &Result<(), Failure>,
+        outcome: &str,
     ) -> Result<(), Failure> {
-        let outcome = match done {
-            Ok(()) => "done",
-            Err(failure) => failure.message.lines().next().unwrap_or("failed"),
-        };
         let now = Timestamp::now();
         let entry = format!("-- {now:.3}, {}: {outcome}\n{text}\n", short(elapsed));
         self.file.write_all(entry.as_bytes()).map_err(|error| cannot(&self.path, &error))

@@ -18,6 +18,7 @@ use crate::{
     access::{Access, Server},
     commands,
     connection::Connection,
+    input::history,
     log::Log,
     output::{mode::Look, present::Kept, target::Target},
     parameters::Parameters,
@@ -101,6 +102,8 @@ pub(crate) struct Shell {
     pub(crate) schema: SharedSchema,
     /// Where statements are written down.
     pub(crate) log: Option<Log>,
+    /// How many rows the running statement has given or changed, in words.
+    pub(crate) counts: Option<String>,
     /// How questions are answered in advance.
     pub(crate) consent: Consent,
     /// How other clusters are reached.
@@ -155,6 +158,7 @@ impl Shell {
             kept: None,
             schema: SharedSchema::default(),
             log: None,
+            counts: None,
             consent,
             access,
             server: None,
@@ -200,6 +204,12 @@ impl Shell {
             terminal::say(&item.text);
         }
         let began = Instant::now();
+        // Other forms are for programs, and stay data alone.
+        let is_copied = self.is_interactive && self.look().mode.is_tabular();
+        if is_copied {
+            let text = if history::is_kept(&item.text) { &item.text } else { "…" };
+            self.target.note(&format!("> {text}"));
+        }
         let done = match item.kind {
             ItemKind::Command => commands::run(self, &item.text),
             ItemKind::Statement => {
@@ -207,8 +217,16 @@ impl Shell {
                 self.run_statement(&item.text)
             }
         };
+        let counts = self.counts.take();
+        let outcome = match &done {
+            Ok(()) => counts.as_deref(),
+            Err(failure) => failure.message.lines().next().or(Some("failed")),
+        };
+        if let Some(outcome) = outcome.filter(|_| is_copied) {
+            self.target.note(outcome);
+        }
         if let Some(log) = &mut self.log {
-            log.add(&item.text, began.elapsed(), &done)?;
+            log.add(&item.text, began.elapsed(), outcome.unwrap_or("done"))?;
         }
         done
     }

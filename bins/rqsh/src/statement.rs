@@ -42,6 +42,25 @@ pub(crate) struct Done {
     left_after: Option<u64>,
 }
 
+impl Done {
+    /// The rows that all statements have changed, and those that they have given.
+    fn totals(&self) -> (Option<u64>, Option<u64>) {
+        let (mut affected, mut rows) = (None, None);
+        for (index, ended) in self.ended.iter().enumerate() {
+            let changes_rows = self.changes_rows.get(index).copied().unwrap_or_default();
+            match &ended.end {
+                ResultEnd::Rows => *rows.get_or_insert(0) += ended.rows,
+                ResultEnd::Done { rows_affected: 0, .. } if !changes_rows => {}
+                ResultEnd::Done { rows_affected, .. } => {
+                    *affected.get_or_insert(0) += rows_affected;
+                }
+                ResultEnd::Error { .. } => {}
+            }
+        }
+        (affected, rows)
+    }
+}
+
 impl Shell {
     /// Does what a statement says, or keeps it for the end of its transaction.
     ///
@@ -321,8 +340,13 @@ impl Shell {
     }
 
     /// Prints a result's summary: row count, time, serving node and read level.
-    pub(crate) fn describe(&self, done: &Done) {
+    pub(crate) fn describe(&mut self, done: &Done) {
         let answer = &done.answer;
+        let (affected, rows) = done.totals();
+        let mut parts = Vec::new();
+        parts.extend(affected.map(|count| format!("{} affected", counted(count, "row"))));
+        parts.extend(rows.map(|count| counted(count, "row")));
+        self.counts = Some(parts.join(", ")).filter(|counts| !counts.is_empty());
         if self.is_rqlite && !self.is_interactive {
             // A closed stream leaves nowhere to report the error.
             drop(rqlite::describe(&done.ended, self.options.has_changes));
@@ -338,22 +362,6 @@ impl Shell {
             }
             return;
         }
-        // Totals over all statements: a transaction may have many.
-        let (mut affected, mut rows) = (None, None);
-        for (index, ended) in done.ended.iter().enumerate() {
-            let changes_rows = done.changes_rows.get(index).copied().unwrap_or_default();
-            match &ended.end {
-                ResultEnd::Rows => *rows.get_or_insert(0) += ended.rows,
-                ResultEnd::Done { rows_affected: 0, .. } if !changes_rows => {}
-                ResultEnd::Done { rows_affected, .. } => {
-                    *affected.get_or_insert(0) += rows_affected;
-                }
-                ResultEnd::Error { .. } => {}
-            }
-        }
-        let mut parts = Vec::new();
-        parts.extend(affected.map(|count| format!("{} affected", counted(count, "row"))));
-        parts.extend(rows.map(|count| counted(count, "row")));
         if parts.is_empty() && (answer.was_write || done.left_after.is_none()) {
             parts.push("done".to_owned());
         }

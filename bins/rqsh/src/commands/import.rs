@@ -3,7 +3,7 @@
 use clap::{Arg, ArgAction, Args as _};
 use rq_terminal::failure::Failure;
 
-use super::{arguments::Arguments, cluster, schema::print};
+use super::{arguments::Arguments, cluster, run::output_of, schema::print};
 use crate::shell::Shell;
 
 /// `.import`. As in the shell of SQLite, the kind of the file may be said by `--csv` and `--tsv`.
@@ -30,7 +30,14 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     }
     words.insert(1, "--table".to_owned());
     words.extend(kinds.iter().map(|kind| format!("--format={}", kind.trim_start_matches('-'))));
-    cluster::run(shell, &["load"], &Arguments { words, ..arguments.clone() })
+    let source = words[0].clone();
+    let output = source.strip_prefix('|').map(output_of).transpose()?;
+    if let Some(output) = &output {
+        words[0] = output.path().display().to_string();
+    }
+    let file = words[0].clone();
+    let done = cluster::run(shell, &["load"], &Arguments { words, ..arguments.clone() });
+    done.map_err(|failure| Failure { message: failure.message.replace(&file, &source), ..failure })
 }
 
 /// The flags, for help and completion. `rqctl` parses them.
@@ -38,7 +45,7 @@ pub(crate) fn definition() -> clap::Command {
     let command = clap::Command::new(".import")
         .about("Insert the rows of a file into a table. A file that is wrong or ambiguous changes nothing")
         .disable_help_flag(true)
-        .arg(Arg::new("file").value_name("FILE").required(true).help("CSV, TSV or JSON, also packed with gzip or zstd"))
+        .arg(Arg::new("file").value_name("FILE").required(true).help("CSV, TSV or JSON, also packed with gzip or zstd; '|COMMAND' takes what a program prints"))
         .arg(Arg::new("table").value_name("TABLE").required(true).help("Where the rows go"))
         .arg(Arg::new("dry-run").long("dry-run").action(ArgAction::SetTrue).help("Show the first rows as they would be stored"));
     rqctl::cli::Rows::augment_args(command)

@@ -99,19 +99,27 @@ pub(crate) fn takes_sql(name: &str) -> bool {
     find(name).is_ok_and(|command| command.takes == Takes::Sql)
 }
 
-/// Finds a command by its name or another name of it, with or without the dot.
-fn find(name: &str) -> Result<&'static Command, Failure> {
+/// Finds a command by its name, another name of it, or the beginning of its name, with or without the dot.
+pub(crate) fn find(name: &str) -> Result<&'static Command, Failure> {
     let sign = if name.starts_with('\\') { '\\' } else { '.' };
     // Accept psql's `+` suffix.
     let name = name.trim_start_matches(['.', '\\']).trim_end_matches('+').to_ascii_lowercase();
     let found = COMMANDS
         .iter()
         .find(|command| command.name == name || command.other_names.contains(&name.as_str()));
-    found.ok_or_else(|| {
+    let habit = HABITS.iter().find(|(habit, _)| *habit == name);
+    // As in sqlite3, a beginning will do; but not for what replaces the database or changes the cluster.
+    let is_short = sign == '.' && habit.is_none() && name.len() >= 2;
+    let begun: Vec<_> =
+        COMMANDS.iter().filter(|command| is_short && command.name.starts_with(&name)).collect();
+    let is_safe = |name| name == "import" || !LOADING.contains(&name) && !OPERATING.contains(&name);
+    let shortened = begun.first().copied().filter(|only| begun.len() == 1 && is_safe(only.name));
+    found.or(shortened).ok_or_else(|| {
         let names: Vec<_> = COMMANDS.iter().map(|command| command.name).collect();
-        let habit = HABITS.iter().find(|(habit, _)| *habit == name);
+        let begun: Vec<_> = begun.iter().map(|command| command.name).collect();
         let offer = match habit {
             Some((_, advice)) => format!("; {advice}"),
+            None if !begun.is_empty() => format!("; did you mean .{}?", begun.join(" or .")),
             None => nearest(&name, &names)
                 .map_or_else(String::new, |nearest| format!("; did you mean .{nearest}?")),
         };

@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    io::{self, Seek as _, Write as _},
+    io::{self, Write as _},
     path::Path,
     process::Command,
 };
@@ -14,6 +14,7 @@ use rq_terminal::{
     terminal::print,
 };
 use serde_json::Value;
+use tempfile::NamedTempFile;
 
 use super::{arguments::Arguments, edit::edited, settings::find_level, unfit};
 use crate::{
@@ -57,17 +58,23 @@ pub(super) fn shell(_shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 pub(super) fn read(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let path = &arguments.path()?;
     let Some(command) = path.strip_prefix('|') else { return shell.run_file(Path::new(path)) };
-    // Buffer in a file: the partial output of a failed program could end in a DELETE without its WHERE.
-    let script = || {
-        let mut file = tempfile::tempfile()?;
-        let status = Command::new("sh").args(["-c", command]).stdout(file.try_clone()?).status()?;
-        file.rewind()?;
+    shell.run_script(path, output_of(command)?)
+}
+
+/// Runs a program to its end, and gives what it has printed. The partial output of one that failed could end in a DELETE
+/// without its WHERE.
+pub(super) fn output_of(command: &str) -> Result<NamedTempFile, Failure> {
+    let run = || {
+        let file = NamedTempFile::new()?;
+        let status = Command::new("sh").args(["-c", command]).stdout(file.reopen()?).status()?;
         if status.success() { Ok(file) } else { Err(io::Error::other(status.to_string())) }
     };
-    let script = script().map_err(|error| {
-        Failure::new(Exit::Failed, format!("{command:?}: {error}; nothing that it printed was run"))
-    })?;
-    shell.run_script(path, script)
+    run().map_err(|error| {
+        Failure::new(
+            Exit::Failed,
+            format!("{command:?}: {error}; nothing that it printed was used"),
+        )
+    })
 }
 
 /// `.at`.
@@ -239,6 +246,11 @@ pub(super) fn connect(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     let name = arguments.one()?.ok_or_else(|| arguments.wrong("the host is missing"))?;
     if shell.transaction.is_some() {
         return Err(unfit("a transaction is open; COMMIT or ROLLBACK ends it"));
+    }
+    if arguments.name == "open" && Path::new(name).is_file() {
+        return Err(unfit(&format!(
+            "this shell opens clusters, not files: .load {name} replaces the database by that file"
+        )));
     }
     let before = (shell.connection.client().clone(), shell.access.clone());
     let client = shell.access.client_of(name)?;

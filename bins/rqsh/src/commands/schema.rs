@@ -11,7 +11,10 @@ use rq_terminal::{
 };
 
 use super::arguments::Arguments;
-use crate::{output::value::quoted_name, shell::Shell};
+use crate::{
+    output::{mode::Mode, value::quoted_name},
+    shell::Shell,
+};
 
 type Rows = Vec<Vec<Cell>>;
 
@@ -38,6 +41,12 @@ pub(super) fn print(shell: &mut Shell, text: &str) -> Result<(), Failure> {
     shell.target.finish()
 }
 
+/// Runs a query like a typed one if JSON was chosen, which programs read; `None` in other forms.
+fn as_json(shell: &mut Shell, sql: &str, value: &str) -> Option<Result<(), Failure>> {
+    let is_json = matches!(shell.look().mode, Mode::Json | Mode::Ndjson) && !shell.is_rqlite;
+    is_json.then(|| shell.run_now(Statement::with(sql, [Value::text(value)]), shell.options.level))
+}
+
 /// Gives a value as the text it is.
 fn text(cell: &Cell) -> String {
     match cell {
@@ -61,14 +70,14 @@ fn expect_some(shell: &mut Shell, name: &str, rows: &Rows) -> Result<(), Failure
     Err(failure)
 }
 
-/// Prints what belongs to a table, or to all.
-fn print_of(shell: &mut Shell, table: Option<&str>, rows: &Rows) -> Result<(), Failure> {
+/// Complains if nothing belongs to a table because it is not there.
+fn expect_table(shell: &mut Shell, table: Option<&str>, rows: &Rows) -> Result<(), Failure> {
     if let Some(table) = table.filter(|_| rows.is_empty()) {
         let sql = "SELECT 1 FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ?1 COLLATE NOCASE";
         let found = read(shell, sql, &[table])?;
         expect_some(shell, table, &found)?;
     }
-    print_names(shell, rows)
+    Ok(())
 }
 
 /// Prints names. In interactive mode, says so if there are none.
@@ -85,6 +94,9 @@ pub(super) fn tables(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     let pattern = arguments.one()?.unwrap_or("%").replace('*', "%");
     let sql = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~' \
                AND name LIKE ?1 ORDER BY name";
+    if let Some(done) = as_json(shell, sql, &pattern) {
+        return done;
+    }
     let rows = read(shell, sql, &[&pattern])?;
     print_names(shell, &rows)
 }
@@ -140,7 +152,8 @@ pub(super) fn indexes(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
     let table = arguments.one()?;
     let sql = "SELECT name FROM sqlite_schema WHERE type = 'index' AND (?1 = '' OR tbl_name = ?1 COLLATE NOCASE) ORDER BY name";
     let rows = read(shell, sql, &[table.unwrap_or_default()])?;
-    print_of(shell, table, &rows)
+    expect_table(shell, table, &rows)?;
+    as_json(shell, sql, table.unwrap_or_default()).unwrap_or_else(|| print_names(shell, &rows))
 }
 
 /// `.fkey`.
@@ -151,7 +164,8 @@ pub(super) fn fkey(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
                FROM sqlite_schema m, pragma_foreign_key_list(m.name) f \
                WHERE m.type = 'table' AND (?1 = '' OR m.name = ?1 COLLATE NOCASE) GROUP BY m.name, f.id ORDER BY m.name, f.id";
     let rows = read(shell, sql, &[table.unwrap_or_default()])?;
-    print_of(shell, table, &rows)
+    expect_table(shell, table, &rows)?;
+    print_names(shell, &rows)
 }
 
 /// `.lint`. Fails if there is something to mend.
@@ -192,9 +206,12 @@ pub(super) fn refresh(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
 
 /// Shows all tables and views, each on a line.
 fn overview(shell: &mut Shell) -> Result<(), Failure> {
-    let sql = "SELECT name, iif(rootpage = 0 AND type = 'table', 'virtual table', type) FROM sqlite_schema \
-               WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~' ORDER BY name";
-    let found = read(shell, sql, &[])?;
+    let sql = "SELECT name, iif(type IN ('virtual', 'shadow'), type || ' table', type) AS kind FROM pragma_table_list \
+               WHERE schema = ?1 AND name NOT LIKE 'sqlite~_%' ESCAPE '~' ORDER BY name";
+    if let Some(done) = as_json(shell, sql, "main") {
+        return done;
+    }
+    let found = read(shell, sql, &["main"])?;
     if found.is_empty() {
         return print_names(shell, &found);
     }
@@ -202,11 +219,12 @@ fn overview(shell: &mut Shell) -> Result<(), Failure> {
     for row in &found {
         let [name, kind] = [0, 1].map(|at| row.get(at).map(text).unwrap_or_default());
         // To count a view is to run it.
-        let (rows, size) = if kind == "table" && found.len() <= MEASURED_MAX {
-            (count_rows(shell, &name)?, sizes(shell, &name))
-        } else {
-            Default::default()
-        };
+        let (rows, size) =
+            if ["table", "shadow table"].contains(&kind.as_str()) && found.len() <= MEASURED_MAX {
+                (count_rows(shell, &name)?, sizes(shell, &name))
+            } else {
+                Default::default()
+            };
         lines.push(vec![name, kind, rows, size.trim_start_matches(", ").to_owned()]);
     }
     print(shell, &table(&["NAME", "KIND", "ROWS", "SIZE"], lines))
@@ -231,6 +249,9 @@ pub(super) fn describe(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     if columns.is_empty() {
         // It may be an index or a trigger.
         return schema(shell, arguments);
+    }
+    if let Some(done) = as_json(shell, "SELECT * FROM pragma_table_xinfo(?1)", name) {
+        return done;
     }
     let sql = "SELECT CASE WHEN l.\"unique\" THEN 'unique index' ELSE 'index' END, l.name, \
                (SELECT group_concat(ifnull(name, '(expression)'), ', ') FROM pragma_index_info(l.name)), \

@@ -48,6 +48,11 @@ pub(super) fn mode(shell: &mut Shell, arguments: &Arguments<'_>) -> Done {
     let Some(name) = arguments.at_most(2)?.first() else {
         return tell(shell.options.look.mode.name());
     };
+    if arguments.words == ["auto"] {
+        shell.options.look.mode = output::usual_mode(console::Term::stdout().is_term());
+        shell.options.is_mode_chosen = false;
+        return Ok(());
+    }
     let mode = find_mode(name)?;
     if let Some(table) = arguments.words.get(1) {
         if mode != Mode::Insert {

@@ -115,7 +115,7 @@ commands! {
     "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") Takes::Sql, Run::Here(watch::watch), "Run a read, or the last one, again and again until Ctrl-C, a number of times, or until it gives no rows; --diff prints what came and went";
     "query" ("[NAME [[VARIABLE=]VALUE ...] | save NAME | drop NAME]") Takes::Query, Run::Here(queries::query), "Run a statement that is kept under a name, or keep the last one";
     "diff" ("[levels] SQL") Takes::Sql, Run::Here(compare::diff), "Run a read on every node, or at every level, and compare: finds nodes that are behind or differ";
-    "mode" ("[MODE [TABLE]]") Takes::Mode, Run::Here(settings::mode), "Show or choose the form of results";
+    "mode" ("[MODE [TABLE]]") Takes::Mode, Run::Here(settings::mode), "Show or choose the form of results; auto takes the one that suits the terminal or the name of a file";
     "expanded" or "x" ("[on | off]") SWITCH, Run::Here(settings::expanded), "Show each value on a line of its own, or tables again";
     "headers" or "header" ("[on | off]") SWITCH, Run::Here(settings::headers), "Print the names of columns";
     "nullvalue" ("[TEXT]") Takes::Nothing, Run::Here(settings::nullvalue), "Choose what stands for NULL; without a text each form has its own";
@@ -128,7 +128,7 @@ commands! {
     "crosstab" ("") Takes::Nothing, Run::Here(shapes::crosstab), "Print the last result with the values of its second column across";
     "output" or "o" ("[FILE | '|COMMAND']") Takes::File, Run::Here(settings::output), "Send results to a file or program, or back to the terminal";
     "once" ("FILE | '|COMMAND'") Takes::File, Run::Here(settings::once), "Send the next result to a file or program";
-    "tee" ("[FILE | off]") Takes::File, Run::Here(settings::tee), "Write what is shown into a file too";
+    "tee" ("[FILE | off]") Takes::File, Run::Here(settings::tee), "Write results into a file too; beside tables also what was typed, and how it went";
     "pager" ("[COMMAND | off]") Takes::Nothing, Run::Here(settings::pager), "Choose the program that shows long results";
     "level" or "consistency" ("[none | weak | linearizable | strong | auto] [--freshness TIME [--strict]]") Takes::Words(LEVELS), Run::Here(settings::level), "Show or choose how fresh reads must be";
     "timer" or "timing" ("[on | off | json]") Takes::Words(&["on", "off", "json"]), Run::Here(settings::timer), "Say where the time of a statement goes";
@@ -141,7 +141,7 @@ commands! {
     "keys" ("[emacs | vi]") Takes::Words(&["emacs", "vi"]), Run::Here(settings::keys), "Choose the keys of the prompt";
     "prompt" ("[TEXT | off]") Takes::Nothing, Run::Here(settings::prompt), "Choose the prompt, in which {profile}, {user}, {host}, {node}, {role}, {level}, {read-only}, {tx} and {state} stand for what they say";
     "history" or "s" ("[NUMBER] [TEXT]") Takes::Nothing, Run::Here(history::history), "Show what was typed and when: the last 20 entries or so many, of all or of those with a text";
-    "log" ("[FILE | off]") Takes::File, Run::Here(settings::log), "Write each statement with its time into a file";
+    "log" ("[FILE | off]") Takes::File, Run::Here(settings::log), "Write each statement with its time and outcome into a file";
     "print" ("TEXT") Takes::Nothing, Run::Here(run::print_text), "Print a text where results go";
     "shell" or "system" or "!" ("COMMAND") Takes::Text, Run::Here(run::shell), "Run a command of the system";
     "show" ("") Takes::Nothing, Run::Here(settings::show), "Show all settings";
@@ -158,7 +158,7 @@ commands! {
     "expvar" ("[KEY]") Takes::Nothing, Run::Here(super::cluster::expvar), "Show the counters of a node";
     "extensions" ("") Takes::Nothing, Run::Here(super::cluster::extensions), "List the extensions of SQLite that are loaded";
     "sysdump" ("FILE") Takes::File, Run::Here(super::cluster::sysdump), "Write what all members say of themselves into a file";
-    "import" ("FILE TABLE [--dry-run] [--create] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
+    "import" ("FILE TABLE [--dry-run] [--create] [--existing skip|update] [--rejects FILE] [--no-header] ...") Takes::FileAndTable, Run::Here(import::import), "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
     "backup" ("FILE [--force] [--vacuum] [--compress] [--node NODE]") Takes::File, Run::Operator(&["backup", "create"]), "Copy the database into a SQLite file";
     "dump" ("[FILE [TABLE,TABLE]] [--force]") Takes::File, Run::Here(super::cluster::dump), "Print the database as SQL, or write it or some tables into a file";
     "restore" ("FILE") Takes::File, Run::Operator(&["restore", "run"]), "Replace the database by a backup";

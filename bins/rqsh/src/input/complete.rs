@@ -8,7 +8,7 @@ use rustyline::completion::{FilenameCompleter, Pair};
 
 use crate::{
     commands::{
-        import, queries,
+        self, import, queries,
         table::{COMMANDS, LEVELS, Takes},
     },
     output::mode::Mode,
@@ -49,6 +49,10 @@ const FUNCTIONS: &str = "abs avg changes char coalesce concat concat_ws count cu
 const PRAGMAS: &str = "application_id collation_list compile_options foreign_key_check foreign_key_list foreign_keys function_list index_info \
      index_list index_xinfo integrity_check module_list optimize page_count page_size pragma_list quick_check table_info table_list \
      table_xinfo user_version";
+
+/// Tables that SQLite provides.
+const OWN_TABLES: &str = "sqlite_schema json_each( json_tree( pragma_foreign_key_list( pragma_function_list pragma_index_info( \
+     pragma_index_list( pragma_table_info( pragma_table_list";
 
 /// Gives the words of SQL.
 pub(crate) fn keywords() -> impl Iterator<Item = &'static str> {
@@ -108,8 +112,7 @@ fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize
         });
         return (1, matching(&line[1..], names));
     };
-    let found =
-        COMMANDS.iter().find(|command| command.name == name || command.other_names.contains(&name));
+    let found = commands::find(name).ok();
     let open_quote = line.rfind('"').filter(|_| line.matches('"').count() % 2 == 1);
     let begin = open_quote.unwrap_or_else(|| line.rfind(' ').map_or(0, |space| space + 1));
     let word = &line[begin..];
@@ -184,6 +187,14 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
     let Typed { before, line, after } = typed;
     let text = format!("{before}{line}");
     let mut statement = last_statement(&text);
+    // Include the text after the cursor: tables are often named after the columns.
+    let whole = format!("{text}{after}");
+    if let Some((length, columns)) =
+        expanded(schema, &statement, &last_statement(&whole)).filter(|_| line.ends_with('*'))
+    {
+        let pair = Pair { display: columns.clone(), replacement: columns };
+        return (line.len().saturating_sub(length), vec![pair]);
+    }
     let word = match statement.last() {
         Some(last)
             if last.kind == TokenKind::Word && last.start + last.text.len() == text.len() =>
@@ -204,10 +215,39 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
     if !word.is_empty() {
         statement.pop();
     }
-    // Include the text after the cursor: tables are often named after the columns.
-    let whole = format!("{text}{after}");
     let proposals = candidates(schema, &statement, &last_statement(&whole), word);
     (line.len().saturating_sub(word.len()), matching(word, proposals.into_iter()))
+}
+
+/// The length of the `*` or `table.*` that a statement ends in, and the columns that it stands for.
+fn expanded(
+    schema: &Schema,
+    statement: &[Token<'_>],
+    whole: &[Token<'_>],
+) -> Option<(usize, String)> {
+    let (start, only) = match statement {
+        [.., table, dot, star] if dot.text == "." && star.text == "*" => {
+            (table.start, Some(table.text))
+        }
+        [.., word, star]
+            if star.text == "*"
+                && (word.text == "," || word.is_word("select") || word.is_word("distinct")) =>
+        {
+            (star.start, None)
+        }
+        _ => return None,
+    };
+    let derived = scope::derived(schema, whole);
+    let mut named = scope::tables(schema, &derived, whole);
+    let is_qualified = only.is_some() || named.len() > 1;
+    named.retain(|table| only.is_none_or(|only| table.called.eq_ignore_ascii_case(only)));
+    let mut columns = Vec::new();
+    for table in &named {
+        let prefix = if is_qualified { format!("{}.", table.called) } else { String::new() };
+        columns.extend(table.columns.iter().map(|name| format!("{prefix}{}", name_text(name))));
+    }
+    (!columns.is_empty())
+        .then(|| (statement[statement.len() - 1].start + 1 - start, columns.join(", ")))
 }
 
 /// Gives what means something of the last statement of a text.
@@ -238,17 +278,22 @@ fn candidates(
     let is_behind = |words: &[&str]| words.iter().any(|word| last.is_word(word));
     let is_of_index = is_behind(&["on"]) && statement.iter().any(|token| token.is_word("index"));
     if is_of_index || is_behind(&["from", "join", "into", "update", "table", "view"]) {
-        let own = word
-            .get(..2)
-            .filter(|it| it.eq_ignore_ascii_case("sq"))
-            .map(|_| "sqlite_schema".to_owned());
+        let own = OWN_TABLES
+            .split_ascii_whitespace()
+            .map(str::to_owned)
+            .filter(|own| word.len() >= 2 && own.starts_with(&word.to_ascii_lowercase()));
         let common = derived.iter().filter(|query| query.is_common);
         let related = scope::related(schema, &named).take_while(|_| is_behind(&["join"]));
         return common
             .map(|query| name_text(&query.name))
             .chain(related)
             .chain(tables)
-            .chain(own)
+            .chain(own.filter(|_| {
+                !schema
+                    .tables
+                    .keys()
+                    .any(|name| fit(&word.to_lowercase(), name) == Some(Fit::Begins))
+            }))
             .collect();
     }
     if is_behind(&["index", "reindex", "indexed"]) {
@@ -449,6 +494,10 @@ mod tests {
             ("SELECT 1 AS amount\n", "ORDER BY amo", 9, "amount"),
             ("", "select 1 order ", 15, "by "),
             ("", "SELECT * FROM sq", 14, "sqlite_schema"),
+            ("", "SELECT * FROM pragma_table_i", 14, "pragma_table_info("),
+            ("", "SELECT *| FROM users", 7, "id, name"),
+            ("", "SELECT 1, o.*| FROM users, \"my orders\" o", 10, "o.id, o.\"order\""),
+            ("", "SELECT *| FROM users u, users v", 7, "u.id, u.name, v.id, v.name"),
             ("", "create table t (a tex", 18, "text"),
             ("WITH RECURSIVE cnt(n) AS (SELECT 1)\n", "SELECT * FROM cn", 14, "cnt"),
             ("WITH RECURSIVE c(n, m) AS (SELECT 1, 2 UNION\n", "SELECT c.| FROM c", 9, "n m"),

@@ -99,13 +99,6 @@ fn append(path: &Path, time: Timestamp, text: &str) -> io::Result<()> {
     open(path)?.write_all(format!("{time:.0}\t{text}\n").as_bytes())
 }
 
-/// Gives the editor the entries. A file that cannot be read costs nothing but memories.
-pub(super) fn load(editor: &mut Lines, path: &Path) {
-    for entry in read(path).unwrap_or_default() {
-        drop(editor.add_history_entry(entry.text));
-    }
-}
-
 /// Adds a statement at once, so that nothing is lost with the terminal. What is repeated gets a time of its own in the file.
 pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
     // Also what stays out of the file: ↑ and Enter would run an earlier statement in its place.
@@ -118,7 +111,7 @@ pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
 }
 
 /// Whether a statement belongs into the file: not if it begins with a space, or may contain a password.
-fn is_kept(text: &str) -> bool {
+pub(crate) fn is_kept(text: &str) -> bool {
     let names_secret = || {
         tokens(text).any(|token| {
             let word = token.text.to_ascii_lowercase();

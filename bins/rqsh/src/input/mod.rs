@@ -7,14 +7,21 @@ mod keys;
 mod menu;
 pub(crate) mod prompt;
 mod search;
+mod window;
 
-use std::{borrow::Cow, cell::RefCell, env, ops::ControlFlow, path::PathBuf};
+use std::{
+    borrow::Cow,
+    cell::{Cell, RefCell},
+    env,
+    ops::ControlFlow,
+    path::PathBuf,
+};
 
 use rq_terminal::failure::{Exit, Failure};
 use rustyline::{
     Config, Context, Editor, Helper,
     completion::{Completer, Pair},
-    config::{CompletionType, Configurer as _, EditMode},
+    config::{ColorMode, CompletionType, Configurer as _, EditMode},
     error::ReadlineError,
     highlight::{CmdKind, Highlighter},
     hint::{Hint, Hinter, HistoryHinter},
@@ -26,17 +33,19 @@ use self::{
     complete::{Typed, complete, variables},
     keys::{Keys, Wish},
     menu::Menu,
-    search::AnyCase,
+    search::Entries,
+    window::Window,
 };
 use crate::{
     commands::{self, edit::edited},
+    output::width,
     schema::SharedSchema,
     script::{Item, ItemKind, ONCE_FOR_STATEMENT, Script},
     shell::{Shell, report},
 };
 
 /// The line editor with everything that helps.
-type Lines = Editor<Assistant, AnyCase>;
+type Lines = Editor<Assistant, Entries>;
 
 /// Reads and runs what a person types, until that person leaves.
 ///
@@ -56,9 +65,11 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
     while shell.leaving.is_none() {
         keep_history(&mut editor, shell, &mut history)?;
         prepare(&mut editor, shell, &typed);
-        keys.set_continued(!script.is_idle());
         let (left, right) = std::mem::take(&mut begun);
-        let line = match editor.readline_with_initial(&prompt(shell, &script), (&left, &right)) {
+        keys.begin_line(!script.is_idle(), shell.options.has_vi_keys);
+        let line = editor.readline_with_initial(&prompt(shell, &script), (&left, &right));
+        keys.end_line();
+        let line = match line {
             Ok(line) => line,
             Err(ReadlineError::Interrupted) => {
                 interrupts += 1;
@@ -172,6 +183,7 @@ fn run_typed(shell: &mut Shell, item: &Item, is_vertical: bool) -> Result<(), Fa
 fn prepare(editor: &mut Lines, shell: &Shell, typed: &str) {
     if let Some(assistant) = editor.helper_mut() {
         assistant.menu.take();
+        assistant.is_ending.set(false);
         assistant.parameters = shell.parameters.keys().cloned().collect();
         assistant.nodes = shell.connection.member_names();
         typed.clone_into(&mut assistant.before);
@@ -202,7 +214,7 @@ fn keep_history(
     if path != *current {
         editor.clear_history().map_err(gone)?;
         if let Some(path) = &path {
-            history::load(editor, path);
+            editor.load_history(path).map_err(gone)?;
         }
         *current = path;
     }
@@ -221,14 +233,13 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
     let config = Config::builder()
         .completion_type(CompletionType::List)
         .auto_add_history(false)
+        // Also without colours, the highlighter chooses what is drawn.
+        .color_mode(ColorMode::Forced)
         .max_history_size(history::ENTRIES_MAX)?
         .build();
-    let history = AnyCase(MemHistory::with_config(&config));
+    let history = Entries::new(MemHistory::with_config(&config));
     let mut editor = Lines::with_history(config, history)?;
     let has_colours = env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    if !has_colours {
-        editor.set_color_mode(rustyline::ColorMode::Disabled);
-    }
     keys.bind(&mut editor);
     editor.set_helper(Some(Assistant {
         keys: keys.clone(),
@@ -240,6 +251,8 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
         hinter: HistoryHinter::new(),
         is_production: false,
         has_colours,
+        prompt_width: Cell::new(0),
+        is_ending: Cell::new(false),
     }));
     Ok(editor)
 }
@@ -296,6 +309,18 @@ struct Assistant {
     /// Whether the prompt warns.
     is_production: bool,
     has_colours: bool,
+    /// The width of the prompt that was drawn last.
+    prompt_width: Cell<usize>,
+    /// Whether the line is drawn for the last time.
+    is_ending: Cell<bool>,
+}
+
+impl Assistant {
+    fn window(&self) -> Window {
+        let (rows, columns) = console::Term::stdout().size();
+        let [rows, columns] = [rows, columns].map(|count| usize::from(count).max(2));
+        Window { rows, columns, prompt: self.prompt_width.get() }
+    }
 }
 
 impl Helper for Assistant {}
@@ -353,12 +378,11 @@ impl Hinter for Assistant {
         let mut menu = self.menu.borrow_mut();
         menu.take_if(|menu| !menu.is_for(&line[..position]));
         if let Some(menu) = &*menu {
-            return Some(Faint::Below(menu.draw(console::Term::stdout().size().1.into())));
-        }
-        if line.lines().count() >= usize::from(console::Term::stdout().size().0) {
-            return Some(Faint::Below(
-                "\nthis is higher than the window: Ctrl-X Ctrl-E edits it".to_owned(),
-            ));
+            let window = self.window();
+            let drawn = menu.draw(window.columns);
+            // More rows would push the cursor off the screen.
+            let fits = drawn.matches('\n').count() <= window.free_rows(line, position);
+            return fits.then_some(Faint::Below(drawn));
         }
         // For a multi-line statement, hint only the rest of the current line.
         let hint = self.hinter.hint(line, position, context)?;
@@ -368,11 +392,19 @@ impl Hinter for Assistant {
 
 impl Highlighter for Assistant {
     fn highlight<'l>(&self, line: &'l str, position: usize) -> Cow<'l, str> {
-        if self.has_colours {
-            highlight::colour(&self.before, line, position).into()
+        // In the end all of it goes into the terminal's scrollback.
+        let is_last = self.is_ending.get() && position == line.len();
+        let part = self.window().visible(line, position).filter(|_| !is_last);
+        let part = part.unwrap_or(0..line.len());
+        let (hidden, shown) = (&line[..part.start], &line[part.clone()]);
+        let no_prompt = if hidden.is_empty() { "" } else { "\r\x1b[K" };
+        let shown = if self.has_colours {
+            let before = format!("{}{hidden}", self.before);
+            highlight::colour(&before, shown, position.saturating_sub(part.start))
         } else {
-            line.into()
-        }
+            shown.to_owned()
+        };
+        format!("{no_prompt}{shown}").into()
     }
 
     fn highlight_prompt<'b, 's: 'b, 'p: 'b>(
@@ -380,6 +412,7 @@ impl Highlighter for Assistant {
         prompt: &'p str,
         _default: bool,
     ) -> Cow<'b, str> {
+        self.prompt_width.set(width(prompt));
         let colour = if self.is_production { "1;31" } else { "1" };
         if self.has_colours {
             format!("\x1b[{colour}m{prompt}\x1b[0m").into()
@@ -392,7 +425,8 @@ impl Highlighter for Assistant {
         if self.has_colours { format!("\x1b[2m{hint}\x1b[0m").into() } else { hint.into() }
     }
 
-    fn highlight_char(&self, _line: &str, _position: usize, _kind: CmdKind) -> bool {
-        self.has_colours
+    fn highlight_char(&self, line: &str, position: usize, kind: CmdKind) -> bool {
+        self.is_ending.set(kind == CmdKind::ForcedRefresh);
+        self.has_colours || self.window().visible(line, position).is_some()
     }
 }

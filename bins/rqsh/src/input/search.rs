@@ -1,35 +1,92 @@
-//! Makes Ctrl-R ignore case, as SQL does.
+//! The history as the line editor sees it. Ctrl-R ignores case, as SQL does, and also finds what other shells have added
+//! since this one began. ↑ does not: it would offer a statement that was meant for another window.
 //!
-//! The line editor has a feature for that, but it would change hints too, and compile a regular expression for each key.
+//! The line editor counts on a length that stays, so places for those additions are kept free below the newest entry.
 
-use std::path::Path;
+use std::{
+    cell::{Cell, RefCell},
+    collections::HashSet,
+    path::{Path, PathBuf},
+};
 
 use rustyline::{
     Result,
     history::{History, MemHistory, SearchDirection, SearchResult},
 };
 
-/// The line editor's history with another search.
-pub(super) struct AnyCase(pub(super) MemHistory);
+use super::history;
 
-impl History for AnyCase {
+/// How many places are kept free.
+const PLACES: usize = 1000;
+
+/// The entries of this shell and of the others.
+pub(super) struct Entries {
+    /// What the file held at the start, and what was typed here.
+    own: MemHistory,
+    /// The file that all shells share.
+    file: Option<PathBuf>,
+    /// Its length when it was last read.
+    length: Cell<u64>,
+    /// What only the file has, the newest last.
+    others: RefCell<Vec<String>>,
+}
+
+impl Entries {
+    pub(super) fn new(own: MemHistory) -> Self {
+        Self { own, file: None, length: Cell::new(0), others: RefCell::default() }
+    }
+
+    /// Reads the file again if it has changed.
+    fn look_for_others(&self) {
+        let Some(file) = &self.file else { return };
+        let length = file.metadata().map_or(0, |data| data.len());
+        if self.length.replace(length) == length {
+            return;
+        }
+        let mut seen: HashSet<String> = self.own.into_iter().cloned().collect();
+        let texts = history::read(file).unwrap_or_default().into_iter().map(|entry| entry.text);
+        let mut others: Vec<_> =
+            texts.rev().filter(|text| seen.insert(text.clone())).take(PLACES).collect();
+        others.reverse();
+        self.others.replace(others);
+    }
+
+    /// Finds the first entry from a place on in which `position` finds something.
+    fn find(
+        &self,
+        (start, direction): (usize, SearchDirection),
+        others: &[String],
+        position: impl Fn(&str) -> Option<usize>,
+    ) -> Option<SearchResult<'static>> {
+        let newest = self.own.len().checked_sub(1)?;
+        let found = |idx: usize| {
+            let text = match idx.checked_sub(newest) {
+                None => &self.own[idx],
+                Some(PLACES) => &self.own[newest],
+                Some(place) => others.get(place)?,
+            };
+            Some(SearchResult { pos: position(text)?, entry: text.clone().into(), idx })
+        };
+        match direction {
+            SearchDirection::Forward => (start..self.len()).find_map(found),
+            SearchDirection::Reverse => (0..=start).rev().find_map(found),
+        }
+    }
+}
+
+impl History for Entries {
     fn search(
         &self,
         term: &str,
         start: usize,
         direction: SearchDirection,
     ) -> Result<Option<SearchResult<'_>>> {
+        self.look_for_others();
         let term = term.to_ascii_lowercase();
-        let found = |index| {
-            let entry = self.get(index, direction).ok()??;
-            let pos = entry.entry.to_ascii_lowercase().find(&term)?;
-            Some(SearchResult { pos, ..entry })
-        };
-        Ok(match direction {
-            _ if term.is_empty() => None,
-            SearchDirection::Forward => (start..self.len()).find_map(found),
-            SearchDirection::Reverse => (0..=start).rev().find_map(found),
-        })
+        let position = |text: &str| text.to_ascii_lowercase().find(&term);
+        Ok(self
+            .find((start, direction), &self.others.borrow(), position)
+            .filter(|_| !term.is_empty()))
     }
 
     fn starts_with(
@@ -38,54 +95,60 @@ impl History for AnyCase {
         start: usize,
         direction: SearchDirection,
     ) -> Result<Option<SearchResult<'_>>> {
-        self.0.starts_with(term, start, direction)
+        Ok(self.find((start, direction), &[], |text| text.starts_with(term).then_some(term.len())))
     }
 
     fn get(&self, index: usize, direction: SearchDirection) -> Result<Option<SearchResult<'_>>> {
-        self.0.get(index, direction)
+        Ok(self.find((index, direction), &[], |_| Some(0)))
     }
 
     fn add(&mut self, line: &str) -> Result<bool> {
-        self.0.add(line)
+        self.own.add(line)
     }
 
     fn add_owned(&mut self, line: String) -> Result<bool> {
-        self.0.add_owned(line)
+        self.own.add_owned(line)
     }
 
     fn len(&self) -> usize {
-        self.0.len()
+        if self.is_empty() { 0 } else { self.own.len() + PLACES }
     }
 
     fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.own.is_empty()
     }
 
     fn set_max_len(&mut self, length: usize) -> Result<()> {
-        self.0.set_max_len(length)
+        self.own.set_max_len(length)
     }
 
     fn ignore_dups(&mut self, yes: bool) -> Result<()> {
-        self.0.ignore_dups(yes)
+        self.own.ignore_dups(yes)
     }
 
     fn ignore_space(&mut self, yes: bool) {
-        self.0.ignore_space(yes);
+        self.own.ignore_space(yes);
     }
 
-    fn save(&mut self, path: &Path) -> Result<()> {
-        self.0.save(path)
+    /// Does nothing: [`history::add`] writes each entry at once.
+    fn save(&mut self, _: &Path) -> Result<()> {
+        Ok(())
     }
 
-    fn append(&mut self, path: &Path) -> Result<()> {
-        self.0.append(path)
+    /// As [`Self::save`].
+    fn append(&mut self, _: &Path) -> Result<()> {
+        Ok(())
     }
 
+    /// A file that cannot be read counts as empty.
     fn load(&mut self, path: &Path) -> Result<()> {
-        self.0.load(path)
+        self.file = Some(path.to_owned());
+        let entries = history::read(path).unwrap_or_default();
+        entries.into_iter().try_for_each(|entry| self.own.add_owned(entry.text).map(drop))
     }
 
     fn clear(&mut self) -> Result<()> {
-        self.0.clear()
+        (self.file, self.length, self.others) = Default::default();
+        self.own.clear()
     }
 }

@@ -143,6 +143,14 @@ impl Target {
         finished
     }
 
+    /// Writes a line into the file that gets everything too, and nowhere else.
+    pub(crate) fn note(&mut self, line: &str) {
+        if let Some((Place::File(file, _), _)) = &mut self.copy {
+            // What is not written stays in the buffer, and the end of the next result reports it.
+            drop(writeln!(file, "{line}").and_then(|()| file.flush()));
+        }
+    }
+
     /// Gives the name of the file that gets everything too.
     pub(crate) fn copy_name(&self) -> Option<&str> {
         self.copy.as_ref().map(|(_, name)| name.as_str())

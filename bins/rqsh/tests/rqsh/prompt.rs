@@ -728,6 +728,7 @@ fn who_knows_psql_finds_the_way() {
     assert_eq!(terminal.end(), Some(0));
     let copy = fs::read_to_string(home.path().join("copy")).unwrap();
     assert_eq!(copy.matches("│ 1 │ x │").count(), 2, "{copy}");
+    assert!(copy.starts_with("> .watch 0") && copy.contains("┘\n1 row\n"), "{copy}");
 }
 
 #[test]
@@ -736,4 +737,63 @@ fn who_finds_nobody_is_told_how_to_start_a_node() {
     let mut terminal = Terminal::start(&home, &crate::server::closed_address());
     terminal.expect("start a node with: rqd DIRECTORY");
     assert_eq!(terminal.end(), Some(5));
+}
+
+#[test]
+fn a_statement_that_is_higher_than_the_window_scrolls() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    let lines: String = (10..70).map(|number| format!("\n c{number},")).collect();
+    terminal.type_keys(&format!("\x1b[200~SELECT{lines} 1;\x1b[201~"));
+    let drawn = terminal.expect("c69");
+    assert!(drawn.contains("c30") && !drawn.contains("c29"), "{drawn}");
+    terminal.type_keys(&"\x1b[A".repeat(60));
+    terminal.expect("weak> SELECT");
+    terminal.type_keys("\x05 0,");
+    let drawn = terminal.expect("SELECT 0,");
+    assert!(drawn.contains("c48") && !drawn.contains("c49"), "{drawn}");
+    terminal.type_keys("\r");
+    terminal.expect("1 row, ");
+    assert_eq!(statements(&node), [format!("SELECT 0,{lines} 1;")]);
+}
+
+#[test]
+fn a_search_finds_what_another_shell_has_added_and_the_arrow_does_not() {
+    let (home, node) = (home(), Server::start(talkative));
+    let [mut one, mut other] = [(); 2].map(|()| Terminal::start(&home, &node.address));
+    other.expect("weak> ");
+    let run = |terminal: &mut Terminal, keys: &str| {
+        terminal.type_keys(keys);
+        terminal.expect("1 row, ");
+        terminal.expect("weak> ");
+    };
+    one.expect("weak> ");
+    for keys in ["SELECT 1;\r", "SELECT 2;\r"] {
+        run(&mut one, keys);
+    }
+    run(&mut other, "SELECT 3;\r");
+    run(&mut one, "\x1b[A\x1b[A\x1b[B\x1b[A\r");
+    run(&mut one, "\x12select 3\r");
+    assert_eq!(statements(&node)[3..], ["SELECT 1;", "SELECT 3;"]);
+}
+
+#[test]
+fn with_the_keys_of_vi_the_cursor_shows_the_mode() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    let (usual, block, bar) = ("\x1b[0 q", "\x1b[2 q", "\x1b[6 q");
+    terminal.expect("weak> ");
+    terminal.type_keys(".keys vi\r");
+    assert!(!terminal.expect(bar).contains(usual));
+    terminal.type_keys("SELECT 'mistake'\x1b0");
+    terminal.expect(block);
+    terminal.type_keys("A");
+    terminal.expect(bar);
+    terminal.type_keys(";\x1bv");
+    terminal.expect(usual);
+    terminal.expect("mended");
+    terminal.type_keys("\r");
+    terminal.expect("1 row, ");
+    assert_eq!(statements(&node), ["SELECT 'mended';"]);
 }
