@@ -138,6 +138,8 @@ fn google_and_azure_keep_copies_too() {
         let (code, said) = run(&["backup", "create", &copy]);
         assert_eq!(code, 0, "{said}");
         assert_eq!(run(&["backup", "create", &copy]).0, 11);
+        // Of two copies from one second, that with the later entry is the newer one.
+        node.execute(r#"["UPDATE t SET a = a"]"#);
         assert_eq!(run(&["backup", "create", folder, "-q"]), (0, String::new()));
         let (_, listed) =
             run(&["backup", "list", folder, "--fields", "path,checked", "-o", "name"]);

@@ -188,15 +188,7 @@ fn all_changes_are_delivered_although_leaders_die_and_the_endpoint_refuses() {
     for number in 0..60 {
         execute(format!("INSERT OR IGNORE INTO t VALUES ({number}); INSERT INTO other VALUES (1)"));
         if number % 20 == 19 {
-            let leader = cluster.wait("nobody leads", || {
-                (0..3).find(|member| {
-                    cluster
-                        .node(*member)
-                        .get("/status?key=store.raft.state")
-                        .text()
-                        .contains("Leader")
-                })
-            });
+            let leader = cluster.wait_leader();
             cluster.kill(leader);
             cluster.launch_again(leader);
         }

@@ -114,8 +114,9 @@ fn a_backup_in_each_form_holds_everything_and_nothing_of_ours() {
     }
     let refused = node.get("/db/backup?fmt=sql&vacuum");
     assert_eq!((refused.status, &*refused.text()), (500, "invalid backup format\n"));
-    let scratch = fs::read_dir(node.directory().join("scratch")).unwrap();
-    assert_eq!(scratch.count(), 0, "copies are removed when they are sent");
+    crate::members::wait("copies are not removed when they are sent", || {
+        fs::read_dir(node.directory().join("scratch")).unwrap().count() == 0
+    });
 }
 
 #[test]

@@ -245,16 +245,19 @@ fn a_key_is_claimed_once_and_again_when_its_cluster_is_dead() {
                 [&a, &b].map(|own| (own.id.clone(), own.addr.clone())).into();
             let begin = Instant::now();
             while begin.elapsed() < 2 * QUICK.silence {
+                let reported = Instant::now();
                 one.report(&a, "first", &members).await;
                 two.report(&c, "second", &BTreeMap::from([(c.id.clone(), c.addr.clone())])).await;
                 let error = two.status()["last_error"].to_string();
                 assert!(error.contains("another cluster, with a node at a:4002"), "{error}");
-                assert!(!two.look().await.unwrap().may_be_claimed(&c));
+                let is_free = two.look().await.unwrap().may_be_claimed(&c);
+                assert!(!is_free || reported.elapsed() >= QUICK.silence);
                 tokio::time::sleep(QUICK.report).await;
             }
             assert_eq!(store.value(name)["cluster"], "first");
 
             // A member that has moved says so, once.
+            let begin = Instant::now();
             store.expire_tokens();
             let moved = Own { addr: "b2:4002".to_owned(), ..b.clone() };
             for _ in 0..2 {
@@ -262,7 +265,6 @@ fn a_key_is_claimed_once_and_again_when_its_cluster_is_dead() {
             }
             assert_eq!(one.look().await.unwrap().others(&a), ["b2:4002"]);
 
-            let begin = Instant::now();
             while !two.look().await.unwrap().may_be_claimed(&c) {
                 assert!(begin.elapsed() < 20 * QUICK.silence);
             }

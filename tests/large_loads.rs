@@ -73,6 +73,12 @@ fn is_arriving(cluster: &Cluster, member: usize) -> bool {
     arriving(cluster, member).iter().any(|bytes| *bytes > 0)
 }
 
+/// Whether a load is arriving there, or is over already.
+fn has_begun(cluster: &Cluster, member: usize) -> bool {
+    let tables = "/db/query?level=none&q=SELECT+name+FROM+sqlite_schema";
+    is_arriving(cluster, member) || cluster.node(member).get(tables).text().contains("\"large\"")
+}
+
 #[test]
 fn a_follower_takes_a_database_longer_than_any_request() {
     let mut cluster = cluster(&[]);
@@ -186,7 +192,7 @@ fn client_goes(file: &[u8], tables_if_done: serde_json::Value) {
     let member = cluster.wait_leader();
     let mut client = Connection::open_within(cluster.http_addr(member), PATIENCE).unwrap();
     client.send(&Request::post("/db/load", file)).unwrap();
-    cluster.wait("nothing arrives", || is_arriving(&cluster, member).then_some(()));
+    cluster.wait("nothing arrives", || has_begun(&cluster, member).then_some(()));
     drop(client);
     cluster.wait("files are left over", || {
         (0..3).all(|member| arriving(&cluster, member).is_empty()).then_some(())
@@ -249,7 +255,7 @@ fn reads_writes_and_snapshots_go_on_while_a_cluster_is_booted() {
     client
         .send(&Request::post("/boot", database(60)).header("Accept", "application/x-ndjson"))
         .unwrap();
-    cluster.wait("nothing arrives", || is_arriving(&cluster, member).then_some(()));
+    cluster.wait("nothing arrives", || has_begun(&cluster, member).then_some(()));
     loop {
         assert!(leader.post("/snapshot?trailing_logs=1", "").status < 300);
         assert_eq!(leader.post("/db/execute", r#"["INSERT INTO old VALUES(1)"]"#).status, 200);

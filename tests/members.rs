@@ -26,6 +26,9 @@ fn member(id: &str) -> NodeBuilder {
     Node::builder().flags(["-node-id", id])
 }
 
+/// For tests that count on one leader: a slow moment of the machine does not cost it its lease.
+pub(crate) const STEADY: &str = "-raft-election-timeout=3s";
+
 /// A first node, and others that join it.
 pub(crate) fn three(flags: &[&str]) -> Vec<Node> {
     let first = member("1").flags(flags.iter().copied()).errors_expected();
@@ -69,7 +72,7 @@ fn leader_is(nodes: &[Node], id: &str) {
 
 #[test]
 fn any_node_answers_and_says_who_did_it() {
-    let nodes = three(&[]);
+    let nodes = three(&[STEADY]);
     let [first, second, _] = nodes.as_slice() else { panic!("three nodes") };
     let created = second.post("/db/execute", r#"["CREATE TABLE t(a)"]"#);
     assert_eq!((created.status, created.json()), (200, json!({ "results": [{}] })));
@@ -111,7 +114,7 @@ fn any_node_answers_and_says_who_did_it() {
 
 #[test]
 fn members_are_shown_handed_over_and_removed_through_any_node() {
-    let mut nodes = three(&[]);
+    let mut nodes = three(&[STEADY]);
     wait("not everybody votes", || {
         let shown = nodes[2].get("/nodes?ver=2").json();
         shown["nodes"].as_array().is_some_and(|nodes| {
@@ -179,7 +182,7 @@ fn a_leader_that_is_removed_ends_its_part_in_raft_if_told_to() {
 
 #[test]
 fn the_same_flags_again_are_harmless_and_others_are_refused() {
-    let mut nodes = three(&[]);
+    let mut nodes = three(&[STEADY]);
     nodes[0].execute(r#"["CREATE TABLE t(a)"]"#);
     for position in [2, 1] {
         assert_eq!(nodes[position].stop(), 0);

@@ -88,7 +88,7 @@ fn statements_are_counted_by_their_text_without_values() {
     assert_eq!(find("INSERT INTO t VALUES (?), (?)"), [1, 0, 2]);
     assert_eq!(find("INSERT INTO t VALUES (?)"), [1, 0, 1]);
     assert_eq!(find("SELECT a FROM t WHERE a > ?"), [3, 0, 6]);
-    assert!(node.log().contains("SELECT a FROM t WHERE a > ?"), "{}", node.log());
+    wait("it is not logged", || node.log().contains("SELECT a FROM t WHERE a > ?"));
     assert_eq!(node.request(&Request::new("DELETE", "/db/statements", "")).status, 200);
     assert_eq!(node.get("/db/statements").json(), json!({ "statements": [] }));
 }

@@ -95,13 +95,14 @@ fn links() {
                 .start()
         })
         .collect();
-    let ask = |member: usize| {
-        let mut connection = Connection::open_within(nodes[member].http_addr(), SHORT_TIME)?;
+    let ask_within = |member: usize, time: Duration| {
+        let mut connection = Connection::open_within(nodes[member].http_addr(), time)?;
         connection.request(&Request::get("/readyz")).map(|answer| answer.status)
     };
+    let ask = |member: usize| ask_within(member, ANSWER_TIME);
     assert_eq!(ask(0).unwrap(), 200);
     network.set_client_side(0, Link::CUT);
-    assert!(ask(0).is_err(), "a cut link carries an answer");
+    assert!(ask_within(0, SHORT_TIME).is_err(), "a cut link carries an answer");
     assert_eq!(ask(1).unwrap(), 200, "another link was cut, too");
     network.heal();
     assert_eq!(ask(0).unwrap(), 200);
@@ -128,7 +129,7 @@ fn links() {
             break;
         }
         // It may fail, and that is the point.
-        let _lost = ask(0);
+        let _lost = ask_within(0, SHORT_TIME);
     }
     assert!(network.lost_packets() > before, "nothing was lost");
     network.heal();

@@ -7,7 +7,7 @@ use rq_tests::{Node, binaries};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::members::{three, wait};
+use crate::members::{STEADY, three, wait};
 
 /// Runs the tool against nodes, and gives its exit code and what it printed on both streams.
 pub(crate) fn rqctl(nodes: &[Node], words: &[&str]) -> (i32, String, String) {
@@ -34,7 +34,7 @@ pub(crate) fn data(nodes: &[Node], words: &[&str]) -> Value {
 
 #[test]
 fn a_cluster_is_looked_at_and_changed() {
-    let mut nodes = three(&[]);
+    let mut nodes = three(&[STEADY]);
     for name in ["2", "3"] {
         assert_eq!(rqctl(&nodes, &["node", "wait", name, "--for", "voter"]).0, 0);
     }

@@ -11,7 +11,7 @@ use rq_tests::{Authority, Node, binaries};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::members::{three, wait};
+use crate::members::{STEADY, three, wait};
 
 /// Starts the shell in a home of its own, connected to nodes.
 fn start(home: &TempDir, nodes: &[Node], words: &[&str]) -> Child {
@@ -558,7 +558,7 @@ fn any_node_serves_and_the_death_of_a_leader_is_survived() {
 
 #[test]
 fn a_commit_whose_leader_dies_is_done_once_or_not_at_all() {
-    let mut nodes = three(&[]);
+    let mut nodes = three(&[STEADY]);
     assert_eq!(rqsh(&nodes, &["-c", "CREATE TABLE t (a)"], "").0, 0);
     let last = |node: &Node| node.get("/status?key=store.raft.last_log_index").json();
     let home = TempDir::new().unwrap();

@@ -113,7 +113,7 @@ fn a_member_that_was_removed_says_so() {
     };
     wait("it does not say so", || says(&nodes[2]));
     assert!(status(&nodes[2], "store.impairments").to_string().contains("an empty data directory"));
-    assert!(nodes[2].log().contains("this node was removed from its cluster"));
+    wait("it is not logged", || nodes[2].log().contains("this node was removed from its cluster"));
     // A start does not bring it back, whether -join is among its flags or not.
     let first = nodes[0].raft_addr().to_owned();
     let flags = ["-node-id", "3", "-join", &first].map(str::to_owned);

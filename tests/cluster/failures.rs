@@ -41,13 +41,14 @@ fn a_killed_leader_is_replaced_and_comes_back() {
     let begin = Instant::now();
     let others: Vec<_> = (0..3).filter(|member| *member != leader).collect();
     let mut client = caller(&cluster, others[0]);
-    let insert_b = Request::post("/db/execute", r#"["INSERT INTO t VALUES('b')"]"#);
+    let insert_b =
+        r#"["INSERT INTO t SELECT 'b' WHERE NOT EXISTS (SELECT 1 FROM t WHERE x = 'b')"]"#;
+    let insert_b = Request::post("/db/execute", insert_b);
     loop {
         match client.call(&insert_b) {
             Fate::Done(_) => break,
-            // Nobody else can have done it: a refused one may be sent again.
-            Fate::NotDone(_) => thread::sleep(Duration::from_millis(10)),
-            Fate::Unknown(text) => panic!("{text}"),
+            // It may have gone into the connection to the dead leader, and does no harm twice.
+            Fate::NotDone(_) | Fate::Unknown(_) => thread::sleep(Duration::from_millis(10)),
         }
         assert!(begin.elapsed() < Duration::from_secs(60), "no write succeeds");
     }
@@ -192,8 +193,9 @@ fn a_dead_follower_fills_nobodys_disk_and_gets_the_database_when_it_is_back() {
         let replace = format!(r#"["REPLACE INTO t VALUES(1, '{number}{row}')"]"#);
         // With one follower left, a slow moment of its costs the leadership for a while.
         cluster.wait("nothing is written", || {
-            let answer = cluster.node(leader).post("/db/execute", &replace).json();
-            (answer["results"][0]["rows_affected"] == 1).then_some(())
+            let answer = cluster.node(leader).post("/db/execute", &replace);
+            (answer.status == 200 && answer.json()["results"][0]["rows_affected"] == 1)
+                .then_some(())
         });
         most = others.iter().map(|member| log_bytes(&cluster, *member)).fold(most, u64::max);
     }

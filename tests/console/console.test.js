@@ -109,6 +109,7 @@ describe("tables", () => {
     const { page } = await open(browser, `${address}#tables/notes`);
     await page.getByText("Rows 1 to 100").waitFor();
     await page.getByRole("button", { name: "On" }).click();
+    await page.getByText("Rows 101 to 200").waitFor();
     await page.getByRole("button", { name: "On" }).click();
     await page.getByText("Rows 201 to 250").waitFor();
     assert.equal((await rows(page, "Rows of notes")).length, 50);
@@ -191,7 +192,10 @@ describe("the editor", () => {
     await page.keyboard.type("SELECT ra");
     await page.getByRole("button", { name: "rate" }).waitFor();
     await page.keyboard.press("Tab");
+    // The names are read again, and drawn anew.
+    const again = page.waitForResponse(/db\/query/);
     await page.keyboard.press("Enter");
+    await (await again).finished();
     await page.keyboard.type(" FROM use");
     await page.getByRole("button", { name: "users" }).click();
     assert.equal(await text.inputValue(), "SELECT rate FROM users");

@@ -78,7 +78,8 @@ fn a_load_of_which_nothing_was_done_is_an_error_with_its_first_cause() {
         ("503 Service Unavailable", "leader not found", 6, "leader not found"),
     ] {
         let node = node(move || answer(head, body));
-        let (result, ended) = bench(&node, &["--warmup", "0", "--duration", "200ms"]);
+        let (result, ended) =
+            bench(&node, &["--warmup", "0", "--duration", "200ms", "--rate", "100"]);
         assert_eq!((ended.code, result), (Some(code), Value::Null), "{ended:?}");
         assert!(ended.stderr.contains("none of ") && ended.stderr.contains(said), "{ended:?}");
         assert_eq!(tables(&node).len(), 2, "the table is left behind");
@@ -144,7 +145,7 @@ fn a_result_is_compared_with_an_earlier_one() {
     let (home, node) = (home(), node(|| answer("200 OK", DONE)));
     let file = home.path().join("before.json");
     let bench = |words: &[&str]| {
-        let all = ["bench", "--warmup", "0", "--duration", "300ms", "--host", &node.address];
+        let all = ["bench", "--warmup", "0", "--duration", "1s", "--host", &node.address];
         run(&home, &[&all, words].concat())
     };
     let before = bench(&["-o", "json"]);

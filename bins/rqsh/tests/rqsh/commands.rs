@@ -278,6 +278,7 @@ fn a_password_is_asked_for_without_showing_it() {
     let (home, node) = (home(), Server::start(talkative));
     let mut terminal = Terminal::start(&home, &format!("{} -u eve", node.address));
     terminal.expect("Password of eve: ");
+    Terminal::expect_setting(&home, "-echo");
     terminal.type_keys("a:b c\r");
     assert!(!terminal.expect("weak> ").contains("a:b c"));
     assert_eq!(node.seen()[0].header("authorization"), Some("Basic ZXZlOmE6YiBj"));

@@ -41,7 +41,8 @@ impl Terminal {
     /// The same with another variable in its environment.
     pub(crate) fn start_with(home: &TempDir, variable: &str, words: &str) -> Self {
         let program = env!("CARGO_BIN_EXE_rqsh");
-        let command = format!("stty cols 100 rows 40; exec env {variable} '{program}' {words}");
+        let command =
+            format!("tty > tty; stty cols 100 rows 40; exec env {variable} '{program}' {words}");
         let mut child = Command::new("script")
             .args(["-qefc", &command, "/dev/null"])
             .env_remove("XDG_STATE_HOME")
@@ -83,6 +84,21 @@ impl Terminal {
                 "{text:?} does not appear in\n{}",
                 &screen[self.seen..]
             );
+            thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    /// Waits until the terminal has a setting, as `stty` writes it. A question appears a moment before it takes keys.
+    pub(crate) fn expect_setting(home: &TempDir, setting: &str) {
+        let tty = fs::read_to_string(home.path().join("tty")).unwrap();
+        let start = Instant::now();
+        loop {
+            let output = Command::new("stty").args(["-a", "-F", tty.trim()]).output().unwrap();
+            let settings = String::from_utf8_lossy(&output.stdout);
+            if settings.split_whitespace().any(|word| word == setting) {
+                return;
+            }
+            assert!(start.elapsed() < PATIENCE, "no {setting} in {settings}");
             thread::sleep(Duration::from_millis(10));
         }
     }
@@ -151,6 +167,7 @@ fn a_person_types_statements_and_stops_one() {
     terminal.expect("tx(0)> ");
     terminal.type_keys("DROP TABLE t;\r");
     terminal.expect("Go on? [y/N] ");
+    Terminal::expect_setting(&home, "-isig");
     terminal.type_keys("\x03");
     terminal.expect("nothing was changed");
     terminal.expect("tx(0)> ");

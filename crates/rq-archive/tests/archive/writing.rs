@@ -149,7 +149,10 @@ fn a_store_that_is_away_costs_disk_up_to_the_limit_and_then_points() {
 #[test]
 fn a_time_without_a_writer_is_a_gap_if_the_database_has_changed() {
     let world = World::new("");
-    world.write(&world.start(), INSERT);
+    let former = world.start();
+    world.write(&former, INSERT);
+    former.stop();
+    wait(|| former.has_ended());
     let plan = |time| world.catalog().plan(At::Time(time)).unwrap();
     let later = || {
         let newest = world.catalog().plan(At::Latest).unwrap().point.time;

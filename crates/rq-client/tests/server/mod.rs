@@ -102,7 +102,10 @@ impl Seen {
 
 /// An address on this machine where nobody listens.
 pub(crate) fn closed_address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    // Bound for good, so that no server gets the port.
+    let socket = Box::leak(Box::new(tokio::net::TcpSocket::new_v4().unwrap()));
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    socket.local_addr().unwrap().to_string()
 }
 
 /// A whole answer of a node, with more lines of headers if `head` has them behind the status.

@@ -268,11 +268,11 @@ fn who_asks_how_the_node_is_has_places_of_its_own() {
 #[test]
 fn work_that_takes_too_long_is_503_and_cancelled() {
     let fixture =
-        Fixture::start(|options| options.limits.request_time_max = Duration::from_millis(500));
+        Fixture::start(|options| options.limits.request_time_max = Duration::from_secs(2));
     let mut client = fixture.connect();
     client.send(format!("GET {ENDLESS} HTTP/1.1\r\nHost: x\r\n\r\n"));
     let response = client.receive();
-    response.expect_text_error(503, "the request took longer than 0.5 s; it was cancelled");
+    response.expect_text_error(503, "the request took longer than 2 s; it was cancelled");
     // The connection is still good, and the reader free again.
     client.send("GET /db/query?q=SELECT+1 HTTP/1.1\r\nHost: x\r\n\r\n");
     assert_eq!(client.receive().status, 200);

@@ -271,7 +271,7 @@ async fn leadership_is_handed_over_and_members_are_removed() {
     let leader = cluster.leader().await;
     let follower = cluster.members.iter().find(|member| !member.node.is_leader()).unwrap();
     follower.node.step_down(Some(&follower.name), &route()).await.unwrap();
-    assert!(follower.node.is_leader());
+    disks::until("it leads", || follower.node.is_leader()).await;
     let refused = leader.node.step_down(Some("nobody"), &route()).await;
     assert_eq!(refused, Err(Error::Membership("node not found in cluster".to_owned())));
     leader.node.remove(&leader.name, &route()).await.unwrap();

@@ -38,8 +38,9 @@ async fn every_write_ends_and_only_what_was_under_way_may_be_done_later() {
         let leader = leader.clone();
         tokio::spawn(async move { leader.execute_here(row(n)).await })
     };
-    let first = send(1);
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    let mark = || leader.inner().writes.batcher.change_mark();
+    let (before, first) = (mark(), send(1));
+    super::disks::until("it is proposed", || mark() != before).await;
     let hasty = Write { timeout: Some(Duration::from_millis(20)), ..row(2) };
     let end = leader.execute_here(hasty).await.err();
     // The latter if this machine is so slow that the lease is over.

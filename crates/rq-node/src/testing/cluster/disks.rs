@@ -218,8 +218,8 @@ async fn a_follower_whose_database_is_full_stores_and_votes_on() {
     let leader = (0..3).find(|number| tight.node(*number).is_leader()).expect("there is one");
     let (full, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let (leading, filled) = (tight.node(leader), tight.node(full));
-    let applied = filled.inner().progress.applied();
     tight.world(full).fill_database(true);
+    let applied = filled.inner().progress.applied();
     for n in 2..ENTRIES {
         insert_in_the_end(&leading, n).await;
     }

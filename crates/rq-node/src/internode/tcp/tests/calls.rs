@@ -98,7 +98,7 @@ async fn a_call_without_an_answer_costs_its_timeout_and_no_other_call_anything()
     let (server, recorder) = node(TcpOptions::default()).await;
     let client = network(TcpOptions::default()).await;
     let to = server.local_addr();
-    let slow = client.call(call(to, Lane::Service, "never", Duration::from_millis(300)));
+    let slow = client.call(call(to, Lane::Service, "never", Duration::from_secs(2)));
     let quick = client.call(call(to, Lane::Service, "quick", LONG));
     assert_eq!(quick.await, Ok(Bytes::from("quick")));
     assert!(unanswered(&slow.await));
@@ -108,13 +108,12 @@ async fn a_call_without_an_answer_costs_its_timeout_and_no_other_call_anything()
 
 #[tokio::test]
 async fn after_close_nothing_is_served_or_sent_and_the_port_is_free() {
-    let (server, _recorder) = node(TcpOptions::default()).await;
+    let (server, recorder) = node(TcpOptions::default()).await;
     let (client, _) = node(TcpOptions::default()).await;
     let to = server.local_addr();
     let running = tokio::spawn(client.call(call(to, Lane::Service, "close", LONG)));
     let stuck = tokio::spawn(client.call(call(to, Lane::Bulk, "never", LONG)));
-    eventually("both run", || server.counters()["mux"]["num_connections_handled"] == 2).await;
-    sleep(Duration::from_millis(50)).await;
+    eventually("both run", || recorder.seen() == 2).await;
     server.close(Duration::from_secs(2)).await;
     assert_eq!(running.await.unwrap(), Ok(Bytes::from("close")), "it had the time to end");
     assert!(unanswered(&stuck.await.unwrap()));

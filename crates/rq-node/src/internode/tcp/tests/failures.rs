@@ -196,7 +196,7 @@ async fn a_connection_full_of_calls_nobody_waits_for_is_replaced() {
     let client = network(TcpOptions::default()).await;
     let to = server.local_addr();
     let stuck: Vec<_> = (0..256)
-        .map(|_| client.call(call(to, Lane::Control, "never", Duration::from_millis(300))))
+        .map(|_| client.call(call(to, Lane::Control, "never", Duration::from_secs(2))))
         .collect();
     assert!(join_all(stuck).await.iter().all(unanswered));
     let outcome = client.call(call(to, Lane::Control, "x", LONG)).await;
@@ -212,7 +212,7 @@ async fn calls_nobody_waits_for_end_no_connection_while_somebody_waits_for_anoth
     let to = server.local_addr();
     let live = tokio::spawn(client.call(call(to, Lane::Control, "wait", LONG)));
     let stuck: Vec<_> = (0..255)
-        .map(|_| client.call(call(to, Lane::Control, "never", Duration::from_millis(300))))
+        .map(|_| client.call(call(to, Lane::Control, "never", Duration::from_secs(2))))
         .collect();
     assert!(join_all(stuck).await.iter().all(unanswered));
     let next = tokio::spawn(client.call(call(to, Lane::Control, "next", LONG)));
