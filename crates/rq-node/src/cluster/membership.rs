@@ -255,10 +255,15 @@ impl Membership {
         if loses_vote && member.raft_id == self.cluster.raft_id {
             return refuse("leads: hand leadership over first");
         }
-        if loses_vote
-            && !is_quorum_there(&members, member.raft_id, self.cluster.raft_id, self.silence_max())
+        // A leader that has just taken over has not heard from all voters yet.
+        let (own, patience) = (self.cluster.raft_id, Instant::now() + ALIVE_TIMEOUT);
+        while loses_vote
+            && !is_quorum_there(&self.consensus.members(), member.raft_id, own, self.silence_max())
         {
-            return refuse("is needed: most of the other voters do not answer");
+            if Instant::now() >= patience {
+                return refuse("is needed: most of the other voters do not answer");
+            }
+            tokio::time::sleep(GLANCE).await;
         }
         let deadline = Instant::now() + CHANGE_TIMEOUT;
         // Store the role before taking the vote away: otherwise the keeper would give the vote back.
