@@ -140,9 +140,7 @@ pub(crate) async fn form(
             _ if node.removed_at_ms().is_some() => return Ok(()),
             Forming::Alone => return Ok(()),
             // A member waits for the others, as it does without these flags.
-            Forming::Together { .. } | Forming::Discovered { .. } if !node.members().is_empty() => {
-                return Ok(());
-            }
+            _ if !node.members().is_empty() => return Ok(()),
             Forming::Together { .. } | Forming::Discovered { .. } => {
                 Err("boot canceled".to_owned())
             }
