@@ -83,9 +83,10 @@ impl Copy {
         self.manifest.as_ref().map_or_else(|_| unsaid(), |manifest| manifest.time)
     }
 
-    /// What orders the copies of a folder.
-    fn rank(&self) -> (Timestamp, Option<&str>) {
-        (self.time(), self.path.rsplit('/').next())
+    /// What orders the copies of a folder. Times are whole seconds.
+    fn rank(&self) -> (Timestamp, Option<u64>, Option<&str>) {
+        let index = self.manifest.as_ref().ok().and_then(|manifest| manifest.applied_index);
+        (self.time(), index, self.path.rsplit('/').next())
     }
 
     /// Its manifest, unless it has none or is known to be damaged.

@@ -36,9 +36,14 @@ pub(super) async fn serve(context: &Context, args: &ArchiveServe) -> Result<(), 
     let flags = ["-follow-archive", &url, "-archive-at", &txid];
     let mut node = Throwaway::start_for_readers(&rqd, &address, &flags).await?;
     let text = format!("{point} can be read with: rqsh --host {address}\nCtrl-C ends it");
-    context.done(&text, &address, json!({ "address": address, "point": point }))?;
+    let serving = async {
+        context.done(&text, &address, json!({ "address": address, "point": point }))?;
+        Err(node.relay_log(&rqd).await)
+    };
     tokio::select! {
+        // Signals are caught before anybody is told to send one.
+        biased;
         _ = stopped() => Ok(()),
-        failure = node.relay_log(&rqd) => Err(failure),
+        ended = serving => ended,
     }
 }
