@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rq_api::results::Cell;
 use rq_client::{Client, Value};
+use rq_sql::token::tokens;
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{
@@ -15,25 +16,40 @@ use crate::cli::Existing;
 /// The name under which the primary key is listed.
 const PRIMARY: &str = "";
 
-/// The columns of the primary key and of each unique index, without expressions.
+/// What a table's rows must have.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Keys(BTreeMap<String, Vec<String>>);
+pub(super) struct Keys {
+    /// The columns of the primary key and of each unique index; of an expression, those that it names.
+    keys: BTreeMap<String, Vec<String>>,
+    /// The columns that are NOT NULL and have no default.
+    required: Vec<String>,
+}
 
 impl Keys {
     /// Asks for those of a table.
-    pub(super) async fn find(client: &Client, table: &str) -> Result<Self, Failure> {
-        let sql = "SELECT '', name FROM pragma_table_info(?1) WHERE pk UNION ALL \
-                   SELECT l.name, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i WHERE l.\"unique\"";
-        let mut keys = Self::default();
-        for row in ask_about(client, sql, table).await? {
-            if let Ok([Cell::Text(key), column]) = <[Cell; 2]>::try_from(row) {
-                let columns = keys.0.entry(key).or_default();
-                if let Cell::Text(column) = column {
-                    columns.push(column);
+    pub(super) async fn find(client: &Client, table: &Table) -> Result<Self, Failure> {
+        let sql = "SELECT '', name, NULL FROM pragma_table_info(?1) WHERE pk UNION ALL \
+                   SELECT NULL, name, NULL FROM pragma_table_info(?1) WHERE \"notnull\" AND NOT pk AND dflt_value IS NULL UNION ALL \
+                   SELECT l.name, i.name, (SELECT substr(sql, instr(sql, '(')) FROM sqlite_schema WHERE name = l.name) \
+                   FROM pragma_index_list(?1) l, pragma_index_info(l.name) i WHERE l.\"unique\"";
+        let mut found = Self::default();
+        for row in ask_about(client, sql, &table.name).await? {
+            match <[Cell; 3]>::try_from(row) {
+                Ok([Cell::Null, Cell::Text(column), _]) => found.required.push(column),
+                Ok([Cell::Text(key), Cell::Text(column), _]) => {
+                    found.keys.entry(key).or_default().push(column);
                 }
+                Ok([Cell::Text(key), _, Cell::Text(sql)]) => {
+                    let words = tokens(&sql).take_while(|token| !token.is_word("where"));
+                    let named = words.filter_map(|token| table.position(&token.name()?));
+                    let named = named.map(|column| table.columns[column].name.clone());
+                    found.keys.entry(key).or_default().extend(named);
+                }
+                _ => {}
             }
         }
-        Ok(keys)
+        found.keys.retain(|_, columns| !columns.is_empty());
+        Ok(found)
     }
 
     /// Refuses a file without a whole key: each of its rows would be inserted once more.
@@ -41,13 +57,13 @@ impl Keys {
         let table = &checked.table;
         let is_given = |name: &String| {
             let mut cells = checked.first.iter().flatten();
-            table.computes(name) || cells.any(|(column, _)| table.columns[*column].name == *name)
+            cells.any(|(column, _)| table.columns[*column].name == *name)
         };
-        if checked.rows == 0 || self.0.values().any(|columns| columns.iter().all(is_given)) {
+        if checked.rows == 0 || self.keys.values().any(|columns| columns.iter().all(is_given)) {
             return Ok(());
         }
         let name = &table.name;
-        let reason = match self.0.values().next() {
+        let reason = match self.keys.values().next() {
             Some(key) => format!("the file has no key of table {name}, such as {}", key.join(", ")),
             None => format!("table {name} has no primary key and no unique index"),
         };
@@ -55,6 +71,25 @@ impl Keys {
             "{reason}, so --existing cannot tell which rows are there. Nothing was changed"
         );
         Err(Failure::new(Exit::Invalid, message))
+    }
+
+    /// Whether [`Self::kept`] may give something.
+    pub(super) fn has_required(&self) -> bool {
+        !self.required.is_empty()
+    }
+
+    /// The required columns that a row lacks, each with SQL for the value that the table has. SQLite checks them before
+    /// it looks for a conflict. `values` are the row's columns, with SQL for their values.
+    pub(super) fn kept(&self, table: &str, values: &[(&str, String)]) -> Vec<(&str, String)> {
+        let value = |name: &String| values.iter().find(|(column, _)| column == name);
+        let test = |name: &String| Some(format!("{}={}", quoted(name), value(name)?.1));
+        let mut keys = self.keys.values();
+        let key = keys.find_map(|key| key.iter().map(test).collect::<Option<Vec<_>>>());
+        let Some(key) = key.map(|tests| tests.join(" AND ")) else { return Vec::new() };
+        let lacking = self.required.iter().filter(|name| value(name).is_none());
+        let kept =
+            |name: &str| format!("(SELECT {} FROM {} WHERE {key})", quoted(name), quoted(table));
+        lacking.map(|name| (name.as_str(), kept(name))).collect()
     }
 
     /// What follows the INSERT of a row with values for these columns.
@@ -66,7 +101,7 @@ impl Keys {
     ) -> String {
         let names = cells.iter().map(|(column, _)| &table.columns[*column].name);
         let changes: Vec<_> = names
-            .filter(|name| self.0.get(PRIMARY).is_none_or(|key| !key.contains(name)))
+            .filter(|name| self.keys.get(PRIMARY).is_none_or(|key| !key.contains(name)))
             .map(|name| format!("{0}=excluded.{0}", quoted(name)))
             .collect();
         match existing {

@@ -74,7 +74,7 @@ pub(super) async fn load(
     };
     let table = &checked.table;
     if context.common.dry_run {
-        context.print(&preview::report(&checked))?;
+        context.print(&preview::report(&checked, rows.existing.is_some()))?;
         return context.end_dry_run(table.is_new || checked.rows > 0);
     }
     if table.is_new && !rows.create {
@@ -136,7 +136,7 @@ async fn prepare(
     let name = spool::name(path);
     let table = Table::find(client, table).await?;
     let keys = match rows.existing {
-        Some(_) => Some(Keys::find(client, &table.name).await?),
+        Some(_) => Some(Keys::find(client, &table).await?),
         None => None,
     };
     let form = form(path, &mut file, rows).map_err(|wrong| failure(&name, &wrong))?;

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// Shows the first rows, and how the table would be made if it is missing.
-pub(super) fn report(checked: &Checked) -> Report {
+pub(super) fn report(checked: &Checked, expects_existing: bool) -> Report {
     let Checked { table: target, mark, rows, first, .. } = checked;
     // Columns that the file has.
     let used: Vec<_> = (0..target.columns.len())
@@ -39,9 +39,10 @@ pub(super) fn report(checked: &Checked) -> Report {
         ));
     }
     text.push_str(&format!(
-        "{} would go into table {}; nothing was changed\n",
+        "{} would go into table {}{}; nothing was changed\n",
         counted(*rows, "row"),
-        target.name
+        target.name,
+        if expects_existing { ", or be found there" } else { "" }
     ));
     let objects = first.iter().map(|row| {
         let pairs = used.iter().filter_map(|index| {

@@ -333,7 +333,7 @@ fn statement(
     }
     let clause =
         job.rows.existing.map(|existing| checked.keys.clause(existing, &checked.table, &cells));
-    let mut statement = checked.table.insertion(cells);
+    let mut statement = checked.table.insertion(cells, &checked.keys);
     statement.sql.extend(clause);
     Ok(statement)
 }

@@ -9,6 +9,8 @@ use rq_client::{Client, Statement, Value};
 use rq_rows::number::{self, Mark};
 use rq_terminal::failure::{Exit, Failure};
 
+use super::keys::Keys;
+
 /// The column of a file that says why its rows were refused. It goes into no table.
 pub(super) const REASON: &str = "_rejected";
 
@@ -169,26 +171,30 @@ impl Table {
     }
 
     /// Gives the statement that inserts a row with values for these columns.
-    pub(super) fn insertion(&self, cells: Vec<(usize, Value)>) -> Statement {
-        let names: Vec<_> =
-            cells.iter().map(|(column, _)| quoted(&self.columns[*column].name)).collect();
+    pub(super) fn insertion(&self, cells: Vec<(usize, Value)>, keys: &Keys) -> Statement {
         let table = quoted(&self.name);
-        if names.is_empty() {
+        if cells.is_empty() {
             return Statement::new(format!("INSERT INTO {table} DEFAULT VALUES"));
         }
-        let mut marks = Vec::with_capacity(cells.len());
+        let mut columns = Vec::with_capacity(cells.len());
         let mut values = Vec::with_capacity(cells.len());
-        for (_, value) in cells {
+        for (column, value) in cells {
+            // Bare marks are shorter, and compile faster.
+            let mark =
+                if keys.has_required() { format!("?{}", values.len() + 1) } else { "?".to_owned() };
             let (mark, value) = match value {
                 // The server would take a text that starts like this for a BLOB literal.
                 Value::Text(text) if text.starts_with(b"x'") || text.starts_with(b"X'") => {
-                    ("CAST(? AS TEXT)", Value::Blob(text))
+                    (format!("CAST({mark} AS TEXT)"), Value::Blob(text))
                 }
-                other => ("?", other),
+                other => (mark, other),
             };
-            marks.push(mark);
+            columns.push((self.columns[column].name.as_str(), mark));
             values.push(value);
         }
+        columns.extend(keys.kept(&self.name, &columns));
+        let (names, marks): (Vec<_>, Vec<_>) =
+            columns.into_iter().map(|(name, mark)| (quoted(name), mark)).unzip();
         Statement::with(
             format!("INSERT INTO {table} ({}) VALUES ({})", names.join(","), marks.join(",")),
             values,
