@@ -652,6 +652,8 @@ fn rows_that_a_table_has_already_are_skipped_or_updated() {
     let nodes = [Node::start()];
     nodes[0].execute(
         r#"["CREATE TABLE t (id INTEGER PRIMARY KEY, mail TEXT UNIQUE, name, age)", "CREATE TABLE plain (id)",
+            "CREATE TABLE strict (mail NOT NULL, a NOT NULL, b)", "CREATE UNIQUE INDEX i ON strict (lower(mail))",
+            "INSERT INTO strict VALUES ('m', 1, 2)",
             "INSERT INTO t VALUES (1, 'a@x', 'Ada', 36)"]"#,
     );
     let import = |rows: &str, rest: &str| {
@@ -672,6 +674,9 @@ fn rows_that_a_table_has_already_are_skipped_or_updated() {
         (r"id,mail,age\n,a@x,37\n", "t --existing update", 0, "1,a@x,Eve,37\n"),
         (r"name\nEve\n", "t --existing update", 8, "the file has no key of table t, such as id"),
         (r"id\n1\n", "plain --existing skip", 8, "no primary key and no unique index"),
+        (r"a\n1\n", "strict --existing skip", 8, "no key of table strict, such as mail"),
+        (r"mail,b\nm,3\n", "strict --existing update", 0, "1 row inserted or updated"),
+        (r"mail,b\nnew,3\n", "strict --existing update", 3, "NOT NULL constraint failed"),
         (r"id,age\n9\n", "t", 8, "|printf"),
     ] {
         let (code, text) = import(rows, rest);
@@ -680,6 +685,7 @@ fn rows_that_a_table_has_already_are_skipped_or_updated() {
     let (code, _, said) = rqsh(&nodes, &[], ".import '|echo id; echo 7; exit 1' t");
     assert!(code == 1 && said.contains("nothing that it printed"), "{said}");
     assert_eq!(nodes[0].value("SELECT count(*) FROM t"), 3);
+    assert_eq!(nodes[0].value("SELECT group_concat(mail || a || b) FROM strict"), "m13");
 }
 
 #[test]
@@ -699,5 +705,19 @@ fn the_schema_is_shown_as_json_and_beginnings_of_commands_do() {
         let (code, printed, said) = rqsh(&nodes, &["-o", "ndjson"], script);
         let text = printed + &said;
         assert!(code == expected_code && text.contains(expected), "{script}: {code} {text}");
+    }
+}
+
+#[test]
+fn a_log_does_again_what_was_done_and_nothing_else() {
+    let (home, nodes) = (TempDir::new().unwrap(), [Node::start(), Node::start()]);
+    fs::write(home.path().join("inner.sql"), "INSERT INTO t VALUES (2) -- two").unwrap();
+    let script = ".bail off\n.log log.sql\nCREATE TABLE t (a);\nINSERT INTO t\nVALUES (1, 1);\n.read inner.sql\n\
+                  BEGIN; INSERT INTO t VALUES (3); COMMIT;";
+    assert_eq!(end(start(&home, &nodes[..1], &["-c", script])).0, 3);
+    let (code, _, said) = end(start(&home, &nodes[1..], &["-f", "log.sql"]));
+    assert_eq!(code, 0, "{said}");
+    for node in &nodes {
+        assert_eq!(node.value("SELECT group_concat(a) FROM t"), "2,3");
     }
 }

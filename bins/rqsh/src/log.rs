@@ -8,14 +8,19 @@ use std::{
 };
 
 use jiff::Timestamp;
+use rq_sql::token::{Token, TokenKind, tokens};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::statement::short;
+use crate::{
+    script::{Item, ItemKind},
+    statement::short,
+};
 
 /// A log.
 pub(crate) struct Log {
     file: File,
     path: String,
+    entries: u64,
 }
 
 impl Log {
@@ -26,7 +31,7 @@ impl Log {
     pub(crate) fn open(path: &str) -> Result<Self, Failure> {
         let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
         let file = file.map_err(|error| cannot(path, &error))?;
-        Ok(Self { file, path: path.to_owned() })
+        Ok(Self { file, path: path.to_owned(), entries: 0 })
     }
 
     /// Where it is.
@@ -34,18 +39,34 @@ impl Log {
         &self.path
     }
 
-    /// Adds a statement or command.
+    /// How many entries this shell has added.
+    pub(crate) fn entries(&self) -> u64 {
+        self.entries
+    }
+
+    /// Adds a statement or command; as a comment, unless it is to run again.
     ///
     /// # Errors
     /// It cannot be written.
     pub(crate) fn add(
         &mut self,
-        text: &str,
-        elapsed: Duration,
-        outcome: &str,
+        item: &Item,
+        (elapsed, outcome): (Duration, &str),
+        runs_again: bool,
     ) -> Result<(), Failure> {
-        let now = Timestamp::now();
-        let entry = format!("-- {now:.3}, {}: {outcome}\n{text}\n", short(elapsed));
+        let mut text = item.text.clone();
+        let last = tokens(&text).filter(Token::is_significant).last();
+        if item.kind == ItemKind::Statement
+            && last.is_some_and(|it| it.kind != TokenKind::Semicolon)
+        {
+            // It may end in a comment.
+            text.push_str(if text.contains("--") { "\n;" } else { ";" });
+        }
+        if !runs_again {
+            text = format!("-- {}", text.replace('\n', "\n-- "));
+        }
+        let entry = format!("-- {:.3}, {}: {outcome}\n{text}\n", Timestamp::now(), short(elapsed));
+        self.entries += 1;
         self.file.write_all(entry.as_bytes()).map_err(|error| cannot(&self.path, &error))
     }
 }

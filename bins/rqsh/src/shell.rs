@@ -20,7 +20,11 @@ use crate::{
     connection::Connection,
     input::history,
     log::Log,
-    output::{mode::Look, present::Kept, target::Target},
+    output::{
+        mode::{Look, Mode},
+        present::Kept,
+        target::Target,
+    },
     parameters::Parameters,
     schema::SharedSchema,
     script::{Item, ItemKind, Script},
@@ -50,7 +54,7 @@ pub(crate) struct Options {
     /// Whether their form was chosen, and is not just what suits the stream.
     pub(crate) is_mode_chosen: bool,
     /// The form before `.expanded`, and whether that was chosen.
-    pub(crate) unexpanded: Option<(crate::output::mode::Mode, bool)>,
+    pub(crate) unexpanded: Option<(Mode, bool)>,
     /// The read level.
     pub(crate) level: Level,
     /// How old a read at level none may be.
@@ -203,9 +207,10 @@ impl Shell {
         if self.options.has_echo {
             terminal::say(&item.text);
         }
-        let began = Instant::now();
+        let (began, mode) = (Instant::now(), self.options.look.mode);
+        let entries = self.log.as_ref().map(Log::entries);
         // Other forms are for programs, and stay data alone.
-        let is_copied = self.is_interactive && self.look().mode.is_tabular();
+        let is_copied = self.is_interactive && (mode.is_tabular() || mode == Mode::Line);
         if is_copied {
             let text = if history::is_kept(&item.text) { &item.text } else { "…" };
             self.target.note(&format!("> {text}"));
@@ -219,14 +224,22 @@ impl Shell {
         };
         let counts = self.counts.take();
         let outcome = match &done {
+            Ok(()) if item.kind == ItemKind::Statement && self.transaction.is_some() => {
+                Some("collected")
+            }
             Ok(()) => counts.as_deref(),
-            Err(failure) => failure.message.lines().next().or(Some("failed")),
+            Err(failure) => failure.message.lines().next().or(Some("not done")),
         };
         if let Some(outcome) = outcome.filter(|_| is_copied) {
             self.target.note(outcome);
         }
         if let Some(log) = &mut self.log {
-            log.add(&item.text, began.elapsed(), outcome.unwrap_or("done"))?;
+            // The statements of a script have entries of their own. A log that opened itself would never end.
+            let name = item.text.split_whitespace().next().unwrap_or_default();
+            let is_own = item.kind == ItemKind::Command
+                && (commands::means(name, "log") || commands::means(name, "exit"));
+            let runs_again = done.is_ok() && !is_own && entries == Some(log.entries());
+            log.add(item, (began.elapsed(), outcome.unwrap_or("done")), runs_again)?;
         }
         done
     }

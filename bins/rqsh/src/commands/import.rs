@@ -40,8 +40,21 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     done.map_err(|failure| Failure { message: failure.message.replace(&file, &source), ..failure })
 }
 
+/// The flags if the word begins like one, or the values of the flag before it.
+pub(crate) fn proposals(before: &str, word: &str) -> Option<Vec<String>> {
+    let definition = definition();
+    let mut flags = definition.get_arguments();
+    if word.starts_with('-') {
+        return Some(flags.filter_map(|flag| Some(format!("--{} ", flag.get_long()?))).collect());
+    }
+    let name = before.split_whitespace().next_back()?.strip_prefix("--")?;
+    let flag =
+        flags.find(|flag| flag.get_long() == Some(name) && flag.get_action().takes_values())?;
+    Some(flag.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect())
+}
+
 /// The flags, for help and completion. `rqctl` parses them.
-pub(crate) fn definition() -> clap::Command {
+fn definition() -> clap::Command {
     let command = clap::Command::new(".import")
         .about("Insert the rows of a file into a table. A file that is wrong or ambiguous changes nothing")
         .disable_help_flag(true)

@@ -110,8 +110,10 @@ pub(crate) fn find(name: &str) -> Result<&'static Command, Failure> {
     let habit = HABITS.iter().find(|(habit, _)| *habit == name);
     // As in sqlite3, a beginning will do; but not for what replaces the database or changes the cluster.
     let is_short = sign == '.' && habit.is_none() && name.len() >= 2;
-    let begun: Vec<_> =
-        COMMANDS.iter().filter(|command| is_short && command.name.starts_with(&name)).collect();
+    let begins = |command: &&Command| {
+        command.name.starts_with(&name) || command.name == "exit" && "quit".starts_with(&name)
+    };
+    let begun: Vec<_> = COMMANDS.iter().filter(|_| is_short).filter(begins).collect();
     let is_safe = |name| name == "import" || !LOADING.contains(&name) && !OPERATING.contains(&name);
     let shortened = begun.first().copied().filter(|only| begun.len() == 1 && is_safe(only.name));
     found.or(shortened).ok_or_else(|| {

@@ -126,7 +126,10 @@ fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize
                 words.filter(|_| begin == line.len() - rest.len()).chain(queries::names()),
             )
         }
-        Takes::Mode => matching(word, Mode::names().into_iter().map(str::to_owned)),
+        Takes::Mode => {
+            let auto = found.filter(|command| command.name == "mode").map(|_| "auto");
+            matching(word, Mode::names().into_iter().chain(auto).map(str::to_owned))
+        }
         Takes::Table => matching(word, schema.tables.keys().map(|table| name_text(table))),
         Takes::Node => matching(word, nodes.iter().cloned()),
         Takes::Profile => {
@@ -134,12 +137,8 @@ fn command(schema: &Schema, nodes: &[String], line: &str, after: &str) -> (usize
             matching(word, profiles.into_keys())
         }
         Takes::Command => matching(word, COMMANDS.iter().map(|command| command.name.to_owned())),
-        Takes::FileAndTable if word.starts_with('-') => {
-            let import = import::definition();
-            matching(
-                word,
-                import.get_arguments().filter_map(|flag| Some(format!("--{} ", flag.get_long()?))),
-            )
+        Takes::FileAndTable if let Some(words) = import::proposals(&line[..begin], word) => {
+            matching(word, words.into_iter())
         }
         Takes::FileAndTable if rest.trim_start().contains(' ') => {
             matching(word, schema.tables.keys().map(|table| name_text(table)))
@@ -189,9 +188,12 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
     let mut statement = last_statement(&text);
     // Include the text after the cursor: tables are often named after the columns.
     let whole = format!("{text}{after}");
-    if let Some((length, columns)) =
-        expanded(schema, &statement, &last_statement(&whole)).filter(|_| line.ends_with('*'))
-    {
+    let end = tokens(&whole).find(|it| it.kind == TokenKind::Semicolon && it.start >= text.len());
+    let whole = last_statement(&whole[..end.map_or(whole.len(), |end| end.start)]);
+    if line.ends_with('*') {
+        let Some((length, columns)) = expanded(schema, &statement, &whole) else {
+            return (line.len(), Vec::new());
+        };
         let pair = Pair { display: columns.clone(), replacement: columns };
         return (line.len().saturating_sub(length), vec![pair]);
     }
@@ -215,7 +217,7 @@ fn sql(schema: &Schema, typed: Typed<'_>) -> (usize, Vec<Pair>) {
     if !word.is_empty() {
         statement.pop();
     }
-    let proposals = candidates(schema, &statement, &last_statement(&whole), word);
+    let proposals = candidates(schema, &statement, &whole, word);
     (line.len().saturating_sub(word.len()), matching(word, proposals.into_iter()))
 }
 
@@ -237,8 +239,18 @@ fn expanded(
         }
         _ => return None,
     };
-    let derived = scope::derived(schema, whole);
-    let mut named = scope::tables(schema, &derived, whole);
+    let mut named = scope::tables(schema, &[], whole);
+    // Only where they are certain: all columns of plain tables. A full-text table has hidden ones, one with its name.
+    let is_any = |token: &Token<'_>, words: &[&str]| words.iter().any(|word| token.is_word(word));
+    let sources = whole.iter().skip_while(|token| !token.is_word("from"));
+    let mut sources = sources.take_while(|it| !is_any(it, &["where", "group", "order", "limit"]));
+    if !whole.first()?.is_word("select")
+        || whole[1..].iter().any(|token| is_any(token, &["select", "natural", "using"]))
+        || sources.any(|token| token.kind == TokenKind::OpenParenthesis)
+        || named.iter().any(|table| table.columns.iter().any(|name| name == table.table))
+    {
+        return None;
+    }
     let is_qualified = only.is_some() || named.len() > 1;
     named.retain(|table| only.is_none_or(|only| table.called.eq_ignore_ascii_case(only)));
     let mut columns = Vec::new();
@@ -495,7 +507,12 @@ mod tests {
             ("", "select 1 order ", 15, "by "),
             ("", "SELECT * FROM sq", 14, "sqlite_schema"),
             ("", "SELECT * FROM pragma_table_i", 14, "pragma_table_info("),
-            ("", "SELECT *| FROM users", 7, "id, name"),
+            ("", "SELECT *| FROM users; SELECT 1 FROM \"my orders\"", 7, "id, name"),
+            ("", "SELECT *| FROM (SELECT id FROM users)", 8, ""),
+            ("", "SELECT *| FROM users, json_each(name)", 8, ""),
+            ("", "SELECT *| FROM users JOIN \"my orders\" USING (id)", 8, ""),
+            ("", "SELECT u.| FROM users u;", 9, "id name"),
+            ("", ".import a t --existing ", 23, "skip update"),
             ("", "SELECT 1, o.*| FROM users, \"my orders\" o", 10, "o.id, o.\"order\""),
             ("", "SELECT *| FROM users u, users v", 7, "u.id, u.name, v.id, v.name"),
             ("", "create table t (a tex", 18, "text"),

@@ -65,7 +65,6 @@ fn cursor_after(key: KeyEvent, mode: InputMode) -> Cursor {
 
 const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
 const VI_UP: KeyEvent = KeyEvent(KeyCode::Char('k'), Modifiers::NONE);
-const VI_SEARCH: KeyEvent = KeyEvent(KeyCode::Char('/'), Modifiers::NONE);
 const VI_EDIT: KeyEvent = KeyEvent(KeyCode::Char('v'), Modifiers::NONE);
 const CTRL_P: KeyEvent = KeyEvent(KeyCode::Char('P'), Modifiers::CTRL);
 const CTRL_X: KeyEvent = KeyEvent(KeyCode::Char('X'), Modifiers::CTRL);
@@ -130,7 +129,6 @@ impl ConditionalEventHandler for Keys {
             }
             CTRL_X if event.get(1).is_some() => Wish::Editor,
             VI_EDIT if is_command => Wish::Editor,
-            VI_SEARCH if is_command => return Some(Cmd::ReverseSearchHistory),
             _ if is_up
                 && shared.is_continued
                 && !context.line()[..context.pos()].contains('\n') =>

@@ -252,6 +252,7 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
         is_production: false,
         has_colours,
         prompt_width: Cell::new(0),
+        search: RefCell::default(),
         is_ending: Cell::new(false),
     }));
     Ok(editor)
@@ -311,6 +312,8 @@ struct Assistant {
     has_colours: bool,
     /// The width of the prompt that was drawn last.
     prompt_width: Cell<usize>,
+    /// That prompt, if it is the one of a search.
+    search: RefCell<Option<String>>,
     /// Whether the line is drawn for the last time.
     is_ending: Cell<bool>,
 }
@@ -354,20 +357,20 @@ impl Completer for Assistant {
 
 /// What is shown behind the typed text.
 enum Faint {
-    /// The rest of an earlier statement, which → takes.
-    Rest(String),
+    /// The rest of an earlier statement, which → takes, and as much of it as fits.
+    Rest { whole: String, shown: String },
     /// Lines for the eye alone.
     Below(String),
 }
 
 impl Hint for Faint {
     fn display(&self) -> &str {
-        let (Self::Rest(text) | Self::Below(text)) = self;
+        let (Self::Rest { shown: text, .. } | Self::Below(text)) = self;
         text
     }
 
     fn completion(&self) -> Option<&str> {
-        if let Self::Rest(text) = self { Some(text) } else { None }
+        if let Self::Rest { whole, .. } = self { Some(whole) } else { None }
     }
 }
 
@@ -386,7 +389,9 @@ impl Hinter for Assistant {
         }
         // For a multi-line statement, hint only the rest of the current line.
         let hint = self.hinter.hint(line, position, context)?;
-        hint.lines().next().filter(|hint| !hint.is_empty()).map(|hint| Faint::Rest(hint.to_owned()))
+        let whole = hint.lines().next().filter(|hint| !hint.is_empty())?.to_owned();
+        let shown = console::truncate_str(&whole, self.window().columns, "…").into_owned();
+        Some(Faint::Rest { whole, shown })
     }
 }
 
@@ -394,7 +399,8 @@ impl Highlighter for Assistant {
     fn highlight<'l>(&self, line: &'l str, position: usize) -> Cow<'l, str> {
         // In the end all of it goes into the terminal's scrollback.
         let is_last = self.is_ending.get() && position == line.len();
-        let part = self.window().visible(line, position).filter(|_| !is_last);
+        let window = self.window();
+        let part = window.visible(line, position).filter(|_| !is_last);
         let part = part.unwrap_or(0..line.len());
         let (hidden, shown) = (&line[..part.start], &line[part.clone()]);
         let no_prompt = if hidden.is_empty() { "" } else { "\r\x1b[K" };
@@ -404,15 +410,22 @@ impl Highlighter for Assistant {
         } else {
             shown.to_owned()
         };
-        format!("{no_prompt}{shown}").into()
+        // A search that has scrolled away takes the last row.
+        let search = self.search.take().filter(|_| !hidden.is_empty());
+        let search = search.map(|search| {
+            let search = console::truncate_str(&search, window.columns, "");
+            format!("\x1b7\x1b[{}H\x1b[K{search}\x1b8", window.rows)
+        });
+        format!("{no_prompt}{shown}{}", search.unwrap_or_default()).into()
     }
 
     fn highlight_prompt<'b, 's: 'b, 'p: 'b>(
         &'s self,
         prompt: &'p str,
-        _default: bool,
+        default: bool,
     ) -> Cow<'b, str> {
         self.prompt_width.set(width(prompt));
+        self.search.replace((!default).then(|| prompt.to_owned()));
         let colour = if self.is_production { "1;31" } else { "1" };
         if self.has_colours {
             format!("\x1b[{colour}m{prompt}\x1b[0m").into()

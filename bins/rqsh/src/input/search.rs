@@ -58,11 +58,11 @@ impl Entries {
         others: &[String],
         position: impl Fn(&str) -> Option<usize>,
     ) -> Option<SearchResult<'static>> {
-        let newest = self.own.len().checked_sub(1)?;
+        let newest = self.own.len().saturating_sub(1);
         let found = |idx: usize| {
             let text = match idx.checked_sub(newest) {
                 None => &self.own[idx],
-                Some(PLACES) => &self.own[newest],
+                Some(PLACES) if !self.own.is_empty() => &self.own[newest],
                 Some(place) => others.get(place)?,
             };
             Some(SearchResult { pos: position(text)?, entry: text.clone().into(), idx })
@@ -111,11 +111,11 @@ impl History for Entries {
     }
 
     fn len(&self) -> usize {
-        if self.is_empty() { 0 } else { self.own.len() + PLACES }
+        self.own.len().max(1) + PLACES
     }
 
     fn is_empty(&self) -> bool {
-        self.own.is_empty()
+        false
     }
 
     fn set_max_len(&mut self, length: usize) -> Result<()> {

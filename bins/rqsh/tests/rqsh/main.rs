@@ -460,9 +460,9 @@ fn statements_are_kept_under_names_and_written_down() {
     assert_eq!(ended.stdout, "one: SELECT 1;\n");
     let log = fs::read_to_string(home.path().join("session.sql")).unwrap();
     let lines: Vec<_> = log.lines().filter(|line| !line.starts_with("--")).collect();
-    assert_eq!(lines[1..3], ["SELECT 1;", ".query save one"]);
+    assert_eq!(lines[..2], ["SELECT 1;", ".query save one"]);
     assert!(log.contains(": 1 row\nSELECT 1;"), "{log}");
-    assert!(log.contains(": no such table: missing\nSELECT * FROM missing;"), "{log}");
+    assert!(log.contains(": no such table: missing\n-- SELECT * FROM missing;"), "{log}");
     for (text, code) in [(".query ../x", 2), (".query drop one", 0), (".query one", 9)] {
         assert_eq!(run(&home, &[&node.address], text).code, Some(code), "{text}");
     }

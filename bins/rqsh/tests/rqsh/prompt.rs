@@ -789,10 +789,11 @@ fn a_search_finds_what_another_shell_has_added_and_the_arrow_does_not() {
     for keys in ["SELECT 1;\r", "SELECT 2;\r"] {
         run(&mut one, keys);
     }
+    run(&mut other, "\x12select 2\r");
     run(&mut other, "SELECT 3;\r");
     run(&mut one, "\x1b[A\x1b[A\x1b[B\x1b[A\r");
     run(&mut one, "\x12select 3\r");
-    assert_eq!(statements(&node)[3..], ["SELECT 1;", "SELECT 3;"]);
+    assert_eq!(statements(&node)[2..], ["SELECT 2;", "SELECT 3;", "SELECT 1;", "SELECT 3;"]);
 }
 
 #[test]
