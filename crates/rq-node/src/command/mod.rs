@@ -118,8 +118,8 @@ pub(crate) struct Room {
 impl Room {
     /// Lowers a page limit to what the disk has room for, because an entry that fills the disk blocks the node until
     /// space is freed. The limit is stored in the entry, so all nodes refuse the same statement.
-    fn limit(&self, pages: u64, environment: &Environment) -> u64 {
-        let Ok(free) = environment.files.free_space(&self.directory) else { return pages };
+    fn limit(&self, pages: u64, free: Option<u64>) -> u64 {
+        let Some(free) = free else { return pages };
         let affordable = affordable_pages(free, self.wal.frame_bytes());
         if pages == 0 { affordable } else { pages.min(affordable) }
     }
@@ -139,13 +139,18 @@ impl Stamper {
         Self { environment, settings, room }
     }
 
+    /// The free bytes of the disk now, for [`Self::stamp`].
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        self.environment.files.free_space(&self.room.directory).ok()
+    }
+
     /// Makes a command. This is the only place where clock and randomness enter the log. All members must know `rules`.
-    pub(crate) fn stamp(&self, work: Work, rules: u32) -> Payload {
+    pub(crate) fn stamp(&self, work: Work, rules: u32, free_bytes: Option<u64>) -> Payload {
         let mut seed = [0; 16];
         self.environment.entropy.fill(&mut seed);
         let clock_ms = self.environment.clock.now_ms();
         let mut settings = self.settings;
-        settings.budget.pages = self.room.limit(settings.budget.pages, &self.environment);
+        settings.budget.pages = self.room.limit(settings.budget.pages, free_bytes);
         if rules == OLDEST_RULES {
             // Programs that only know the oldest rules know no memory limit but the default.
             settings.budget.memory = 0;

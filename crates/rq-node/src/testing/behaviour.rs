@@ -1,16 +1,19 @@
 //! What clients see of a node with threads: batches, levels, deadlines, refusals, and stopping.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use rq_sql::{ErrorKind, Outcome, Value};
+use rq_storage::FaultFiles;
 use tempfile::tempdir;
 
 use super::{
     PATIENCE, done, number, open, options, reading, simulated, simulated_runtime, values,
-    wait_ready, with_parameters, write,
+    wait_ready, with_parameters, world::World, write,
 };
-use crate::{EffectKnown, Error, Impairment, Level, Node, Read, Write, read::Collected};
+use crate::{
+    EffectKnown, Environment, Error, Impairment, Level, Node, Read, Write, read::Collected,
+};
 
 const ENDLESS: &str = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c)
      SELECT count(*) FROM c";
@@ -222,6 +225,26 @@ async fn too_little_free_space_refuses_writes_and_serves_reads() {
     assert_eq!(number(&node, "SELECT count(*) FROM sqlite_schema WHERE name = 't'").await, 0);
     assert!(node.is_ready(), "reads go on");
     node.shutdown().await;
+}
+
+#[test]
+fn a_writer_meets_the_floor_of_free_space_however_fast_it_is() {
+    let directory = tempdir().unwrap();
+    simulated_runtime().block_on(async {
+        let files = FaultFiles::new(Arc::new(World::default()));
+        let environment = Environment { files: Arc::new(files.clone()), ..simulated(1) };
+        let mut options = options(directory.path());
+        options.limits.free_bytes_min = 1 << 30;
+        files.set_free_space(Some(1 << 30));
+        let node = Node::open_alone(options, environment).await.unwrap();
+        wait_ready(&node).await;
+        // No time passes from here on.
+        files.set_free_space(Some(1 << 29));
+        done(&node, &["CREATE TABLE t (x)"]).await;
+        let end = node.execute_here(insert(1)).await;
+        assert!(matches!(end, Err(Error::DiskFull { .. })), "{end:?}");
+        node.shutdown().await;
+    });
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -401,8 +401,10 @@ impl Task {
         let write_count = writes.then(|| self.write_count.clone());
         self.metrics.batches.add(1);
         self.metrics.batched_requests.add(answers.len() as u64);
-        let payload =
-            self.stamper.stamp(work.unwrap_or(Work::Batch(requests)), self.consensus.rules());
+        // Between two looks of housekeeping, fast writers could use up all that the floor keeps free.
+        let free = self.stamper.free_bytes().inspect(|free| self.progress.set_free_bytes(*free));
+        let work = work.unwrap_or(Work::Batch(requests));
+        let payload = self.stamper.stamp(work, self.consensus.rules(), free);
         if !has_room(&self.log, payload.bytes().len() as u64).await {
             for waiter in answers {
                 drop(waiter.answer.send(Err(self.progress.disk_full())));
