@@ -235,6 +235,72 @@ fn a_text_longer_than_a_write_is_run_on_a_copy() {
     cluster.assert_equal_images();
 }
 
+/// Sends a load but for its last statement, and gives the connection and that rest.
+fn begin_text(cluster: &Cluster, first: &str, expects: bool) -> (Connection, Vec<u8>) {
+    let (padding, last) = (" ".repeat(200_000), "INSERT INTO old VALUES('last');");
+    let mut request = Request::post("/db/load", format!("{first}{padding}{last}"));
+    if expects {
+        request = request.header("Expect", "100-continue");
+    }
+    let mut bytes = request.encode();
+    let rest = bytes.split_off(bytes.len() - last.len());
+    let address = cluster.http_addr(cluster.a_follower());
+    let mut client = Connection::open_within(address, PATIENCE).unwrap();
+    client.send_bytes(&bytes).unwrap();
+    (client, rest)
+}
+
+/// The lengths of the files in the scratch folders of all members.
+fn scratch(cluster: &Cluster) -> Vec<u64> {
+    let folders = (0..3).flat_map(|member| fs::read_dir(cluster.directory(member).join("scratch")));
+    folders.flatten().flatten().filter_map(|file| Some(file.metadata().ok()?.len())).collect()
+}
+
+#[test]
+fn a_long_text_runs_while_it_arrives_and_no_writer_waits_for_its_sender() {
+    let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
+    for (round, writes) in [(1, false), (2, true)] {
+        cluster.wait_settled();
+        let bytes = round * 3_000_000;
+        let first = format!("INSERT INTO old VALUES(zeroblob({bytes}));");
+        let (mut client, rest) = begin_text(&cluster, &first, false);
+        let has_run = || scratch(&cluster).iter().any(|length| *length > bytes);
+        cluster.wait("the text does not run", || has_run().then_some(()));
+        if writes {
+            cluster.node(0).execute(r#"["INSERT INTO old VALUES('meanwhile')"]"#);
+        }
+        client.send_bytes(&rest).unwrap();
+        assert_eq!(client.receive().unwrap().text(), r#"{"results":[]}"#);
+        cluster.wait("files are left over", || scratch(&cluster).is_empty().then_some(()));
+    }
+    let rows = "SELECT group_concat(iif(typeof(x) = 'blob', length(x), x)) FROM old";
+    assert_eq!(cluster.node(0).value(rows), "still here,3000000,last,meanwhile,6000000,last");
+    cluster.assert_equal_images();
+}
+
+#[test]
+fn the_error_of_a_long_text_is_told_before_its_end_to_a_client_that_listens() {
+    let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
+    cluster.wait_settled();
+    for expects in [true, false] {
+        let (mut client, rest) = begin_text(&cluster, "DELETE FROM old;\nNONSENSE;", expects);
+        if !expects {
+            client.set_read_timeout(Duration::from_millis(500)).unwrap();
+            client.receive().unwrap_err();
+            client.set_read_timeout(PATIENCE).unwrap();
+            client.send_bytes(&rest).unwrap();
+        }
+        let answer = client.receive().unwrap();
+        assert!(answer.status == 500 && answer.text().contains("line 2: "), "{}", answer.text());
+    }
+    // A text that breaks off is no shorter text.
+    let (client, _) = begin_text(&cluster, "DELETE FROM old;", false);
+    cluster.wait("the text does not run", || (scratch(&cluster).len() > 1).then_some(()));
+    drop(client);
+    cluster.wait("files are left over", || scratch(&cluster).is_empty().then_some(()));
+    assert_eq!(cluster.node(0).value("SELECT x FROM old"), "still here");
+}
+
 #[test]
 fn a_long_dump_into_a_new_database_is_run_on_a_copy() {
     let node = rq_tests::Node::builder().flags(["-fk"]).start();

@@ -4,9 +4,9 @@ use std::{error::Error as StdError, io};
 
 use reqwest::{
     Url,
-    header::{CONTENT_TYPE, LOCATION},
+    header::{CONTENT_TYPE, EXPECT, LOCATION},
 };
-use rq_api::headers;
+use rq_api::{headers, paths};
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
@@ -113,6 +113,10 @@ async fn send(
         client.http.request(request.method.clone(), url.clone()).header(headers::STRICT, "1");
     if let Some(credentials) = &client.options.credentials {
         builder = builder.basic_auth(&credentials.user, Some(&credentials.password));
+    }
+    // This tells a node that it may refuse a load before all of it is sent.
+    if request.target.starts_with(paths::LOAD) {
+        builder = builder.header(EXPECT, "100-continue");
     }
     if let Some(content_type) = &request.content_type {
         builder = builder.header(CONTENT_TYPE, content_type);

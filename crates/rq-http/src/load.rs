@@ -1,5 +1,6 @@
 //! `/db/load` and `/boot`: replace the database with a SQLite file, or run the SQL text of a file.
 
+mod early;
 mod progress;
 mod text;
 
@@ -7,7 +8,7 @@ use std::{fs, io};
 
 use http::{StatusCode, header::CONTENT_TYPE};
 use rq_api::{error::Code, statement::decode_text};
-use rq_node::{AdoptError, CopyError, LoadProgress, Replacement, ReplacementError, Write};
+use rq_node::{AdoptError, CopyError, LoadProgress, Node, Replacement, ReplacementError, Write};
 use rq_sql::{
     Outcome,
     classify::{Kind as Statement, kind},
@@ -36,11 +37,16 @@ const FIRST_TEXT_BYTES: u64 = 16 << 20;
 /// Runs an SQL text, or replaces the database with a SQLite file.
 pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
     call.service.metrics.loads.increment();
-    let body = match spool(call, judge).await {
-        Ok(body) => body,
+    let node = match call.service.node() {
+        Ok(node) => node.clone(),
+        Err(error) => return error::in_text(call, &error, ""),
+    };
+    let (body, early) = match early::receive(call, &node).await {
+        Ok(received) => received,
         Err(refusal) => return refusal,
     };
-    if !is_sqlite(&body.beginning) && is_one_write(call, body.bytes) {
+    let most = call.service.limits().text_bytes_max();
+    if early.is_none() && !is_sqlite(&body.beginning) && is_one_write(&node, body.bytes, most) {
         match one_transaction(call, &body) {
             Ok(Some(script)) => return run(call, &body, script).await,
             Ok(None) => {}
@@ -50,12 +56,10 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
     let replacement = if is_sqlite(&body.beginning) {
         Replacement::Database(body.file)
     } else {
-        Replacement::Script(body.file, call.params.db_timeout.positive())
+        Replacement::Script(body.file, call.params.db_timeout.positive(), early)
     };
-    if progress::is_wanted(call)
-        && let Ok(node) = call.service.node()
-    {
-        return progress::replace(call, node, replacement);
+    if progress::is_wanted(call) {
+        return progress::replace(call, &node, replacement);
     }
     match replace(call, replacement).await {
         Ok(done) => results::reply(call, results::encoder(call, Kind::Write), done),
@@ -66,9 +70,8 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
 
 /// Whether a text is run as one write, which takes several times its length in memory, and not on a copy of the database.
 /// The copy of a new database costs nothing.
-fn is_one_write(call: &Call<'_>, bytes: u64) -> bool {
-    let is_new = || call.service.node().is_ok_and(|node| node.is_untouched().unwrap_or(false));
-    bytes <= call.service.limits().text_bytes_max() && (bytes <= FIRST_TEXT_BYTES || !is_new())
+fn is_one_write(node: &Node, bytes: u64, bytes_max: u64) -> bool {
+    bytes <= bytes_max && (bytes <= FIRST_TEXT_BYTES || !node.is_untouched().unwrap_or(false))
 }
 
 /// Says why a file that begins so cannot be loaded, if that is certain.
@@ -183,16 +186,16 @@ pub(crate) async fn boot(call: &mut Call<'_>) -> Reply {
     let unavailable = |code, message: &str| {
         error::named(code, Reply::text_error(StatusCode::SERVICE_UNAVAILABLE, message))
     };
-    match call.service.node() {
-        Ok(node) if node.is_leader() => {}
+    let node = match call.service.node() {
+        Ok(node) if node.is_leader() => node.clone(),
         Ok(_) => return unavailable(Code::NotLeader, "not leader"),
         Err(error) => return error::in_text(call, &error, ""),
-    }
+    };
     let judge = |beginning: &[u8]| {
         let may_be_one = beginning.len() < LEAST_FILE_BYTES || is_sqlite(beginning);
         if may_be_one { Ok(()) } else { Err("invalid SQLite data".to_owned()) }
     };
-    let body = match spool(call, judge).await {
+    let body = match spool(call, (node.clone(), node.scratch_file()), judge).await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };
@@ -200,10 +203,8 @@ pub(crate) async fn boot(call: &mut Call<'_>) -> Reply {
         return unavailable(Code::InvalidRequest, "EOF");
     }
     let replacement = Replacement::Database(body.file);
-    if progress::is_wanted(call)
-        && let Ok(node) = call.service.node()
-    {
-        return progress::replace(call, node, replacement);
+    if progress::is_wanted(call) {
+        return progress::replace(call, &node, replacement);
     }
     match replace(call, replacement).await {
         Ok(_) => {

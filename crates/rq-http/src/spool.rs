@@ -4,7 +4,7 @@
 use std::io::{self, Read, Write as _};
 
 use bytes::{Buf as _, Bytes};
-use rq_node::{Compression, Error, ScratchFile};
+use rq_node::{Compression, Error, Node, ScratchFile};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -34,20 +34,16 @@ enum Trouble {
     Damaged(io::Error),
 }
 
-/// Writes the body to a new file in the data directory. `judge` can reject it by its first bytes, so that the client
+/// Writes the body to a new file. `judge` can reject it by its first bytes, so that the client
 /// need not send the rest.
 ///
 /// # Errors
 /// The reply to send instead.
 pub(crate) async fn spool(
     call: &mut Call<'_>,
+    (node, file): (Node, ScratchFile),
     judge: fn(&[u8]) -> Result<(), String>,
 ) -> Result<Spooled, Reply> {
-    let node = match call.service.node() {
-        Ok(node) => node.clone(),
-        Err(error) => return Err(error::in_text(call, &error, "")),
-    };
-    let file = node.scratch_file();
     let (pieces, waiting) = mpsc::channel(PIECES_WAITING);
     let writing = tokio::task::spawn_blocking(move || {
         let mut unpacked = Compression::undo(Box::new(Pieces { waiting, piece: Bytes::new() }))

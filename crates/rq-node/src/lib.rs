@@ -117,7 +117,7 @@ pub use node::peers::{Contact, Reached};
 pub use options::{Limits, Options, Reap, Recording, Sending, Snapshots, Timing};
 pub use read::long::{CancelOnDrop, LongRead, StartedRead};
 pub use read::running::RunningRead;
-pub use replacement::{LoadProgress, Replacement, ReplacementError};
+pub use replacement::{LoadProgress, Replacement, ReplacementError, ScriptRun};
 pub use request::{Level, Read, Served, Write, Written};
 pub use rq_sqlite::{
     AdoptError, Budget, ExtensionError, LONGEST_TEXT, ScriptError, TimedOutcome, check_file,

@@ -1,8 +1,10 @@
 //! Entry points for replacing the database (`replacement`).
 
-use std::sync::atomic::Ordering;
+use std::{path::Path, sync::atomic::Ordering};
 
-use crate::{LoadProgress, Node, Replacement, ReplacementError, ScratchFile, forward::Route};
+use crate::{
+    LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun, forward::Route,
+};
 
 impl Node {
     /// A new file in the data directory for what is to be loaded; removed when dropped.
@@ -28,6 +30,18 @@ impl Node {
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
         self.inner.loads.replace_database(replacement, route, progress).await
+    }
+
+    /// Runs an SQL text on a copy while it is still written to its file, and keeps the run in `place`. Drop this future
+    /// when the text is complete, and pass the run on in [`Replacement::Script`]. It ends by itself with the error of a
+    /// statement, or with `None` if the run is of no use, as after a write.
+    pub async fn run_early(
+        &self,
+        text: &Path,
+        route: &Route,
+        place: &mut Option<ScriptRun>,
+    ) -> Option<ReplacementError> {
+        self.inner.loads.run_early(text, route, place).await
     }
 
     /// Whether nothing was ever made in the database here, as far as it is applied.

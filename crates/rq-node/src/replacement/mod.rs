@@ -20,10 +20,11 @@
 //!   entries are not purged from the log. A member that got the database in the middle would lack the beginning of the
 //!   file.
 //! - An SQL script runs on a copy, and writes wait meanwhile (`write::holds`). If one is done all the same, as by a new leader,
-//!   the script is run again, up to [`SCRIPT_ATTEMPTS`] times.
+//!   the script is run again, up to [`SCRIPT_ATTEMPTS`] times. Where nobody writes, it begins while it still arrives (`script`).
 
 mod direct;
 mod first;
+mod script;
 mod steps;
 
 use std::{
@@ -45,8 +46,9 @@ use rq_storage::Log;
 use thiserror::Error;
 
 use self::direct::Direct;
+pub use self::script::ScriptRun;
 use crate::{
-    CopyError, CopyForm, Error, Route,
+    CopyError, Error, Route,
     apply::arrivals::Arrivals,
     command::{
         step::{CHANGED, Part, Step},
@@ -82,8 +84,8 @@ const SCRIPT_ATTEMPTS: usize = 3;
 pub enum Replacement {
     /// A SQLite file.
     Database(ScratchFile),
-    /// What a text of SQL makes of the database there is, and how long it may run.
-    Script(ScratchFile, Option<Duration>),
+    /// What a text of SQL makes of the database there is, how long it may run, and its run so far.
+    Script(ScratchFile, Option<Duration>, Option<ScriptRun>),
 }
 
 /// How far a load is, for whoever waits for it.
@@ -221,18 +223,18 @@ impl Loads {
             )
             .into());
         }
-        let (script, limit) = match replacement {
+        let (script, limit, early) = match replacement {
             Replacement::Database(file) => {
                 let adopted = self.adopt(file).await?;
                 return self.send(&adopted, None, route, progress).await;
             }
-            Replacement::Script(script, limit) => (script, limit),
+            Replacement::Script(script, limit, early) => (script, limit, early),
         };
         let load = crate::identity::random(&self.environment);
         let _release = Unfinished { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let hold = Step::new(load, Part::Look);
         self.step(hold.clone(), route).await?;
-        let mut run = pin!(self.run_on_copy(&script, limit, route, progress));
+        let mut run = pin!(self.run_on_copy(&script, limit, early, route, progress));
         tokio::select! {
             done = &mut run => done,
             // Its last step may be under way: only the run knows the outcome.
@@ -244,26 +246,23 @@ impl Loads {
         self: &Arc<Self>,
         script: &ScratchFile,
         limit: Option<Duration>,
+        mut early: Option<ScriptRun>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
         let mut attempt = 1;
         loop {
-            let unless_changed = Some(self.step(Step::new(0, Part::Look), route).await?);
-            let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
-            let (path, text) = (copy.path().to_owned(), script.path().to_owned());
-            let foreign_keys = self.options.foreign_keys;
-            let run = move || {
-                rq_sqlite::run_script(&path, foreign_keys, &mut File::open(text)?)
-                    .map_err(Into::into)
+            let mark = self.step(Step::new(0, Part::Look), route).await?;
+            let mut run = match early.take().filter(|early| early.mark == mark) {
+                Some(early) => early,
+                None => self.begin_run(script.path(), mark).await?,
             };
-            let megabytes = (copy.bytes + std::fs::metadata(script.path())?.len()) >> 20;
+            let megabytes = (run.copy.bytes + std::fs::metadata(script.path())?.len()) >> 20;
             let limit = limit.unwrap_or(SCRIPT_TIME + Duration::from_secs(megabytes));
-            // Removing the copy ends the statement that runs.
-            let ran = tokio::time::timeout(limit, blocking::<(), ReplacementError>(run)).await;
+            let ran = tokio::time::timeout(limit, run.finish()).await;
             ran.map_err(|_| ReplacementError::TooSlow(limit))??;
-            let adopted = self.adopt(copy.into_file()).await?;
-            match self.send(&adopted, unless_changed, route, progress).await {
+            let adopted = self.adopt(run.copy.into_file()).await?;
+            match self.send(&adopted, Some(mark), route, progress).await {
                 Err(ReplacementError::Node(Error::Request(reason)))
                     if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
                 {

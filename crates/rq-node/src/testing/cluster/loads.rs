@@ -297,7 +297,7 @@ impl Network for Unlucky {
 pub(super) fn script(node: &Node, sql: &str) -> Replacement {
     let script = node.scratch_file();
     fs::write(script.path(), sql).unwrap();
-    Replacement::Script(script, None)
+    Replacement::Script(script, None, None)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
