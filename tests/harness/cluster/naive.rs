@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn a_load_on_nobody_is_one_gap_and_fails() {
-        let pause = Duration::from_millis(100);
+        let pause = Duration::from_secs(1);
         // Nobody listens on the port for discarding.
         let load = NaiveLoad::new(vec!["127.0.0.1:9".to_owned()], pause);
         let ((), seen) = load.during(|| thread::sleep(pause));

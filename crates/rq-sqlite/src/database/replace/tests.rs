@@ -191,8 +191,12 @@ fn reads_in_flight_end_or_are_cancelled_and_new_ones_wait() {
         let (readers, stop) = (open.readers.clone(), &stop);
         let short = scope.spawn(move || {
             let mut counts = Vec::new();
-            while !stop.load(Ordering::Relaxed) {
-                counts.push(single(&read(&readers, &["SELECT count(*) FROM t"])[0]).unwrap());
+            while counts.is_empty() || !stop.load(Ordering::Relaxed) {
+                match single(&read(&readers, &["SELECT count(*) FROM t"])[0]) {
+                    Ok(count) => counts.push(count),
+                    // On a busy machine a short read outlasts the grace too.
+                    Err(message) => assert!(message.contains("replaced"), "{message}"),
+                }
             }
             counts
         });

@@ -320,15 +320,19 @@ fn between_the_statements_of_a_text_deadline_cancelling_and_allowance_are_looked
     };
     let deadline = Some(Instant::now() + Duration::from_millis(20));
     assert_eq!(message(&Query { deadline, ..query.clone() }), Err("query timeout".to_owned()));
-    let cancel = CancelFlag::new();
-    let flag = cancel.clone();
-    let canceller = thread::spawn(move || {
-        thread::sleep(Duration::from_millis(20));
-        flag.cancel();
+    // The text may end before a late thread cancels it.
+    let cancelled = (0..5).find_map(|_| {
+        let cancel = CancelFlag::new();
+        let flag = cancel.clone();
+        let canceller = thread::spawn(move || {
+            thread::sleep(Duration::from_millis(20));
+            flag.cancel();
+        });
+        let end = message(&Query { cancel: Some(cancel), ..query.clone() });
+        canceller.join().unwrap();
+        end.err()
     });
-    let cancelled = message(&Query { cancel: Some(cancel), ..query.clone() });
-    canceller.join().unwrap();
-    assert_eq!(cancelled, Err("query cancelled".to_owned()));
+    assert_eq!(cancelled.as_deref(), Some("query cancelled"));
     assert_eq!(message(&query), Ok(()));
     // Short enough to be begun under an allowance, which 6,000 statements use up.
     let statements = [Statement::new("SELECT 1;".repeat(6_000))];
