@@ -20,7 +20,7 @@ use crate::{
     apply::session::Session,
     apply::statements::{ClientStatement, Refused, is_blank},
     apply::transaction::{self, ClientTransaction},
-    apply::{budget, column_names},
+    apply::{budget, column_names, compiling_1},
     entry::{Mode, Request, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
     memory,
@@ -173,10 +173,14 @@ impl<'a> Execution<'a> {
         };
         let mut text = SqlText::new(&statement.sql);
         let mut begins_with_read = None;
+        let is_old = self.session.rules() < PLAIN_SQL;
         loop {
             let rest = text.rest();
             self.begins_at = statement.sql.len() - rest.len();
-            if let Err(error) = self.charge_compiling(budget::STEPS_PER_COMPILING) {
+            let parts = if is_old { compiling_1::parts(rest) } else { 0 };
+            if let Err(error) =
+                self.charge_compiling(budget::STEPS_PER_COMPILING.saturating_add(parts))
+            {
                 return Ok(Err(error));
             }
             let mut compiled = match self.session.compile(&mut text) {
@@ -189,7 +193,9 @@ impl<'a> Execution<'a> {
             let Some(prepared) = &compiled.compiled.statement else {
                 return Ok(Ok(self.nothing(begins_with_read.unwrap_or(true))));
             };
-            if let Err(error) = self.charge_compiling(budget::compiling(tail)) {
+            let slots = if is_old { prepared.parameter_count() } else { 0 };
+            let names = compiling_1::parameters(&rest[..tail], slots);
+            if let Err(error) = self.charge_compiling(budget::compiling(tail) + names) {
                 return Ok(Err(error));
             }
             begins_with_read.get_or_insert(prepared.is_read_only());

@@ -4,6 +4,7 @@ pub(crate) mod authorizer;
 pub(crate) mod budget;
 pub(crate) mod changes;
 pub(crate) mod column_names;
+mod compiling_1;
 pub(crate) mod execute;
 pub(crate) mod facts;
 pub(crate) mod foreign_keys;
