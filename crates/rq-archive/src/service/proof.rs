@@ -136,7 +136,7 @@ fn prove(shared: &Shared, proof: &mut Proof, file: &Path) -> Result<(), Error> {
     let (free, live) = (moment.free_pages()?, std::sync::Arc::clone(&moment.sums));
     let settled =
         (1..=live.page_count()).filter(|page| !free.contains(*page) && !moment.was_written(*page));
-    let settled: PageSet = settled.collect();
+    let settled: PageSet = settled.filter(|_| moment.is_comparable).collect();
     drop((moment, moments));
 
     catalog.remember(&proof.damaged);

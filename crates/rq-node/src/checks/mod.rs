@@ -82,9 +82,8 @@ pub(crate) async fn watch(node: Weak<Checks>) {
         let engine = Arc::clone(&checks.engine);
         drop(checks);
         let Some((known, check)) = next_check(known, engine, interval).await else { continue };
-        if !tracker.insert(known).is_comparable() {
-            continue;
-        }
+        tracker = Some(known);
+        let Some(check) = check else { continue };
         let Some(checks) = running() else { return };
         checks.note_check(check);
         // The others need a moment for theirs.
@@ -93,13 +92,13 @@ pub(crate) async fn watch(node: Weak<Checks>) {
     }
 }
 
-/// Waits for the next check entry, and returns its index and the checksum after it. `None` if the database is being replaced,
+/// Waits for the next check entry, and returns its index and the checksum after it, if others must have the same. `None` if the database is being replaced,
 /// or cannot be read: whoever applies entries tells of that.
 async fn next_check(
     mut tracker: Tracker,
     engine: Arc<Engine>,
     interval: Duration,
-) -> Option<(Tracker, (u64, u64))> {
+) -> Option<(Tracker, Option<(u64, u64)>)> {
     let prepare = move || {
         tracker.prepare(true).ok()?;
         tracker.doubt_some();
@@ -112,7 +111,8 @@ async fn next_check(
             tracker = engine.applier.cut(tracker).ok()?;
         }
         let mut moment = tracker.finish().ok()?;
-        Some((tracker, (moment.applied.index, moment.checksum().ok()?)))
+        let check = (moment.applied.index, moment.checksum().ok()?);
+        Some((tracker, moment.is_comparable.then_some(check)))
     };
     spawn_blocking(finish).await.ok()?
 }

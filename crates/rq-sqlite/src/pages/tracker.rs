@@ -58,6 +58,9 @@ pub struct Moment {
     pub sums: Arc<Sums>,
     /// Reads its pages.
     pub reader: PageReader,
+    /// Whether other nodes must have the same pages. By rules 1 they need not: the membership is in a page, as the
+    /// program that applied it knew it.
+    pub is_comparable: bool,
     written: Written,
 }
 
@@ -119,12 +122,6 @@ impl Tracker {
         self.snapshot.is_some()
     }
 
-    /// Whether other nodes must have the same pages at the last cut. By rules 1 they need not: the membership is in a
-    /// page, as the program that applied it knew it.
-    pub fn is_comparable(&self) -> bool {
-        !self.had_state_table
-    }
-
     /// Fixes the moment: it holds what the writer has applied now.
     ///
     /// # Errors
@@ -176,7 +173,8 @@ impl Tracker {
         let mut written = mem::take(&mut self.stale);
         written.all |= mem::take(&mut self.was_scanned);
         let applied = state.applied.unwrap_or_default();
-        Ok(Moment { applied, sums: Arc::clone(&self.sums), reader, written })
+        let is_comparable = !self.had_state_table;
+        Ok(Moment { applied, sums: Arc::clone(&self.sums), reader, is_comparable, written })
     }
 }
 
