@@ -205,25 +205,28 @@ fn an_upgrade_ends_in_equal_pages_although_old_members_forget_who_is_new() {
     let _addresses = ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = unpack();
     let mut cluster = start(&directory.path().join("three"), &old_program().unwrap());
-    for member in 0..3 {
-        cluster.stop(member);
-        // Without -join a node does not ask the leader for anything when it starts.
-        let flags = [format!("-node-id={}", member + 1), "-check-interval=200ms".to_owned()];
-        cluster.node_mut(member).reconfigure(None, &flags);
-        cluster.node_mut(member).use_program(binaries::rqd());
-        cluster.launch_again(member);
-        cluster.wait_ready(member);
-        cluster.wait("the first node does not lead", || {
-            let leader = cluster.leader()?;
-            (leader != 0).then(|| cluster.node(leader).post("/leader?wait=true", r#"{"id":"1"}"#));
-            (leader == 0).then_some(())
-        });
-        cluster.wait_settled();
-    }
-    cluster.wait("all are upgraded, and the old rules are in force", || {
-        cluster.node(0).post("/db/execute", r#"["UPDATE sqlite_sequence SET seq = seq"]"#);
-        (cluster.node(0).value(HAS_TABLE) == 0).then_some(())
-    });
+    upgrade(&mut cluster, 0);
+    // The first release refuses this for the pairs of its parts, and so must the new leader.
+    let terms = vec!["(1+1)"; 70_000].join(",");
+    cluster.node(0).execute(r#"["CREATE TABLE sums (x)"]"#);
+    let answer =
+        cluster.node(0).post("/db/execute", format!(r#"["INSERT INTO sums VALUES {terms}"]"#));
+    assert!(answer.text().contains("statement not run: compiling"), "{}", answer.text());
+    // A member that goes back holds the new rules up.
+    upgrade(&mut cluster, 1);
+    wait_until_noted(&cluster, 1);
+    cluster.wait_settled();
+    restart(&mut cluster, 1, &old_program().unwrap(), &[]);
+    upgrade(&mut cluster, 2);
+    wait_until_noted(&cluster, 2);
+    cluster.wait_settled();
+    cluster.node(0).execute(r#"["INSERT INTO sums VALUES (1)"]"#);
+    cluster.wait_settled();
+    assert_eq!(cluster.node(0).value(HAS_TABLE), 1);
+    // No client needs to write for the end.
+    upgrade(&mut cluster, 1);
+    let complaint = "all are upgraded, and the old rules are in force";
+    cluster.wait(complaint, || (cluster.node(0).value(HAS_TABLE) == 0).then_some(()));
     cluster.wait_settled();
     for member in 0..3 {
         let checks =
@@ -233,4 +236,32 @@ fn an_upgrade_ends_in_equal_pages_although_old_members_forget_who_is_new() {
         let log = cluster.node(member).log();
         assert!(!log.contains("differ"), "{log}");
     }
+}
+
+/// Starts a member with a program, and has the first one lead. Without `-join` a node asks for nothing when it starts.
+fn restart(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
+    cluster.stop(member);
+    let mut flags =
+        vec![format!("-node-id={}", member + 1), "-raft-election-timeout=3s".to_owned()];
+    flags.extend(more.iter().map(|flag| (*flag).to_owned()));
+    cluster.node_mut(member).reconfigure(None, &flags);
+    cluster.node_mut(member).use_program(program);
+    cluster.launch_again(member);
+    cluster.wait_ready(member);
+    cluster.wait("the first node does not lead", || {
+        let leader = cluster.leader()?;
+        (leader != 0).then(|| cluster.node(leader).post("/leader?wait=true", r#"{"id":"1"}"#));
+        (leader == 0).then_some(())
+    });
+    cluster.wait_settled();
+}
+
+fn upgrade(cluster: &mut Cluster, member: usize) {
+    restart(cluster, member, binaries::rqd(), &["-check-interval=200ms"]);
+}
+
+fn wait_until_noted(cluster: &Cluster, member: usize) {
+    let line = format!("node {} runs another version now", member + 1);
+    cluster
+        .wait("the leader takes no note", || cluster.node(0).log().contains(&line).then_some(()));
 }

@@ -365,6 +365,13 @@ impl MemberStatus {
         troubles.extend(errors.map(|(what, error)| format!("{what}: {error}")));
         let version = match text("/build/rq") {
             "" => format!("rqlite {}", text("/build/version")),
+            // It has the same number as the programs that were built after it.
+            version
+                if status["store"]["open"].is_object()
+                    && status["store"].get("dir_free").is_none() =>
+            {
+                format!("rq {version} (first release)")
+            }
             version => format!("rq {version}"),
         };
         Self {

@@ -55,8 +55,15 @@ impl Membership {
         *lock(&self.join_credentials) = credentials.cloned();
     }
 
+    /// Whether the membership has other addresses of this node.
+    pub(crate) fn has_moved(&self) -> bool {
+        let Peer { raft_addr, api_url, .. } = self.own_peer();
+        let differs = |known: &Peer| known.raft_addr != raft_addr || known.api_url != api_url;
+        self.own_entry().is_some_and(|own| differs(&own.peer))
+    }
+
     /// This node's entry in the membership, if it is out of date.
-    pub(crate) fn outdated_entry(&self) -> Option<RaftMember> {
+    fn outdated_entry(&self) -> Option<RaftMember> {
         let own = self.own_entry()?;
         let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
         (peer != own.peer).then_some(own)
@@ -97,7 +104,7 @@ impl Membership {
         }
         let Some(RaftMember { peer: known, .. }) = self.outdated_entry() else { return };
         let Peer { raft_addr, api_url, .. } = self.own_peer();
-        let is_upgrade = (&known.raft_addr, &known.api_url) == (&raft_addr, &api_url);
+        let is_upgrade = !self.has_moved();
         // Nor can it store rules. The membership here does not show whether the leader can: it lacks all rules if the
         // first release has stored it.
         if is_upgrade && settings.is_none() {

@@ -449,7 +449,7 @@ impl Membership {
             if let Some(reason) = self.progress.given_up() {
                 return Err(reason);
             }
-            if self.consensus.leader().is_some() && self.outdated_entry().is_none() {
+            if self.consensus.leader().is_some() && !self.has_moved() {
                 return Ok(());
             }
             let is_led = self.consensus.leader().is_some();

@@ -108,7 +108,11 @@ impl Membership {
             return;
         }
         let deadline = tokio::time::Instant::now() + ADDRESS_TIMEOUT;
-        if let Err(error) = self.consensus.readdress(self.cluster.raft_id, peer, deadline).await {
+        let store = async {
+            self.note_downgrades(deadline).await?;
+            self.consensus.readdress(self.cluster.raft_id, peer, deadline).await
+        };
+        if let Err(error) = store.await {
             tracing::warn!(component = "store", "could not store this node's new address: {error}");
         }
     }

@@ -154,6 +154,7 @@ impl Membership {
                 peer.raft_addr
             );
         }
+        self.note_downgrades(deadline).await?;
         self.consensus.readdress(known.raft_id, peer, deadline).await?;
         Ok(Answer::Joined { cluster, already: false })
     }

@@ -12,6 +12,7 @@ pub(crate) mod recovery;
 pub(crate) mod removed_leader;
 pub(crate) mod settings;
 pub(crate) mod silence;
+mod upgrade;
 
 use std::{
     sync::{Arc, Mutex, atomic::AtomicBool},

@@ -40,7 +40,14 @@ impl Node {
     ) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
         let ask = Ask::SetVote { name: name.to_owned(), votes };
-        inner.router.change_on_leader(route, ask, inner.membership.set_vote_here(name, votes)).await
+        let here = inner.membership.set_vote_here(name, votes);
+        inner.router.change_on_leader(route, ask, here).await.map_err(|error| match error {
+            // So the first release answers what it does not know.
+            Error::Request(reason) if reason.ends_with("a request without content") => Error::Request(
+                "the leader runs an older version that cannot do this: hand leadership to an upgraded node".to_owned(),
+            ),
+            other => other,
+        })
     }
 
     /// Waits until a request has to wait for a leader. Used to find out early why there is none.

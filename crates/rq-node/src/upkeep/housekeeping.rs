@@ -6,6 +6,7 @@
 //! | free space, state of the log | every [`LOOK_INTERVAL`] | another thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |
+//! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
 //!
 //! With inline execution there is no thread: the task does its work as well, in simulated time.
 //!
@@ -18,11 +19,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_sqlite::Maintenance;
+use rq_sql::Statement;
+use rq_sqlite::{Maintenance, OLDEST_RULES};
 use rq_storage::{Execution, Health, Log};
 
 use crate::{
-    Error,
+    Error, Write,
     apply::unlogged::Note,
     engine::Engine,
     metrics::milliseconds,
@@ -113,6 +115,8 @@ struct Task {
     slow_entry: u64,
     /// What `Loads::purge_unlogged` remembers.
     unlogged: Option<(Note, u64)>,
+    /// Whether the database is known to have left the oldest rules.
+    is_upgraded: bool,
     /// What the threads would do, where there are none.
     inline: Option<(Checkpoints, Disk)>,
 }
@@ -128,6 +132,7 @@ impl Task {
             next_warning_bytes: 0,
             slow_entry: 0,
             unlogged: None,
+            is_upgraded: false,
             inline: (upkeep.execution == Execution::Inline)
                 .then(|| (Checkpoints::new(upkeep), Disk::new(upkeep))),
         }
@@ -158,6 +163,7 @@ impl Task {
             }
             self.snapshot_if_due(&upkeep).await;
             self.maintain_if_due(&upkeep).await;
+            self.is_upgraded = self.is_upgraded || end_upgrade(&upkeep).await;
         }
     }
 
@@ -252,6 +258,25 @@ impl Task {
             }
         }
     }
+}
+
+/// Proposes an entry if the database waits for one to leave the oldest rules: an idle cluster would have no backups
+/// otherwise. Returns whether it has left them.
+async fn end_upgrade(upkeep: &Upkeep) -> bool {
+    if !upkeep.consensus.leads() || upkeep.consensus.rules() == OLDEST_RULES {
+        return false;
+    }
+    let has_old_rules = upkeep.engine.readers.has_old_rules();
+    if has_old_rules == Ok(true) {
+        let write = Write {
+            statements: vec![Statement::new("SELECT 1")],
+            transaction: false,
+            timeout: None,
+        };
+        // The next look shows what has come of it.
+        drop(upkeep.writes.execute_here(write).await);
+    }
+    has_old_rules == Ok(false)
 }
 
 async fn timed(upkeep: &Upkeep, maintenance: Maintenance) -> Result<Duration, Error> {

@@ -71,6 +71,15 @@ impl Readers {
         Ok(snapshot.state)
     }
 
+    /// Whether the database has content, and goes by the oldest rules.
+    ///
+    /// # Errors
+    /// The database could not be read.
+    pub fn has_old_rules(&self) -> Result<bool, PageReadError> {
+        let rules = self.page_reader()?.begin()?.state.rules;
+        Ok(rules == crate::OLDEST_RULES && !self.is_untouched()?)
+    }
+
     /// Whether nothing was ever created in the database: SQLite's count of schema changes never starts over.
     ///
     /// # Errors

@@ -1,0 +1,40 @@
+//! Keeps the cluster with the old rules while a member runs the first release again.
+//!
+//! A member says at its start that it knows newer rules. The first release does not take that back.
+
+use futures_util::future::join_all;
+use rq_sqlite::OLDEST_RULES;
+use tokio::time::Instant;
+
+use crate::{Error, cluster::Membership, raft::Peer, service::client::GREETING_TIMEOUT};
+
+impl Membership {
+    /// Asks the members that are noted with newer rules, and notes those that answer as the first release. The leader
+    /// calls this before it notes a member's rules, which may be the last that are missing.
+    ///
+    /// # Errors
+    /// The membership could not be changed.
+    pub(crate) async fn note_downgrades(&self, deadline: Instant) -> Result<(), Error> {
+        if self.consensus.rules() > OLDEST_RULES {
+            return Ok(());
+        }
+        let mut members = self.consensus.members();
+        members.retain(|it| it.peer.rules > OLDEST_RULES && it.raft_id != self.cluster.raft_id);
+        let looks = members.into_iter().map(async |member| {
+            let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
+            let answer = self.client.metadata(&address, GREETING_TIMEOUT).await.ok()?;
+            (answer.raft_id == member.raft_id && answer.settings.is_none()).then_some(member)
+        });
+        for member in join_all(looks).await.into_iter().flatten() {
+            tracing::info!(
+                component = "store",
+                "node {} runs an older version again",
+                member.peer.name
+            );
+            self.consensus
+                .readdress(member.raft_id, Peer { rules: 0, ..member.peer }, deadline)
+                .await?;
+        }
+        Ok(())
+    }
+}
