@@ -290,22 +290,13 @@ fn candidates(
     let is_behind = |words: &[&str]| words.iter().any(|word| last.is_word(word));
     let is_of_index = is_behind(&["on"]) && statement.iter().any(|token| token.is_word("index"));
     if is_of_index || is_behind(&["from", "join", "into", "update", "table", "view"]) {
-        let own = OWN_TABLES
-            .split_ascii_whitespace()
-            .map(str::to_owned)
-            .filter(|own| word.len() >= 2 && own.starts_with(&word.to_ascii_lowercase()));
         let common = derived.iter().filter(|query| query.is_common);
         let related = scope::related(schema, &named).take_while(|_| is_behind(&["join"]));
         return common
             .map(|query| name_text(&query.name))
             .chain(related)
             .chain(tables)
-            .chain(own.filter(|_| {
-                !schema
-                    .tables
-                    .keys()
-                    .any(|name| fit(&word.to_lowercase(), name) == Some(Fit::Begins))
-            }))
+            .chain(own_tables(schema, word))
             .collect();
     }
     if is_behind(&["index", "reindex", "indexed"]) {
@@ -350,6 +341,19 @@ fn candidates(
         .chain(tables)
         .chain(keywords)
         .chain(functions)
+        .collect()
+}
+
+/// The tables of SQLite that begin as typed, unless one of the user's does.
+fn own_tables(schema: &Schema, word: &str) -> Vec<String> {
+    let word = word.to_lowercase();
+    if word.len() < 2 || schema.tables.keys().any(|name| fit(&word, name) == Some(Fit::Begins)) {
+        return Vec::new();
+    }
+    OWN_TABLES
+        .split_ascii_whitespace()
+        .filter(|own| own.starts_with(&word))
+        .map(str::to_owned)
         .collect()
 }
 
@@ -476,21 +480,45 @@ mod tests {
     }
 
     #[test]
+    fn a_star_is_written_out_where_its_columns_are_certain() {
+        for (line, begin, expected) in [
+            ("SELECT *| FROM users; SELECT 1 FROM \"my orders\"", 7, "id, name"),
+            ("SELECT *| FROM (SELECT id FROM users)", 8, ""),
+            ("SELECT *| FROM users, json_each(name)", 8, ""),
+            ("SELECT *| FROM users JOIN \"my orders\" USING (id)", 8, ""),
+            ("SELECT 1, o.*| FROM users, \"my orders\" o", 10, "o.id, o.\"order\""),
+            ("SELECT *| FROM users u, users v", 7, "u.id, u.name, v.id, v.name"),
+        ] {
+            assert_eq!(proposals("", line), (begin, expected.to_owned()), "{line}");
+        }
+    }
+
+    #[test]
+    fn commands_and_their_arguments_are_proposed() {
+        for (line, begin, expected) in [
+            (".ta", 1, "tables "),
+            (".describe \"my o", 10, "\"my orders\""),
+            (".import a t --re", 12, "--rejects "),
+            (".ref", 1, "refresh"),
+            (".at w", 4, "weak "),
+            (".mode js", 6, "json"),
+            (".describe u", 10, "users"),
+            (".describe my", 10, "\"my orders\""),
+            (".stepdown ", 10, "n1"),
+            (".at weak SELECT * FROM u", 23, "users"),
+            (".import a t --existing ", 23, "skip update"),
+            (".explain SELECT u.n| FROM users u", 18, "name"),
+        ] {
+            assert_eq!(proposals("", line), (begin, expected.to_owned()), "{line}");
+        }
+    }
+
+    #[test]
     fn what_belongs_there_is_proposed() {
         for (before, line, begin, expected) in [
-            ("", ".ta", 1, "tables "),
-            ("", ".describe \"my o", 10, "\"my orders\""),
-            ("", ".import a t --re", 12, "--rejects "),
             ("", "select * from users whe", 20, "where"),
             ("select\n", " ", 1, "\t"),
-            ("", ".ref", 1, "refresh"),
-            ("", ".at w", 4, "weak "),
-            ("", ".mode js", 6, "json"),
-            ("", ".describe u", 10, "users"),
-            ("", ".describe my", 10, "\"my orders\""),
             ("", "SELECT * FROM \"my o", 14, "\"my orders\""),
-            ("", ".stepdown ", 10, "n1"),
-            ("", ".at weak SELECT * FROM u", 23, "users"),
             ("", "SELECT * FROM ", 14, "\"my orders\" users"),
             ("", "select * from my", 14, "\"my orders\""),
             ("", "SELECT u.| FROM users u", 9, "id name"),
@@ -507,14 +535,7 @@ mod tests {
             ("", "select 1 order ", 15, "by "),
             ("", "SELECT * FROM sq", 14, "sqlite_schema"),
             ("", "SELECT * FROM pragma_table_i", 14, "pragma_table_info("),
-            ("", "SELECT *| FROM users; SELECT 1 FROM \"my orders\"", 7, "id, name"),
-            ("", "SELECT *| FROM (SELECT id FROM users)", 8, ""),
-            ("", "SELECT *| FROM users, json_each(name)", 8, ""),
-            ("", "SELECT *| FROM users JOIN \"my orders\" USING (id)", 8, ""),
             ("", "SELECT u.| FROM users u;", 9, "id name"),
-            ("", ".import a t --existing ", 23, "skip update"),
-            ("", "SELECT 1, o.*| FROM users, \"my orders\" o", 10, "o.id, o.\"order\""),
-            ("", "SELECT *| FROM users u, users v", 7, "u.id, u.name, v.id, v.name"),
             ("", "create table t (a tex", 18, "text"),
             ("WITH RECURSIVE cnt(n) AS (SELECT 1)\n", "SELECT * FROM cn", 14, "cnt"),
             ("WITH RECURSIVE c(n, m) AS (SELECT 1, 2 UNION\n", "SELECT c.| FROM c", 9, "n m"),
@@ -541,7 +562,6 @@ mod tests {
             ("SELECT * FROM users zed\n", "WHERE ze", 6, "zed zeroblob("),
             ("", "SELECT * FROM main.u", 19, "users"),
             ("", "CREATE INDEX i ON ", 18, "\"my orders\" users"),
-            ("", ".explain SELECT u.n| FROM users u", 18, "name"),
             ("", "sel", 0, "select"),
             ("", "SELECT * FROM ORD", 14, "\"my orders\""),
             ("", "SELECT * FROM usr", 14, "users"),

@@ -77,11 +77,8 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                     shell.say(".exit or Ctrl-D leaves");
                 }
                 // Keep it in the history, so that the user can correct it.
-                history::add(
-                    &mut editor,
-                    history.as_deref(),
-                    format!("{typed}{left}{right}").trim_end(),
-                );
+                let text = format!("{typed}{left}{right}");
+                history::add(&mut editor, history.as_deref(), text.trim_end());
                 typed.clear();
                 script = Script::new(shell.is_rqlite);
                 continue;
