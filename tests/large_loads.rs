@@ -1,6 +1,6 @@
 //! Databases and long texts of SQL into a cluster that runs: from any node, whoever fails meanwhile.
 
-use std::{fs, thread, time::Duration};
+use std::{fs, process::Command, thread, time::Duration};
 
 use rq_tests::{
     Connection, Request, Response,
@@ -258,13 +258,14 @@ fn scratch(cluster: &Cluster) -> Vec<u64> {
 
 #[test]
 fn a_long_text_runs_while_it_arrives_and_no_writer_waits_for_its_sender() {
-    let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
-    for (round, writes) in [(1, false), (2, true)] {
+    for (writes, expected) in
+        [(false, "still here,3000000,last"), (true, "still here,meanwhile,3000000,last")]
+    {
+        let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
         cluster.wait_settled();
-        let bytes = round * 3_000_000;
-        let first = format!("INSERT INTO old VALUES(zeroblob({bytes}));");
-        let (mut client, rest) = begin_text(&cluster, &first, false);
-        let has_run = || scratch(&cluster).iter().any(|length| *length > bytes);
+        let (mut client, rest) =
+            begin_text(&cluster, "INSERT INTO old VALUES(zeroblob(3000000));", false);
+        let has_run = || scratch(&cluster).iter().any(|length| *length > 3_000_000);
         cluster.wait("the text does not run", || has_run().then_some(()));
         if writes {
             cluster.node(0).execute(r#"["INSERT INTO old VALUES('meanwhile')"]"#);
@@ -272,17 +273,23 @@ fn a_long_text_runs_while_it_arrives_and_no_writer_waits_for_its_sender() {
         client.send_bytes(&rest).unwrap();
         assert_eq!(client.receive().unwrap().text(), r#"{"results":[]}"#);
         cluster.wait("files are left over", || scratch(&cluster).is_empty().then_some(()));
+        let rows = "SELECT group_concat(iif(typeof(x) = 'blob', length(x), x)) FROM old";
+        assert_eq!(cluster.node(0).value(rows), expected);
+        cluster.assert_equal_images();
     }
-    let rows = "SELECT group_concat(iif(typeof(x) = 'blob', length(x), x)) FROM old";
-    assert_eq!(cluster.node(0).value(rows), "still here,3000000,last,meanwhile,6000000,last");
-    cluster.assert_equal_images();
 }
 
 #[test]
 fn the_error_of_a_long_text_is_told_before_its_end_to_a_client_that_listens() {
     let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
     cluster.wait_settled();
+    // A text that breaks off is no shorter text.
+    let (client, _) = begin_text(&cluster, "DELETE FROM old;", false);
+    cluster.wait("the text does not run", || (scratch(&cluster).len() > 1).then_some(()));
+    drop(client);
+    cluster.wait("files are left over", || scratch(&cluster).is_empty().then_some(()));
     for expects in [true, false] {
+        cluster.wait_settled();
         let (mut client, rest) = begin_text(&cluster, "DELETE FROM old;\nNONSENSE;", expects);
         if !expects {
             client.set_read_timeout(Duration::from_millis(500)).unwrap();
@@ -293,11 +300,6 @@ fn the_error_of_a_long_text_is_told_before_its_end_to_a_client_that_listens() {
         let answer = client.receive().unwrap();
         assert!(answer.status == 500 && answer.text().contains("line 2: "), "{}", answer.text());
     }
-    // A text that breaks off is no shorter text.
-    let (client, _) = begin_text(&cluster, "DELETE FROM old;", false);
-    cluster.wait("the text does not run", || (scratch(&cluster).len() > 1).then_some(()));
-    drop(client);
-    cluster.wait("files are left over", || scratch(&cluster).is_empty().then_some(()));
     assert_eq!(cluster.node(0).value("SELECT x FROM old"), "still here");
 }
 
@@ -351,4 +353,33 @@ fn reads_and_snapshots_go_on_while_a_long_text_is_loaded() {
     });
     assert_eq!(leader.value("SELECT count(*) FROM large"), 30);
     cluster.assert_equal_images();
+}
+
+#[test]
+fn curl_gets_the_true_cause_with_http_2_and_for_a_damaged_packed_text() {
+    let node = rq_tests::Node::builder().flags(["-limit-body-bytes=100000"]).start();
+    let folder = TempDir::new().unwrap();
+    let url = format!("{}/db/load", node.http_addr());
+    // Random bytes cannot be packed, so the upload takes a while.
+    let rest = "head -c 1500000 /dev/urandom | base64";
+    for (body, flags, cause) in [
+        (
+            format!("(echo '-- MySQL dump 10.13'; {rest})"),
+            "--http2-prior-knowledge",
+            "dump of MySQL",
+        ),
+        (format!("(echo 'NONSENSE;'; {rest})"), "--http2-prior-knowledge", "line 1: "),
+        (
+            format!("(echo 'NONSENSE;'; {rest}) | gzip | head -c -4"),
+            "--http1.1",
+            "unpacking the body",
+        ),
+    ] {
+        let script = format!(
+            "{body} > body; curl -sS {flags} --limit-rate 3M -H 'Expect: 100-continue' {url} --data-binary @body 2>&1"
+        );
+        let output = Command::new("sh").args(["-c", &script]).current_dir(&folder).output();
+        let said = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert!(said.contains(cause), "{script}: {said}");
+    }
 }

@@ -1,9 +1,13 @@
 //! Writes a request's body of any length into a file, unpacked. It takes no memory, and may arrive as slowly as its
 //! sender likes.
 
-use std::io::{self, Read, Write as _};
+use std::{
+    io::{self, Read, Write as _},
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use bytes::{Buf as _, Bytes};
+use http::Version;
 use rq_node::{Compression, Error, Node, ScratchFile};
 use tokio::sync::mpsc;
 
@@ -35,7 +39,7 @@ enum Trouble {
 }
 
 /// Writes the body to a new file. `judge` can reject it by its first bytes, so that the client
-/// need not send the rest.
+/// need not send the rest. `is_packed` is set once the first bytes show that.
 ///
 /// # Errors
 /// The reply to send instead.
@@ -43,6 +47,7 @@ pub(crate) async fn spool(
     call: &mut Call<'_>,
     (node, file): (Node, ScratchFile),
     judge: fn(&[u8]) -> Result<(), String>,
+    is_packed: &AtomicBool,
 ) -> Result<Spooled, Reply> {
     let (pieces, waiting) = mpsc::channel(PIECES_WAITING);
     let writing = tokio::task::spawn_blocking(move || {
@@ -80,7 +85,7 @@ pub(crate) async fn spool(
     });
     // A client that sends slowly uses a connection and nothing else.
     call.admission.give_back();
-    let received = receive(call, &pieces).await;
+    let received = receive(call, &pieces, is_packed).await;
     drop(pieces);
     let written = writing.await.map_err(|_| error::in_text(call, &Error::ShuttingDown, ""))?;
     received?;
@@ -98,18 +103,29 @@ pub(crate) async fn spool(
 const BEGINNING_BYTES: usize = 512;
 
 /// Passes on the pieces that arrive, until the body ends or the receiver has gone.
-async fn receive(call: &mut Call<'_>, pieces: &mpsc::Sender<Bytes>) -> Result<(), Reply> {
+async fn receive(
+    call: &mut Call<'_>,
+    pieces: &mpsc::Sender<Bytes>,
+    is_packed: &AtomicBool,
+) -> Result<(), Reply> {
+    // With HTTP/2, curl 7 drops an answer that comes before it has sent all.
+    let takes_all = call.head.version == Version::HTTP_2;
+    let mut is_first = true;
     loop {
         let next = body::next_piece(call.body, call.activity, call.service);
         let next = tokio::select! {
             biased;
-            () = pieces.closed() => return Ok(()),
+            () = pieces.closed(), if !takes_all => return Ok(()),
             next = next => next,
         };
         match next {
             Ok(None) => return Ok(()),
             Ok(Some(piece)) => {
-                if pieces.send(piece).await.is_err() {
+                if std::mem::take(&mut is_first) {
+                    is_packed
+                        .store(Compression::of(&piece) != Compression::None, Ordering::Relaxed);
+                }
+                if pieces.send(piece).await.is_err() && !takes_all {
                     return Ok(());
                 }
             }

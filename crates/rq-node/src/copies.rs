@@ -91,6 +91,15 @@ pub enum Compression {
 }
 
 impl Compression {
+    /// The one that a file with these first bytes has.
+    pub fn of(beginning: &[u8]) -> Self {
+        match beginning {
+            [0x1f, 0x8b, ..] => Self::Gzip,
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
+            _ => Self::None,
+        }
+    }
+
     /// Reads what is packed as a gzip or Zstandard file, which its first bytes tell, or anything else as it is.
     ///
     /// # Errors
@@ -98,12 +107,12 @@ impl Compression {
     pub fn undo(mut packed: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
         let mut beginning = Vec::new();
         packed.by_ref().take(4).read_to_end(&mut beginning)?;
-        let kind = beginning.clone();
+        let kind = Self::of(&beginning);
         let whole = io::Cursor::new(beginning).chain(packed);
-        Ok(match &kind[..] {
-            [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(whole)),
-            [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::Decoder::new(whole)?),
-            _ => Box::new(whole),
+        Ok(match kind {
+            Self::Gzip => Box::new(MultiGzDecoder::new(whole)),
+            Self::Zstd => Box::new(zstd::Decoder::new(whole)?),
+            Self::None => Box::new(whole),
         })
     }
 }

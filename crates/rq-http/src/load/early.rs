@@ -1,11 +1,17 @@
 //! Receives the body of `/db/load`, and has a long SQL text run while it arrives.
 
-use std::{fs::File, io::Read as _, path::Path, time::Duration};
+use std::{
+    fs::File,
+    io::Read as _,
+    path::Path,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
-use http::{StatusCode, header::EXPECT};
+use http::{StatusCode, Version, header::EXPECT};
 use rq_node::{Node, ScriptRun};
 
-use super::{SQLITE_MAGIC, is_one_write, is_sqlite, judge, progress, refused};
+use super::{SQLITE_MAGIC, is_one_write, is_sqlite, judge, refused};
 use crate::{
     respond::Reply,
     service::Call,
@@ -26,8 +32,10 @@ pub(super) async fn receive(
     let file = node.scratch_file();
     let (path, route, most) =
         (file.path().to_owned(), call.route(), call.service.limits().text_bytes_max());
-    // Other clients read only when they have sent all, and would see a broken connection in place of the error.
-    let listens = progress::is_wanted(call) || call.head.headers.contains_key(EXPECT);
+    // Other clients read only when they have sent all, and would see a broken connection in place of the error. So would
+    // curl 7 with HTTP/2.
+    let listens = call.head.headers.contains_key(EXPECT) && call.head.version < Version::HTTP_2;
+    let is_packed = AtomicBool::new(false);
     let (mut run, mut failure) = (None, None);
     let running = async {
         let last_change = node.last_change();
@@ -38,11 +46,12 @@ pub(super) async fn receive(
         if node.last_change() == last_change && is_text(&path) {
             failure = node.run_early(&path, &route, &mut run).await;
         }
-        listens && failure.is_some()
+        // In a packed body the cause may be damage, which shows at its end.
+        listens && failure.is_some() && !is_packed.load(Ordering::Relaxed)
     };
     let spooled = tokio::select! {
         biased;
-        spooled = spool(call, (node.clone(), file), judge) => Some(spooled?),
+        spooled = spool(call, (node.clone(), file), judge, &is_packed) => Some(spooled?),
         true = running => None,
     };
     match failure {
