@@ -95,9 +95,12 @@ fn every_moment_is_restored_although_leaders_die_and_the_store_fails() {
     write(cluster.node(0), SCHEMA);
     // What was sent, and the index of its entry if an answer came.
     let mut log: Vec<(String, Option<u64>)> = Vec::new();
-    let stored = || fs::read_dir(server.object("db/0000")).map_or(0, Iterator::count);
+    let files =
+        |level| fs::read_dir(server.object(&format!("db/000{level}"))).map_or(0, Iterator::count);
+    let stored = || files(0);
     let (mut kills, began) = (0, Instant::now());
-    while stored() <= wanted {
+    // Higher levels go by the clock, and each of their turns may fall into a time without a leader.
+    while stored() <= wanted || files(2) < 2 || files(3) < 2 {
         assert!(
             began.elapsed() < PATIENCE + Duration::from_secs(wanted as u64),
             "{}",
@@ -114,7 +117,7 @@ fn every_moment_is_restored_although_leaders_die_and_the_store_fails() {
         let body = json!([sql, format!("INSERT INTO done VALUES ({n})")]).to_string();
         let mut connection = cluster.node(random.index(3)).connect();
         connection.send(&Request::post("/db/execute?transaction&raft_index", body)).unwrap();
-        if stored() / 45 > kills {
+        if stored().min(wanted) / 45 > kills {
             let leader = cluster.wait_leader();
             cluster.kill(leader);
             cluster.launch_again(leader);
@@ -155,7 +158,8 @@ fn compare_all(place: &Path, log: &[(String, Option<u64>)], done: &[Value], last
     model.execute_batch(SCHEMA).unwrap();
     let mut catalog = Archive::open(place.to_str().unwrap()).unwrap().catalog().unwrap();
     let count = |level| catalog.files.iter().filter(|file| file.level == level).count();
-    assert!(count(2) > 0 && count(3) > 0 && count(9) == 1, "a new leader writes no snapshot");
+    assert!(count(2) > 0 && count(3) > 0, "a level is missing");
+    assert_eq!(count(9), 1, "a new leader writes no snapshot");
     assert_eq!((catalog.losses().unwrap(), catalog.highest()), (vec![], last));
     let (file, mut applied) = (folder.path().join("restored.db"), 0);
     for point in catalog.points(&catalog.txids()[1..]).unwrap() {
