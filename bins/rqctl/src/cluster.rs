@@ -365,7 +365,7 @@ impl MemberStatus {
         troubles.extend(errors.map(|(what, error)| format!("{what}: {error}")));
         let version = match text("/build/rq") {
             "" => format!("rqlite {}", text("/build/version")),
-            // It has the same number as the programs that were built after it.
+            // The first release has the same version number, but reports no free space.
             version
                 if status["store"]["open"].is_object()
                     && status["store"].get("dir_free").is_none() =>

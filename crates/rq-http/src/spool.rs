@@ -38,8 +38,8 @@ enum Trouble {
     Damaged(io::Error),
 }
 
-/// Writes the body to a new file. `judge` can reject it by its first bytes, so that the client
-/// need not send the rest. `is_packed` is set once the first bytes show that.
+/// Writes the body to a new file. `judge` can reject it by its first bytes, so that a client with
+/// HTTP/1 need not send the rest. `is_packed` is set if the body begins like gzip or zstd.
 ///
 /// # Errors
 /// The reply to send instead.

@@ -84,7 +84,7 @@ impl Keys {
     pub(super) fn begin_line(&self, is_continued: bool, is_vi: bool) {
         let mut shared = self.shared();
         shared.is_continued = is_continued;
-        // Other terminals would print the request.
+        // These terminals cannot change the cursor's shape.
         let has_shapes =
             std::env::var("TERM").is_ok_and(|name| !["dumb", "linux"].contains(&&*name));
         shared.show(if is_vi && has_shapes { Cursor::Bar } else { Cursor::Usual });

@@ -105,8 +105,8 @@ impl Membership {
         let Some(RaftMember { peer: known, .. }) = self.outdated_entry() else { return };
         let Peer { raft_addr, api_url, .. } = self.own_peer();
         let is_upgrade = !self.has_moved();
-        // Nor can it store rules. The membership here does not show whether the leader can: it lacks all rules if the
-        // first release has stored it.
+        // A leader of the first release cannot store rules. This node's copy of the membership does not show whether the
+        // leader is one: if the first release wrote that copy, it has nobody's rules.
         if is_upgrade && settings.is_none() {
             return;
         }

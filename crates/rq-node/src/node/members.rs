@@ -42,7 +42,7 @@ impl Node {
         let ask = Ask::SetVote { name: name.to_owned(), votes };
         let here = inner.membership.set_vote_here(name, votes);
         inner.router.change_on_leader(route, ask, here).await.map_err(|error| match error {
-            // So the first release answers what it does not know.
+            // The first release gives this answer to a call that it does not know.
             Error::Request(reason) if reason.ends_with("a request without content") => Error::Request(
                 "the leader runs an older version that cannot do this: hand leadership to an upgraded node".to_owned(),
             ),

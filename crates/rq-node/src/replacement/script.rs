@@ -81,7 +81,7 @@ impl Loads {
         while !early.run.is_finished() && self.progress.last_change() <= early.copy.applied.index {
             sleep(GLANCE).await;
         }
-        // It cannot end well before the text is complete.
+        // Before the text is complete, a run ends only with an error.
         let ended = place.take().filter(|early| early.run.is_finished())?;
         ended.run.await.ok()?.err().map(Into::into)
     }

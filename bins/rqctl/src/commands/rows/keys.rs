@@ -16,7 +16,7 @@ use crate::cli::Existing;
 /// The name under which the primary key is listed.
 const PRIMARY: &str = "";
 
-/// What a table's rows must have.
+/// The keys and the required columns of a table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Keys {
     /// The columns of the primary key and of each unique index; of an expression, those that it names.

@@ -85,7 +85,7 @@ pub(super) struct Sender<'a> {
     rejects: Option<Rejects>,
     /// The header for refused rows.
     header: String,
-    /// How many rows are in the table.
+    /// How many of the file's rows are in the table by now.
     pub(super) done: u64,
     /// How many of those it had already, and left as they were.
     pub(super) skipped: u64,

@@ -179,7 +179,7 @@ impl Table {
         let mut columns = Vec::with_capacity(cells.len());
         let mut values = Vec::with_capacity(cells.len());
         for (column, value) in cells {
-            // Bare marks are shorter, and compile faster.
+            // Parameters need numbers only if `Keys::kept` refers to them.
             let mark =
                 if keys.has_required() { format!("?{}", values.len() + 1) } else { "?".to_owned() };
             let (mark, value) = match value {
