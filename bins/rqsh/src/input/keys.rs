@@ -4,11 +4,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rq_terminal::terminal::print;
 use rustyline::{
-    Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, InputMode, KeyCode,
-    KeyEvent, Modifiers,
+    Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, KeyCode, KeyEvent,
+    Modifiers, history::SearchDirection,
 };
 
-use super::Lines;
+use super::{
+    Lines,
+    vi::{Buffer, Effect, Vi},
+};
 
 /// Why a key other than Enter has ended the line.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +22,16 @@ pub(super) enum Wish {
     LineAbove,
 }
 
+/// What a key other than Tab wants of the completer. Only the completer may rewrite the line and read the history.
+pub(super) enum Job {
+    /// Shift-Tab: choose the proposal before.
+    StepBack,
+    /// Show this text and cursor.
+    Show(Buffer),
+    /// Show the next entry of the history that contains this text.
+    Find(String, SearchDirection),
+}
+
 /// What the prompt and the keys tell each other.
 #[derive(Clone, Default)]
 pub(super) struct Keys(Arc<Mutex<Shared>>);
@@ -27,8 +40,8 @@ pub(super) struct Keys(Arc<Mutex<Shared>>);
 struct Shared {
     is_continued: bool,
     wish: Option<Wish>,
-    /// Whether Shift-Tab, and not Tab, asks for a completion.
-    is_backward: bool,
+    job: Option<Job>,
+    vi: Vi,
     cursor: Cursor,
 }
 
@@ -44,6 +57,16 @@ enum Cursor {
 }
 
 impl Shared {
+    fn end_with(&mut self, wish: Wish) -> Cmd {
+        self.wish = Some(wish);
+        Cmd::AcceptLine
+    }
+
+    fn ask(&mut self, job: Job) -> Cmd {
+        self.job = Some(job);
+        Cmd::Complete
+    }
+
     fn show(&mut self, cursor: Cursor) {
         if std::mem::replace(&mut self.cursor, cursor) != cursor {
             // A terminal that is gone ends the line anyway.
@@ -52,20 +75,7 @@ impl Shared {
     }
 }
 
-/// The cursor for the mode that a key of vi leads to. The line editor tells only which mode a key has met.
-fn cursor_after(key: KeyEvent, mode: InputMode) -> Cursor {
-    let inserts = match key {
-        KeyEvent(KeyCode::Esc, _) => false,
-        _ if mode != InputMode::Command => true,
-        KeyEvent(KeyCode::Char(key), Modifiers::NONE) => "aAcCiIRsS".contains(key),
-        _ => key == KeyEvent::ctrl('R') || key == KeyEvent::ctrl('S'),
-    };
-    if inserts { Cursor::Bar } else { Cursor::Block }
-}
-
 const UP: KeyEvent = KeyEvent(KeyCode::Up, Modifiers::NONE);
-const VI_UP: KeyEvent = KeyEvent(KeyCode::Char('k'), Modifiers::NONE);
-const VI_EDIT: KeyEvent = KeyEvent(KeyCode::Char('v'), Modifiers::NONE);
 const CTRL_P: KeyEvent = KeyEvent(KeyCode::Char('P'), Modifiers::CTRL);
 const CTRL_X: KeyEvent = KeyEvent(KeyCode::Char('X'), Modifiers::CTRL);
 const SHIFT_TAB: KeyEvent = KeyEvent(KeyCode::BackTab, Modifiers::NONE);
@@ -84,6 +94,7 @@ impl Keys {
     pub(super) fn begin_line(&self, is_continued: bool, is_vi: bool) {
         let mut shared = self.shared();
         shared.is_continued = is_continued;
+        shared.vi.begin_line();
         // These terminals cannot change the cursor's shape.
         let has_shapes =
             std::env::var("TERM").is_ok_and(|name| !["dumb", "linux"].contains(&&*name));
@@ -100,9 +111,9 @@ impl Keys {
         self.shared().wish.take()
     }
 
-    /// Says whether Shift-Tab has asked for this completion.
-    pub(super) fn take_backward(&self) -> bool {
-        std::mem::take(&mut self.shared().is_backward)
+    /// Says why the completer is called, unless by Tab.
+    pub(super) fn take_job(&self) -> Option<Job> {
+        self.shared().job.take()
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
@@ -114,29 +125,32 @@ impl ConditionalEventHandler for Keys {
     fn handle(&self, event: &Event, _: u16, _: bool, context: &EventContext<'_>) -> Option<Cmd> {
         let mut shared = self.shared();
         let key = *event.get(0)?;
-        if shared.cursor != Cursor::Usual {
-            shared.show(cursor_after(key, context.input_mode()));
-        }
         let is_vi = context.mode() == EditMode::Vi;
-        let is_command = is_vi && context.input_mode() == InputMode::Command;
-        let is_up = key == UP || key == CTRL_P || is_command && key == VI_UP;
-        shared.wish = Some(match key {
+        let effect =
+            if is_vi { shared.vi.press(key, context.line(), context.pos()) } else { Effect::Usual };
+        if shared.cursor != Cursor::Usual {
+            let cursor = if shared.vi.takes_commands() { Cursor::Block } else { Cursor::Bar };
+            shared.show(cursor);
+        }
+        let is_up = match effect {
+            Effect::Usual => key == UP || key == CTRL_P,
+            _ => matches!(effect, Effect::Run(Cmd::LineUpOrPreviousHistory(_))),
+        };
+        if is_up && shared.is_continued && !context.line()[..context.pos()].contains('\n') {
+            return Some(shared.end_with(Wish::LineAbove));
+        }
+        shared.job = None;
+        Some(match (effect, key) {
+            (Effect::Run(command), _) => command,
+            (Effect::Show(buffer), _) => shared.ask(Job::Show(buffer)),
+            (Effect::Find(text, direction), _) => shared.ask(Job::Find(text, direction)),
+            (Effect::Edit, _) => shared.end_with(Wish::Editor),
+            (Effect::Usual, CTRL_X) if event.get(1).is_some() => shared.end_with(Wish::Editor),
             // With the keys of vi, this is Escape and then Enter.
-            ALT_ENTER => return Some(if is_vi { Cmd::AcceptLine } else { Cmd::Newline }),
-            SHIFT_TAB => {
-                shared.is_backward = true;
-                return Some(Cmd::Complete);
-            }
-            CTRL_X if event.get(1).is_some() => Wish::Editor,
-            VI_EDIT if is_command => Wish::Editor,
-            _ if is_up
-                && shared.is_continued
-                && !context.line()[..context.pos()].contains('\n') =>
-            {
-                Wish::LineAbove
-            }
-            _ => return None,
-        });
-        Some(Cmd::AcceptLine)
+            (Effect::Usual, ALT_ENTER) if is_vi => Cmd::AcceptLine,
+            (Effect::Usual, ALT_ENTER) => Cmd::Newline,
+            (Effect::Usual, SHIFT_TAB) => shared.ask(Job::StepBack),
+            (Effect::Usual, _) => return None,
+        })
     }
 }

@@ -7,6 +7,7 @@ mod keys;
 mod menu;
 pub(crate) mod prompt;
 mod search;
+mod vi;
 mod window;
 
 use std::{
@@ -19,21 +20,23 @@ use std::{
 
 use rq_terminal::failure::{Exit, Failure};
 use rustyline::{
-    Config, Context, Editor, Helper,
+    Changeset, Config, Context, Editor, Helper,
     completion::{Completer, Pair},
     config::{ColorMode, CompletionType, Configurer as _, EditMode},
     error::ReadlineError,
     highlight::{CmdKind, Highlighter},
     hint::{Hint, Hinter, HistoryHinter},
     history::MemHistory,
+    line_buffer::LineBuffer,
     validate::Validator,
 };
 
 use self::{
     complete::{Typed, complete, variables},
-    keys::{Keys, Wish},
+    keys::{Job, Keys, Wish},
     menu::Menu,
     search::Entries,
+    vi::Buffer,
     window::Window,
 };
 use crate::{
@@ -241,6 +244,7 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
     editor.set_helper(Some(Assistant {
         keys: keys.clone(),
         menu: RefCell::default(),
+        rewritten: Cell::new(None),
         schema: shell.schema.clone(),
         nodes: Vec::new(),
         parameters: Vec::new(),
@@ -296,6 +300,8 @@ fn prompt(shell: &Shell, script: &Script) -> String {
 struct Assistant {
     keys: Keys,
     menu: RefCell<Option<Menu>>,
+    /// What takes the place of the whole line when the line editor applies the next proposal.
+    rewritten: Cell<Option<Buffer>>,
     schema: SharedSchema,
     /// The names of the members.
     nodes: Vec<String>,
@@ -316,6 +322,14 @@ struct Assistant {
 }
 
 impl Assistant {
+    /// Gives a proposal that has the whole line rewritten. Without any, the line editor beeps.
+    fn rewrite(&self, buffer: Option<Buffer>) -> (usize, Vec<Pair>) {
+        let empty = |_| Pair { display: String::new(), replacement: String::new() };
+        let proposals = buffer.iter().map(empty).collect();
+        self.rewritten.set(buffer);
+        (0, proposals)
+    }
+
     fn window(&self) -> Window {
         let (rows, columns) = console::Term::stdout().size();
         let [rows, columns] = [rows, columns].map(|count| usize::from(count).max(2));
@@ -334,10 +348,19 @@ impl Completer for Assistant {
         &self,
         line: &str,
         position: usize,
-        _context: &Context<'_>,
+        context: &Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
+        let is_backward = match self.keys.take_job() {
+            None => false,
+            Some(Job::StepBack) => true,
+            Some(Job::Show(buffer)) => return Ok(self.rewrite(Some(buffer))),
+            Some(Job::Find(text, direction)) => {
+                let found = search::next_match(context.history(), &text, line, direction);
+                return Ok(self.rewrite(found.map(|text| Buffer { text, cursor: 0 })));
+            }
+        };
         let (line, after) = line.split_at(position);
-        let (mut menu, is_backward) = (self.menu.borrow_mut(), self.keys.take_backward());
+        let mut menu = self.menu.borrow_mut();
         if let Some(menu) = menu.as_mut().filter(|menu| menu.is_for(line)) {
             menu.step(is_backward);
             return Ok(menu.replacement());
@@ -349,6 +372,14 @@ impl Completer for Assistant {
             return Ok((begin, proposals));
         }
         Ok(menu.insert(Menu::open(line, begin, proposals)).replacement())
+    }
+
+    fn update(&self, line: &mut LineBuffer, start: usize, chosen: &str, changes: &mut Changeset) {
+        match self.rewritten.take() {
+            None => line.replace(start..line.pos(), chosen, changes),
+            Some(Buffer { text, cursor }) if text == line.as_str() => line.set_pos(cursor),
+            Some(Buffer { text, cursor }) => line.update(&text, cursor, changes),
+        }
     }
 }
 

@@ -1,7 +1,8 @@
 //! The history as the line editor sees it. Ctrl-R ignores case, as SQL does, and also finds what other shells have added
 //! since this one began. ↑ does not: it would offer a statement that was meant for another window.
 //!
-//! The line editor counts on a length that stays, so places for those additions are kept free below the newest entry.
+//! The line editor counts on a length that stays, so places for those additions are kept free: between what the file held at
+//! the start and what was typed here, but always below the newest entry.
 
 use std::{
     cell::{Cell, RefCell},
@@ -23,6 +24,8 @@ const PLACES: usize = 1000;
 pub(super) struct Entries {
     /// What the file held at the start, and what was typed here.
     own: MemHistory,
+    /// How many entries were typed here.
+    typed: usize,
     /// The file that all shells share.
     file: Option<PathBuf>,
     /// Its length when it was last read.
@@ -33,7 +36,7 @@ pub(super) struct Entries {
 
 impl Entries {
     pub(super) fn new(own: MemHistory) -> Self {
-        Self { own, file: None, length: Cell::new(0), others: RefCell::default() }
+        Self { own, typed: 0, file: None, length: Cell::new(0), others: RefCell::default() }
     }
 
     /// Reads the file again if it has changed.
@@ -58,11 +61,11 @@ impl Entries {
         others: &[String],
         position: impl Fn(&str) -> Option<usize>,
     ) -> Option<SearchResult<'static>> {
-        let newest = self.own.len().saturating_sub(1);
+        let first_place = self.own.len().saturating_sub(self.typed.max(1));
         let found = |idx: usize| {
-            let text = match idx.checked_sub(newest) {
+            let text = match idx.checked_sub(first_place) {
                 None => &self.own[idx],
-                Some(PLACES) if !self.own.is_empty() => &self.own[newest],
+                Some(PLACES..) if idx - PLACES < self.own.len() => &self.own[idx - PLACES],
                 Some(place) => others.get(place)?,
             };
             Some(SearchResult { pos: position(text)?, entry: text.clone().into(), idx })
@@ -72,6 +75,24 @@ impl Entries {
             SearchDirection::Reverse => (0..=start).rev().find_map(found),
         }
     }
+}
+
+/// Finds the entry that contains a text and is older, or newer, than the entry shown. Each entry counts once.
+pub(super) fn next_match(
+    history: &dyn History,
+    text: &str,
+    shown: &str,
+    direction: SearchDirection,
+) -> Option<String> {
+    let from = |start| history.search(text, start, SearchDirection::Reverse).ok().flatten();
+    let all = std::iter::successors(from(history.len() - 1), |last| from(last.idx.checked_sub(1)?));
+    let mut seen = HashSet::new();
+    let mut all: Vec<_> = all.map(|it| it.entry).filter(|it| seen.insert(it.clone())).collect();
+    if direction == SearchDirection::Forward {
+        all.reverse();
+    }
+    let next = all.iter().position(|entry| entry == shown).map_or(0, |place| place + 1);
+    all.get(next).map(ToString::to_string)
 }
 
 impl History for Entries {
@@ -103,11 +124,11 @@ impl History for Entries {
     }
 
     fn add(&mut self, line: &str) -> Result<bool> {
-        self.own.add(line)
+        self.add_owned(line.to_owned())
     }
 
     fn add_owned(&mut self, line: String) -> Result<bool> {
-        self.own.add_owned(line)
+        self.own.add_owned(line).inspect(|is_added| self.typed += usize::from(*is_added))
     }
 
     fn len(&self) -> usize {
@@ -148,7 +169,7 @@ impl History for Entries {
     }
 
     fn clear(&mut self) -> Result<()> {
-        (self.file, self.length, self.others) = Default::default();
+        (self.typed, self.file, self.length, self.others) = Default::default();
         self.own.clear()
     }
 }

@@ -794,6 +794,32 @@ fn a_search_finds_what_another_shell_has_added_and_the_arrow_does_not() {
     run(&mut one, "\x1b[A\x1b[A\x1b[B\x1b[A\r");
     run(&mut one, "\x12select 3\r");
     assert_eq!(statements(&node)[2..], ["SELECT 2;", "SELECT 3;", "SELECT 1;", "SELECT 3;"]);
+    // What was typed here comes first, however old it is.
+    run(&mut other, "SELECT 20;\r");
+    run(&mut one, "\x12select 2\r");
+    assert_eq!(statements(&node)[7], "SELECT 2;");
+}
+
+#[test]
+fn with_the_keys_of_vi_the_history_is_searched_and_text_objects_are_changed() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys(".keys vi\r");
+    for keys in [
+        "SELECT 'a', 1;\r",
+        "SELECT 'a', 2;\r",
+        "SELECT 3;\r",
+        // Enter ends the search and runs nothing.
+        "\x1b/select 'a\rnci'b\r",
+        "\x1b/'A\rnNf2r7\r",
+        "\x1bk0ciwVALUES\x1bu$bi-\r",
+    ] {
+        terminal.expect("weak> ");
+        terminal.type_keys(keys);
+        terminal.expect("1 row, ");
+    }
+    assert_eq!(statements(&node)[3..], ["SELECT 'b', 1;", "SELECT 'a', 7;", "SELECT 'a', -7;"]);
 }
 
 #[test]
