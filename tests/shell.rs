@@ -684,6 +684,9 @@ fn rows_that_a_table_has_already_are_skipped_or_updated() {
     }
     let (code, _, said) = rqsh(&nodes, &[], ".import '|echo id; echo 7; exit 1' t");
     assert!(code == 1 && said.contains("nothing that it printed"), "{said}");
+    // With a wrong flag the program is not run.
+    let (code, _, said) = rqsh(&nodes, &[], ".import '|exit 1' t --nosuch");
+    assert!(code == 2 && said.contains("--nosuch"), "{said}");
     assert_eq!(nodes[0].value("SELECT count(*) FROM t"), 3);
     assert_eq!(nodes[0].value("SELECT group_concat(mail || a || b) FROM strict"), "m13");
 }

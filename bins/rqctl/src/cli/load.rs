@@ -38,6 +38,9 @@ pub struct Load {
 #[command(next_help_heading = "Rows into a table")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent flag")]
 pub struct Rows {
+    /// What messages call the file, if not by its path.
+    #[arg(skip)]
+    pub source_name: Option<String>,
     /// Kind of the file [default: what its name and content show]
     #[arg(long, value_enum, requires = "table")]
     pub format: Option<RowFormat>,

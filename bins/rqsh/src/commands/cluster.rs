@@ -27,6 +27,16 @@ pub(super) fn run(
     words: &[&str],
     arguments: &Arguments<'_>,
 ) -> Result<(), Failure> {
+    run_prepared(shell, words, arguments, |_| Ok(()))
+}
+
+/// As [`run`]. Once the arguments are found valid, `prepare` may change the command; its result lives until the end.
+pub(super) fn run_prepared<T>(
+    shell: &mut Shell,
+    words: &[&str],
+    arguments: &Arguments<'_>,
+    prepare: impl FnOnce(&mut Command) -> Result<T, Failure>,
+) -> Result<(), Failure> {
     let typed = arguments.words.iter().map(String::as_str);
     let all = ["rqctl"].into_iter().chain(words.iter().copied()).chain(typed);
     let cli = match rqctl::cli::parse(all.map(Into::into)) {
@@ -35,9 +45,11 @@ pub(super) fn run(
         Err(error) if !error.use_stderr() => return print(error.to_string().as_bytes()),
         Err(error) => return Err(arguments.wrong(&rqctl::cli::reason(&error))),
     };
-    let (Some(command), true) = (cli.command, cli.common.settings == Settings::default()) else {
+    let (Some(mut command), true) = (cli.command, cli.common.settings == Settings::default())
+    else {
         return Err(arguments.wrong("it works on the cluster of this shell; .connect changes that"));
     };
+    let _kept = prepare(&mut command)?;
     let common = Common {
         yes: cli.common.yes || shell.consent.yes,
         confirm: cli.common.confirm.or_else(|| shell.consent.confirm.clone()),

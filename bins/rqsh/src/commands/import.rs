@@ -2,6 +2,7 @@
 
 use clap::{Arg, ArgAction, Args as _};
 use rq_terminal::failure::Failure;
+use rqctl::cli::Command;
 
 use super::{arguments::Arguments, cluster, run::output_of, schema::print};
 use crate::shell::Shell;
@@ -31,13 +32,17 @@ pub(super) fn import(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
     words.insert(1, "--table".to_owned());
     words.extend(kinds.iter().map(|kind| format!("--format={}", kind.trim_start_matches('-'))));
     let source = words[0].clone();
-    let output = source.strip_prefix('|').map(output_of).transpose()?;
-    if let Some(output) = &output {
-        words[0] = output.path().display().to_string();
+    if source.starts_with('|') {
+        "-".clone_into(&mut words[0]);
     }
-    let file = words[0].clone();
-    let done = cluster::run(shell, &["load"], &Arguments { words, ..arguments.clone() });
-    done.map_err(|failure| Failure { message: failure.message.replace(&file, &source), ..failure })
+    cluster::run_prepared(shell, &["load"], &Arguments { words, ..arguments.clone() }, |command| {
+        let (Some(program), Command::Load(load)) = (source.strip_prefix('|'), command) else {
+            return Ok(None);
+        };
+        let output = output_of(program)?;
+        (load.file, load.rows.source_name) = (output.path().to_owned(), Some(source));
+        Ok(Some(output))
+    })
 }
 
 /// The flags if the word begins like one, or the values of the flag before it.

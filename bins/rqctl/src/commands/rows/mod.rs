@@ -133,7 +133,7 @@ async fn prepare(
     rows: &cli::Rows,
 ) -> Result<(Job, File, Checked), Failure> {
     let mut file = spool::open(path, context.progress()).await?;
-    let name = spool::name(path);
+    let name = rows.source_name.clone().unwrap_or_else(|| spool::name(path));
     let table = Table::find(client, table).await?;
     let keys = match rows.existing {
         Some(_) => Some(Keys::find(client, &table).await?),
