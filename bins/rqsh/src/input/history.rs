@@ -101,6 +101,7 @@ fn append(path: &Path, time: Timestamp, text: &str) -> io::Result<()> {
 
 /// Adds a statement at once, so that nothing is lost with the terminal. What is repeated gets a time of its own in the file.
 pub(super) fn add(editor: &mut Lines, path: Option<&Path>, text: &str) {
+    let text = text.trim_end();
     // Also what stays out of the file: ↑ and Enter would run an earlier statement in its place.
     if text.starts_with(|first: char| !first.is_whitespace()) {
         drop(editor.add_history_entry(text));

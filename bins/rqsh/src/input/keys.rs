@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rq_terminal::terminal::print;
 use rustyline::{
     Cmd, ConditionalEventHandler, EditMode, Event, EventContext, EventHandler, KeyCode, KeyEvent,
-    Modifiers, history::SearchDirection,
+    Modifiers, history::History,
 };
 
 use super::{
     Lines,
-    vi::{Buffer, Effect, Vi},
+    vi::{Buffer, Effect, Vi, Wanted},
 };
 
 /// Why a key other than Enter has ended the line.
@@ -28,8 +28,8 @@ pub(super) enum Job {
     StepBack,
     /// Show this text and cursor.
     Show(Buffer),
-    /// Show the next entry of the history that contains this text.
-    Find(String, SearchDirection),
+    /// Show what [`Keys::recall`] gives.
+    Recall(Wanted),
 }
 
 /// What the prompt and the keys tell each other.
@@ -41,6 +41,10 @@ struct Shared {
     is_continued: bool,
     wish: Option<Wish>,
     job: Option<Job>,
+    /// The line that Ctrl-C has ended.
+    cancelled: Option<String>,
+    /// Whether the next line is the last one again, with the lines above it.
+    is_reopened: bool,
     vi: Vi,
     cursor: Cursor,
 }
@@ -58,13 +62,17 @@ enum Cursor {
 
 impl Shared {
     fn end_with(&mut self, wish: Wish) -> Cmd {
-        self.wish = Some(wish);
+        (self.wish, self.is_reopened) = (Some(wish), matches!(wish, Wish::LineAbove));
         Cmd::AcceptLine
     }
 
     fn ask(&mut self, job: Job) -> Cmd {
         self.job = Some(job);
         Cmd::Complete
+    }
+
+    fn show_mode(&mut self) {
+        self.show(if self.vi.takes_commands() { Cursor::Block } else { Cursor::Bar });
     }
 
     fn show(&mut self, cursor: Cursor) {
@@ -94,11 +102,14 @@ impl Keys {
     pub(super) fn begin_line(&self, is_continued: bool, is_vi: bool) {
         let mut shared = self.shared();
         shared.is_continued = is_continued;
-        shared.vi.begin_line();
+        let is_reopened = std::mem::take(&mut shared.is_reopened);
+        shared.vi.begin_line(is_reopened);
         // These terminals cannot change the cursor's shape.
         let has_shapes =
             std::env::var("TERM").is_ok_and(|name| !["dumb", "linux"].contains(&&*name));
-        shared.show(if is_vi && has_shapes { Cursor::Bar } else { Cursor::Usual });
+        if is_vi && has_shapes {
+            shared.show_mode();
+        }
     }
 
     /// Gives the terminal its cursor back.
@@ -116,6 +127,21 @@ impl Keys {
         self.shared().job.take()
     }
 
+    /// Gives the line that Ctrl-C has ended; `None` if a signal from elsewhere has.
+    pub(super) fn take_cancelled(&self) -> Option<String> {
+        self.shared().cancelled.take()
+    }
+
+    /// See [`Vi::recall`].
+    pub(super) fn recall(&self, history: &dyn History, wanted: Wanted, shown: Buffer) -> Buffer {
+        self.shared().vi.recall(history, wanted, shown)
+    }
+
+    /// See [`Vi::status`].
+    pub(super) fn status(&self) -> Option<String> {
+        self.shared().vi.status()
+    }
+
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -129,25 +155,26 @@ impl ConditionalEventHandler for Keys {
         let effect =
             if is_vi { shared.vi.press(key, context.line(), context.pos()) } else { Effect::Usual };
         if shared.cursor != Cursor::Usual {
-            let cursor = if shared.vi.takes_commands() { Cursor::Block } else { Cursor::Bar };
-            shared.show(cursor);
+            shared.show_mode();
         }
         let is_up = match effect {
             Effect::Usual => key == UP || key == CTRL_P,
-            _ => matches!(effect, Effect::Run(Cmd::LineUpOrPreviousHistory(_))),
+            Effect::Recall(wanted) => wanted.is_up(),
+            _ => false,
         };
         if is_up && shared.is_continued && !context.line()[..context.pos()].contains('\n') {
             return Some(shared.end_with(Wish::LineAbove));
         }
         shared.job = None;
+        if key == KeyEvent::ctrl('C') {
+            shared.cancelled = Some(context.line().to_owned());
+        }
         Some(match (effect, key) {
             (Effect::Run(command), _) => command,
             (Effect::Show(buffer), _) => shared.ask(Job::Show(buffer)),
-            (Effect::Find(text, direction), _) => shared.ask(Job::Find(text, direction)),
+            (Effect::Recall(wanted), _) => shared.ask(Job::Recall(wanted)),
             (Effect::Edit, _) => shared.end_with(Wish::Editor),
             (Effect::Usual, CTRL_X) if event.get(1).is_some() => shared.end_with(Wish::Editor),
-            // With the keys of vi, this is Escape and then Enter.
-            (Effect::Usual, ALT_ENTER) if is_vi => Cmd::AcceptLine,
             (Effect::Usual, ALT_ENTER) => Cmd::Newline,
             (Effect::Usual, SHIFT_TAB) => shared.ask(Job::StepBack),
             (Effect::Usual, _) => return None,

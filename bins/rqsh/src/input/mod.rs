@@ -47,6 +47,9 @@ use crate::{
     shell::{Shell, report},
 };
 
+/// With the keys of vi, Escape counts as a key of its own if nothing follows it within this time.
+const ESCAPE_MS: u16 = 30;
+
 /// The line editor with everything that helps.
 type Lines = Editor<Assistant, Entries>;
 
@@ -79,9 +82,11 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                 if interrupts == 2 {
                     shell.say(".exit or Ctrl-D leaves");
                 }
-                // Keep it in the history, so that the user can correct it.
-                let text = format!("{typed}{left}{right}");
-                history::add(&mut editor, history.as_deref(), text.trim_end());
+                // Keep several lines in the history, so that the user can correct them. Never a part: it may lack its WHERE.
+                let text = keys.take_cancelled().map(|line| format!("{typed}{line}"));
+                if let Some(text) = text.filter(|text| text.contains('\n')) {
+                    history::add(&mut editor, history.as_deref(), &text);
+                }
                 typed.clear();
                 script = Script::new(shell.is_rqlite);
                 continue;
@@ -116,11 +121,14 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         let items = script.push_typed(&line);
         typed.push_str(&line);
         typed.push('\n');
-        if script.is_idle() {
-            history::add(&mut editor, history.as_deref(), typed.trim_end());
-            typed.clear();
+        let is_open = !script.is_idle();
+        if !is_open {
+            history::add(&mut editor, history.as_deref(), &std::mem::take(&mut typed));
         }
-        run_items(shell, &items);
+        if run_items(shell, &items, is_open).is_break() && is_open {
+            history::add(&mut editor, history.as_deref(), &std::mem::take(&mut typed));
+            script = Script::new(shell.is_rqlite);
+        }
     }
     // Report a transaction that is still open at the end of the session.
     if let Err(failure) = shell.end_of_input() {
@@ -144,7 +152,7 @@ fn run_misplaced(
         std::mem::take(typed).trim_end().clone_into(&mut shell.last_text);
         *script = Script::new(shell.is_rqlite);
         let edit = Item { kind: ItemKind::Command, text: ".edit".to_owned(), line: 1 };
-        run_items(shell, &[(edit, false)]);
+        _ = run_items(shell, &[(edit, false)], false);
     } else {
         shell.say(&format!(
             "{command} is a command, but the statement above is not complete: end it with ; or forget it with Ctrl-C"
@@ -191,6 +199,9 @@ fn prepare(editor: &mut Lines, shell: &Shell, typed: &str) {
     }
     let keys = if shell.options.has_vi_keys { EditMode::Vi } else { EditMode::Emacs };
     editor.set_edit_mode(keys);
+    if shell.options.has_vi_keys {
+        editor.set_keyseq_timeout(Some(ESCAPE_MS));
+    }
 }
 
 /// Opens a text in the editor. The result returns to the prompt for review before it runs.
@@ -259,7 +270,8 @@ fn open(shell: &Shell, keys: &Keys) -> rustyline::Result<Lines> {
     Ok(editor)
 }
 
-fn run_items(shell: &mut Shell, items: &[(Item, bool)]) {
+/// Runs items up to the first that fails. `is_open` says that an unfinished statement follows them.
+fn run_items(shell: &mut Shell, items: &[(Item, bool)], is_open: bool) -> ControlFlow<()> {
     for (index, (item, is_vertical)) in items.iter().enumerate() {
         shell.connection.forget_interrupt();
         let done = run_typed(shell, item, *is_vertical);
@@ -278,12 +290,13 @@ fn run_items(shell: &mut Shell, items: &[(Item, bool)]) {
         }
         if done.is_err() || shell.connection.is_interrupted() {
             // Skip the rest of the line: it may depend on the item that failed.
-            if index + 1 < items.len() {
+            if index + 1 < items.len() || is_open {
                 shell.say("what was entered behind it was not run; ↑ brings it all back");
             }
-            break;
+            return ControlFlow::Break(());
         }
     }
+    ControlFlow::Continue(())
 }
 
 /// Gives the prompt, or what an open statement waits for.
@@ -322,12 +335,10 @@ struct Assistant {
 }
 
 impl Assistant {
-    /// Gives a proposal that has the whole line rewritten. Without any, the line editor beeps.
-    fn rewrite(&self, buffer: Option<Buffer>) -> (usize, Vec<Pair>) {
-        let empty = |_| Pair { display: String::new(), replacement: String::new() };
-        let proposals = buffer.iter().map(empty).collect();
-        self.rewritten.set(buffer);
-        (0, proposals)
+    /// Gives a proposal that has the whole line rewritten.
+    fn rewrite(&self, buffer: Buffer) -> (usize, Vec<Pair>) {
+        self.rewritten.set(Some(buffer));
+        (0, vec![Pair { display: String::new(), replacement: String::new() }])
     }
 
     fn window(&self) -> Window {
@@ -353,10 +364,10 @@ impl Completer for Assistant {
         let is_backward = match self.keys.take_job() {
             None => false,
             Some(Job::StepBack) => true,
-            Some(Job::Show(buffer)) => return Ok(self.rewrite(Some(buffer))),
-            Some(Job::Find(text, direction)) => {
-                let found = search::next_match(context.history(), &text, line, direction);
-                return Ok(self.rewrite(found.map(|text| Buffer { text, cursor: 0 })));
+            Some(Job::Show(buffer)) => return Ok(self.rewrite(buffer)),
+            Some(Job::Recall(wanted)) => {
+                let shown = Buffer { text: line.to_owned(), cursor: position };
+                return Ok(self.rewrite(self.keys.recall(context.history(), wanted, shown)));
             }
         };
         let (line, after) = line.split_at(position);
@@ -406,6 +417,12 @@ impl Hinter for Assistant {
     type Hint = Faint;
 
     fn hint(&self, line: &str, position: usize, context: &Context<'_>) -> Option<Faint> {
+        if let Some(status) = self.keys.status() {
+            let window = self.window();
+            let status = console::truncate_str(&status, window.columns - 1, "…");
+            return (window.free_rows(line, position) > 0)
+                .then(|| Faint::Below(format!("\n{status}")));
+        }
         let mut menu = self.menu.borrow_mut();
         menu.take_if(|menu| !menu.is_for(&line[..position]));
         if let Some(menu) = &*menu {

@@ -77,24 +77,6 @@ impl Entries {
     }
 }
 
-/// Finds the entry that contains a text and is older, or newer, than the entry shown. Each entry counts once.
-pub(super) fn next_match(
-    history: &dyn History,
-    text: &str,
-    shown: &str,
-    direction: SearchDirection,
-) -> Option<String> {
-    let from = |start| history.search(text, start, SearchDirection::Reverse).ok().flatten();
-    let all = std::iter::successors(from(history.len() - 1), |last| from(last.idx.checked_sub(1)?));
-    let mut seen = HashSet::new();
-    let mut all: Vec<_> = all.map(|it| it.entry).filter(|it| seen.insert(it.clone())).collect();
-    if direction == SearchDirection::Forward {
-        all.reverse();
-    }
-    let next = all.iter().position(|entry| entry == shown).map_or(0, |place| place + 1);
-    all.get(next).map(ToString::to_string)
-}
-
 impl History for Entries {
     fn search(
         &self,

@@ -814,12 +814,45 @@ fn with_the_keys_of_vi_the_history_is_searched_and_text_objects_are_changed() {
         "\x1b/select 'a\rnci'b\r",
         "\x1b/'A\rnNf2r7\r",
         "\x1bk0ciwVALUES\x1bu$bi-\r",
+        // A search in vain changes nothing.
+        "SELECT 4;\x1b/select 3 or\r\r",
+        // The neighbour of what was found; and the draft is kept.
+        "\x1b/x y\x15select 3\rk\r",
+        "SELECT 5;\x1b/'b'\r99jj\r",
+        // Going up into a begun statement stays in command mode.
+        "SELECT 6\r, 7;\x1bk0ciwVALUES\r",
+        // Alt-Enter runs nothing.
+        "SELECT 8;\x1bI-- note\x1b\r\r",
     ] {
         terminal.expect("weak> ");
         terminal.type_keys(keys);
         terminal.expect("1 row, ");
     }
-    assert_eq!(statements(&node)[3..], ["SELECT 'b', 1;", "SELECT 'a', 7;", "SELECT 'a', -7;"]);
+    let sent = statements(&node);
+    assert_eq!(sent[3..6], ["SELECT 'b', 1;", "SELECT 'a', 7;", "SELECT 'a', -7;"]);
+    assert_eq!(sent[6..10], ["SELECT 4;", "SELECT 'a', 2;", "SELECT 5;", "VALUES 6\n, 7;"]);
+    assert!(sent.len() == 11 && sent[10].ends_with("SELECT 8;"), "{sent:?}");
+}
+
+#[test]
+fn what_is_cut_short_comes_back_whole() {
+    let (home, node) = (home(), Server::start(talkative));
+    let mut terminal = Terminal::start(&home, &node.address);
+    terminal.expect("weak> ");
+    terminal.type_keys("SELECT 1\r");
+    terminal.expect(";> ");
+    terminal.type_keys("WHERE 2");
+    terminal.expect("2");
+    terminal.type_keys("\x03");
+    terminal.expect("weak> ");
+    terminal.type_keys("\x1b[A;\r");
+    terminal.expect("1 row, ");
+    assert_eq!(statements(&node), ["SELECT 1\nWHERE 2;"]);
+    terminal.type_keys("SELECT :unset; SELECT 3; SELECT\r");
+    terminal.expect("↑ brings it all back");
+    terminal.expect("weak> ");
+    terminal.type_keys("\x1b[A");
+    terminal.expect(":unset");
 }
 
 #[test]

@@ -7,7 +7,7 @@ const COUNT_MAX: usize = 1000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Command {
     pub(super) count: Option<usize>,
-    /// `c`, `d`, `y`, `<` or `>`.
+    /// `c`, `d`, `y`, `<` or `>`; `U` for `gU`, and `L` for `gu`.
     pub(super) operator: Option<char>,
     /// The motion or other command, `i` or `a` for a text object, or the operator again for whole lines.
     pub(super) key: char,
@@ -29,11 +29,18 @@ impl Command {
             "Y" => "yy",
             other => other,
         };
-        let operator = keys.chars().next().filter(|key| "cdy<>".contains(*key));
-        let (inner, keys) = count(&keys[usize::from(operator.is_some())..]);
+        let (operator, keys) = match keys.as_bytes() {
+            [b'g', b'U', ..] => (Some('U'), &keys[2..]),
+            [b'g', b'u', ..] => (Some('L'), &keys[2..]),
+            [key, ..] if b"cdy<>".contains(key) => (Some(char::from(*key)), &keys[1..]),
+            _ => (None, keys),
+        };
+        let (inner, keys) = count(keys);
         let mut keys = keys.chars();
-        let key = keys.next()?;
-        let with_argument = if operator.is_some() { "fFtTgia" } else { "fFtTgr" };
+        let key =
+            keys.next().map(|key| if (operator, key) == (Some('L'), 'u') { 'L' } else { key })?;
+        // Registers, marks and macros do not exist here, but their names must not act as commands.
+        let with_argument = if operator.is_some() { "fFtTgia" } else { "fFtTgr\"'`mq@zZ" };
         let argument = if with_argument.contains(key) { keys.next()? } else { key };
         let count = outer.into_iter().chain(inner).reduce(|all, part| (all * part).min(COUNT_MAX));
         Some(Self { count, operator, key, argument })

@@ -126,6 +126,11 @@ impl Registers {
                 Some((find(times).filter(|at| at != cursor).or_else(|| find(times + 1))?, key))
             }
             'g' if command.argument != 'g' => None,
+            'g' | 'G' => {
+                let starts = text.match_indices('\n').map(|(at, _)| at + 1);
+                let number = command.count.unwrap_or(if key == 'g' { 1 } else { usize::MAX });
+                Some((starts.take(number - 1).last().unwrap_or(0), key))
+            }
             _ => Some(((0..times).try_fold(*cursor, |at, _| motion::step(text, at, key))?, key)),
         }
     }
@@ -179,6 +184,13 @@ impl Registers {
             buffer.replace(range.clone(), &shifted.join("\n"));
             buffer.cursor = range.start;
             return buffer.go('^');
+        }
+        if let 'U' | 'L' = operator {
+            let old = &buffer.text[range.clone()];
+            let new = if operator == 'U' { old.to_uppercase() } else { old.to_lowercase() };
+            buffer.replace(range.clone(), &new);
+            buffer.cursor = range.start;
+            return;
         }
         if has_lines || !range.is_empty() {
             (self.text, self.has_lines) = (buffer.text[range.clone()].to_owned(), has_lines);

@@ -7,16 +7,20 @@
 mod command;
 mod edit;
 mod motion;
+mod recall;
 #[cfg(test)]
 mod tests;
 
-use rustyline::{Cmd, KeyCode, KeyEvent, Modifiers, Movement, history::SearchDirection};
+use rustyline::{
+    Cmd, KeyCode, KeyEvent, Modifiers, Movement,
+    history::{History, SearchDirection},
+};
 
-pub(super) use self::edit::Buffer;
-use self::{command::Command, edit::Registers};
+use self::{command::Command, edit::Registers, recall::Recall};
+pub(super) use self::{edit::Buffer, recall::Wanted};
 
 /// What the line editor is to do for a key.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) enum Effect {
     /// What it does without vi.
     Usual,
@@ -24,8 +28,8 @@ pub(super) enum Effect {
     Run(Cmd),
     /// Show this text and cursor.
     Show(Buffer),
-    /// Show the next entry of the history that contains this text.
-    Find(String, SearchDirection),
+    /// Call [`Vi::recall`] with the history, and show the result.
+    Recall(Wanted),
     /// Open the statement in an editor.
     Edit,
 }
@@ -36,7 +40,7 @@ enum Mode {
     Insert,
     Replace,
     Command,
-    /// The line editor searches the history, after `/` or `?`.
+    /// A pattern is typed, after `/` or `?`.
     Search,
 }
 
@@ -51,7 +55,7 @@ struct Change {
 #[derive(Default)]
 pub(super) struct Vi {
     mode: Mode,
-    /// The keys of an unfinished command.
+    /// The keys of an unfinished command or pattern.
     pending: String,
     registers: Registers,
     /// The text before each change.
@@ -59,46 +63,78 @@ pub(super) struct Vi {
     last: Option<Change>,
     /// Where the insertion of the last change began, while it goes on.
     inserting: Option<usize>,
-    pattern: String,
+    recall: Recall,
+    /// Whether the last key has searched in vain.
+    is_not_found: bool,
 }
 
 impl Vi {
-    /// Every line begins in insert mode.
-    pub(super) fn begin_line(&mut self) {
-        (self.mode, self.pending, self.undo, self.inserting) = Default::default();
+    /// A statement begins in insert mode. One that is reopened with its earlier lines stays in its mode.
+    pub(super) fn begin_line(&mut self, is_reopened: bool) {
+        if !is_reopened {
+            self.mode = Mode::Insert;
+        }
+        (self.pending, self.undo, self.inserting, self.recall.place) = Default::default();
+        self.is_not_found = false;
     }
 
     pub(super) fn takes_commands(&self) -> bool {
         self.mode == Mode::Command
     }
 
+    /// The line below the statement: the pattern that is being typed, or that it was not found.
+    pub(super) fn status(&self) -> Option<String> {
+        match self.mode {
+            Mode::Search => Some(format!("/{}", self.pending)),
+            _ => self.is_not_found.then(|| format!("not found: {}", self.recall.pattern)),
+        }
+    }
+
     /// Takes a key that was pressed while the line editor had this text and cursor.
     pub(super) fn press(&mut self, key: KeyEvent, text: &str, cursor: usize) -> Effect {
         let buffer = || Buffer { text: text.to_owned(), cursor };
-        match (self.mode, key) {
-            (Mode::Search, _) => self.search(key),
-            (Mode::Command, KeyEvent(KeyCode::Char(key), Modifiers::NONE)) => {
-                self.command(key, buffer())
+        let KeyEvent(code, modifiers) = key;
+        self.is_not_found = false;
+        match (self.mode, code, modifiers) {
+            (_, KeyCode::Esc, _) => {
+                // As a move, it also ends a search with Ctrl-R.
+                let is_search = self.mode == Mode::Search;
+                let steps = u16::from(self.escape(text, cursor) < cursor);
+                Effect::Run(if is_search {
+                    Cmd::Repaint
+                } else {
+                    Cmd::Move(Movement::BackwardChar(steps))
+                })
             }
             // A terminal sends Alt and a key in the same way as Escape and that key.
-            (_, KeyEvent(KeyCode::Char(key), Modifiers::ALT)) => {
+            (_, KeyCode::Char(key), Modifiers::ALT) => {
                 let cursor = self.escape(text, cursor);
                 self.command(key, Buffer { cursor, ..buffer() })
             }
-            (_, KeyEvent(KeyCode::Esc, _)) => {
-                // As a move, it also ends a search with Ctrl-R.
-                let steps = u16::from(self.escape(text, cursor) < cursor);
-                Effect::Run(Cmd::Move(Movement::BackwardChar(steps)))
-            }
-            (Mode::Replace, KeyEvent(KeyCode::Char(key), Modifiers::NONE)) => {
+            (Mode::Search, ..) => self.search(key),
+            (Mode::Command, KeyCode::Char(key), Modifiers::NONE) => self.command(key, buffer()),
+            (Mode::Replace, KeyCode::Char(key), Modifiers::NONE) => {
                 let mut buffer = buffer();
                 buffer.overwrite(&key.to_string());
                 Effect::Show(buffer)
             }
-            (Mode::Command, KeyEvent(KeyCode::Backspace, _)) => self.command('h', buffer()),
-            (Mode::Command, KeyEvent(KeyCode::Tab | KeyCode::BackTab, _)) => Effect::Run(Cmd::Noop),
+            (Mode::Replace, KeyCode::Backspace, _) => {
+                Effect::Run(Cmd::Move(Movement::BackwardChar(1)))
+            }
+            (Mode::Command, KeyCode::Backspace, _) => self.command('h', buffer()),
+            (Mode::Command, KeyCode::Tab | KeyCode::BackTab, _) => Effect::Run(Cmd::Noop),
+            (_, KeyCode::Up, _) | (_, KeyCode::Char('P'), Modifiers::CTRL) => {
+                self.change_line(SearchDirection::Reverse, 1, &buffer())
+            }
+            (_, KeyCode::Down, _) | (_, KeyCode::Char('N'), Modifiers::CTRL) => {
+                self.change_line(SearchDirection::Forward, 1, &buffer())
+            }
             _ => {
                 self.pending.clear();
+                // Delete or a paste may change the text.
+                if self.takes_commands() {
+                    self.undo.push(buffer());
+                }
                 if key == KeyEvent::ctrl('R') {
                     self.mode = Mode::Insert;
                 }
@@ -107,10 +143,42 @@ impl Vi {
         }
     }
 
+    /// Finishes [`Effect::Recall`]. If there is no such entry, the line stays as it is.
+    pub(super) fn recall(
+        &mut self,
+        history: &dyn History,
+        wanted: Wanted,
+        shown: Buffer,
+    ) -> Buffer {
+        let Some(text) = self.recall.step(history, wanted, &shown.text) else {
+            self.is_not_found = wanted.is_search;
+            return shown;
+        };
+        (self.undo, self.inserting) = Default::default();
+        let mut buffer = Buffer { cursor: if wanted.is_search { 0 } else { text.len() }, text };
+        if self.takes_commands() {
+            buffer.clamp();
+        }
+        buffer
+    }
+
+    /// Goes to another line of the text, or from its first and last line to another entry of the history.
+    fn change_line(&mut self, direction: SearchDirection, count: usize, buffer: &Buffer) -> Effect {
+        self.pending.clear();
+        let (before, behind) = buffer.text.split_at(buffer.cursor);
+        let lines = u16::try_from(count).unwrap_or(1);
+        Effect::Run(Cmd::Move(match direction {
+            SearchDirection::Reverse if before.contains('\n') => Movement::LineUp(lines),
+            SearchDirection::Forward if behind.contains('\n') => Movement::LineDown(lines),
+            _ => return Effect::Recall(Wanted { direction, count, is_search: false }),
+        }))
+    }
+
     /// Enters command mode, and returns the new position of the cursor.
     fn escape(&mut self, text: &str, cursor: usize) -> usize {
         self.pending.clear();
-        if std::mem::replace(&mut self.mode, Mode::Command) == Mode::Command {
+        if matches!(std::mem::replace(&mut self.mode, Mode::Command), Mode::Command | Mode::Search)
+        {
             return cursor;
         }
         if let (Some(start), Some(last)) = (self.inserting.take(), &mut self.last) {
@@ -119,26 +187,34 @@ impl Vi {
         motion::step(text, cursor, 'h').unwrap_or(cursor)
     }
 
-    /// Follows the line editor's search. Enter ends it and runs nothing.
+    /// Takes a key of the pattern. Enter searches and runs nothing; without a pattern it repeats the last search.
     fn search(&mut self, key: KeyEvent) -> Effect {
         match key {
-            KeyEvent(KeyCode::Char(key), Modifiers::NONE) => self.pattern.push(key),
-            KeyEvent(KeyCode::Backspace, _) => drop(self.pattern.pop()),
-            _ if key == KeyEvent::ctrl('R') || key == KeyEvent::ctrl('S') => {}
-            _ => {
-                self.mode = Mode::Command;
-                return match key {
-                    KeyEvent(KeyCode::Enter, Modifiers::NONE) => {
-                        Effect::Run(Cmd::Move(Movement::BeginningOfBuffer))
-                    }
-                    KeyEvent(KeyCode::Esc, _) | KeyEvent(_, Modifiers::ALT) => {
-                        Effect::Run(Cmd::Abort)
-                    }
-                    _ => Effect::Usual,
-                };
+            KeyEvent(KeyCode::Char(key), Modifiers::NONE) => self.pending.push(key),
+            KeyEvent(KeyCode::Backspace, _) if self.pending.is_empty() => self.mode = Mode::Command,
+            KeyEvent(KeyCode::Backspace, _) => drop(self.pending.pop()),
+            KeyEvent(KeyCode::Char('U'), Modifiers::CTRL) => self.pending.clear(),
+            KeyEvent(KeyCode::Char('W'), Modifiers::CTRL) => {
+                let word = motion::step(&self.pending, self.pending.len(), 'B');
+                self.pending.truncate(word.unwrap_or(0));
             }
+            KeyEvent(KeyCode::Enter, _) | KeyEvent(KeyCode::Char('J'), Modifiers::CTRL) => {
+                self.mode = Mode::Command;
+                if !self.pending.is_empty() {
+                    self.recall.pattern = std::mem::take(&mut self.pending);
+                }
+                let direction = SearchDirection::Reverse;
+                return Effect::Recall(Wanted { direction, count: 1, is_search: true });
+            }
+            // The line editor must read a paste itself, or its lines would arrive as keys.
+            KeyEvent(KeyCode::BracketedPasteStart, _)
+            | KeyEvent(KeyCode::Char('C'), Modifiers::CTRL) => {
+                (self.mode, self.pending) = (Mode::Command, String::new());
+                return Effect::Usual;
+            }
+            _ => {}
         }
-        Effect::Usual
+        Effect::Run(Cmd::Repaint)
     }
 
     /// Takes a key of command mode.
@@ -147,18 +223,16 @@ impl Vi {
         buffer.clamp();
         let Some(command) = Command::parse(&self.pending) else { return Effect::Show(buffer) };
         self.pending.clear();
-        let lines = u16::try_from(command.times()).unwrap_or(1);
+        let count = command.times();
+        let find = |direction| Effect::Recall(Wanted { direction, count, is_search: true });
         match command.operator.unwrap_or(command.key) {
-            'k' | '-' => return Effect::Run(Cmd::LineUpOrPreviousHistory(lines)),
-            'j' | '+' => return Effect::Run(Cmd::LineDownOrNextHistory(lines)),
+            'k' | '-' => return self.change_line(SearchDirection::Reverse, count, &buffer),
+            'j' | '+' => return self.change_line(SearchDirection::Forward, count, &buffer),
+            'n' => return find(SearchDirection::Reverse),
+            'N' => return find(SearchDirection::Forward),
             'v' => return Effect::Edit,
-            'n' => return Effect::Find(self.pattern.clone(), SearchDirection::Reverse),
-            'N' => return Effect::Find(self.pattern.clone(), SearchDirection::Forward),
-            '/' | '?' => {
-                (self.mode, self.pattern) = (Mode::Search, String::new());
-                return Effect::Run(Cmd::ReverseSearchHistory);
-            }
-            'u' => (0..command.times()).for_each(|_| self.undo(&mut buffer)),
+            '/' | '?' => self.mode = Mode::Search,
+            'u' => (0..count).for_each(|_| self.undo(&mut buffer)),
             '.' => self.repeat(command.count, &mut buffer),
             _ => drop(self.change(command, &mut buffer)),
         }

@@ -63,8 +63,6 @@ pub(super) fn step(text: &str, at: usize, key: char) -> Option<usize> {
         '$' => line.end,
         'j' => (line.end < text.len()).then_some(line.end + 1)?,
         'k' => line.start.checked_sub(1)?,
-        'g' => 0,
-        'G' => self::line(text, text.len()).start,
         'w' | 'W' => skip_space(text, run(text, at, wide).end),
         'b' | 'B' => run(text, previous(text, text[..at].trim_end().len()), wide).start,
         'e' | 'E' => previous(text, run(text, skip_space(text, next(text, at)), wide).end),

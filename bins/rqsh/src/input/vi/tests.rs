@@ -38,6 +38,7 @@ fn motions_move() {
         ("ab\n  c|d", "^", "ab\n  |cd"),
         ("ab\nc|d", "gg", "|ab\ncd"),
         ("|ab\ncd", "G", "ab\n|cd"),
+        ("|a\nb\nc", "2G", "a\n|b\nc"),
         ("|a,b,c,d", "2f,", "a,b|,c,d"),
         ("|ab,c,d", "t,;", "ab,|c,d"),
         ("|a,b,c", "f,;,", "a|,b,c"),
@@ -86,6 +87,9 @@ fn operators_take_text_objects() {
         ("f(a, g(|b),\nc)", "d2ib", "f(|)"),
         ("|f(a) x", "da)", "f| x"),
         ("f(|a", "di(", "f(|a"),
+        ("a|b cd", "gUiw", "|AB cd"),
+        ("A|B CD", "guu", "|ab cd"),
+        ("a|b cd", "\"adiw", "| cd"),
     ]);
 }
 
