@@ -383,6 +383,8 @@ fn tell_start(invocation: &Invocation, config: &Config) {
 fn tell_ready(config: &Config, supervisor: &Supervisor) {
     let url = config.api_url();
     tracing::info!("node HTTP API available at {url}");
+    tracing::info!("open the SQL shell with: rqsh {url}");
+    // Scripts that were written for rqlite wait for the next two lines.
     let advertised = &config.http.advertised;
     tracing::info!(
         "connect using the command-line tool via 'rqlite -H {} -p {}'",

@@ -155,7 +155,7 @@ async fn remove(
         return Err(Failure::new(Exit::OutcomeUnknown, message));
     }
     let text = format!(
-        "node {name} is removed; stop it if it still runs. To have it back, start it with an empty directory and -join"
+        "node {name} is removed; stop it and disable its service, or its -join may bring it back. To have it back, start it with an empty directory and -join"
     );
     context.done(
         &text,

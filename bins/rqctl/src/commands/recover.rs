@@ -308,19 +308,22 @@ fn next_steps(directory: &Path, own: &Listed, others: &[&Listed]) -> Vec<String>
         let http = http(member);
         let words =
             ["rqd", "-node-id", &member.id, "-http-addr", &http, "-raft-addr", &member.raft_addr];
-        command_line(&[&words[..], more].concat())
+        // The directory does not record the other flags. A line without them would start a node that is open to everybody.
+        command_line(&[&words[..], &["OTHER-FLAGS"], more].concat())
     };
+    let host = if own.api_url.starts_with("https://") { own.api_url.clone() } else { http(own) };
     let mut steps = vec![
         format!(
-            "1. Start node {} with the flags it had, but without -join and -bootstrap-expect:",
+            "1. Start node {}. OTHER-FLAGS are those it had (-auth, TLS, -fk, backups), but not -join and -bootstrap-expect:",
             own.id
         ),
         format!("   {}", start(own, &[&directory.display().to_string()])),
         "2. See that it leads:".to_owned(),
-        format!("   {}", command_line(&["rqctl", "--host", &http(own), "status"])),
+        format!("   {}", command_line(&["rqctl", "--host", &host, "status"])),
+        "   If the cluster has an archive, let it go on: rqctl archive release URL".to_owned(),
     ];
     if !others.is_empty() {
-        steps.push("3. Have the others join it, each with an EMPTY directory:".to_owned());
+        steps.push("3. Have the others join it, each with an EMPTY directory, and under -auth with -join-as:".to_owned());
     }
     for other in others {
         let role = if other.is_voter { &[][..] } else { &["-raft-non-voter"] };

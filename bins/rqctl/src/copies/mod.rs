@@ -290,11 +290,19 @@ pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, F
     }
     newest.map(|copy| copy.path.clone().into()).ok_or_else(|| {
         let message = match oldest {
-            None => format!("there is no copy in {}", path.display()),
+            None => none_in(path),
             Some(oldest) => format!("the oldest copy in {} is of {oldest}", path.display()),
         };
         Failure::new(Exit::NotFound, message)
     })
+}
+
+/// Says that a folder has no backups. The usual reason is that it holds an archive.
+pub(crate) fn none_in(path: &Path) -> String {
+    format!(
+        "there is no copy in {}; if it is an archive, use rqctl archive points and rqctl restore run",
+        path.display()
+    )
 }
 
 /// Names a copy by its time. Cron starts several machines in the same second, which must not take the same name.

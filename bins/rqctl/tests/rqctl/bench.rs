@@ -120,7 +120,7 @@ fn a_script_with_a_mistake_is_refused_before_anything_is_sent() {
         run(&home, &[&["bench", "--host", &node.address, "--duration", "1s"], words].concat())
     };
     for (words, code, said) in [
-        (&["-f", "good.sql", "-f", "bad.sql@3"][..], 8, "bad.sql:2: :id has no value"),
+        (&["-f", "good.sql", "-f", "bad.sql@3"][..], 2, "bad.sql:2: :id has no value"),
         (&["-f", "none.sql"], 9, "none.sql"),
         (&["-f", "good.sql@0"], 2, "a weight is"),
         (&["-f", "good.sql", "--queue"], 2, "--queue is for scripts that only write"),
@@ -128,7 +128,7 @@ fn a_script_with_a_mistake_is_refused_before_anything_is_sent() {
         (&["-c", "0"], 2, "--connections"),
         (&["--rate", "0"], 2, "--rate"),
         (&["check", "-c", "4"], 2, "--connections"),
-        (&["--compare", "good.sql"], 8, "good.sql is not a benchmark result"),
+        (&["--compare", "good.sql"], 2, "good.sql is not a benchmark result"),
     ] {
         let ended = bench(words);
         assert_eq!(ended.code, Some(code), "{words:?}: {ended:?}");

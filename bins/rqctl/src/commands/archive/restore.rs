@@ -74,7 +74,8 @@ impl Chosen {
         let (Plan { point, files, gap_until }, url) =
             (&self.plan, self.catalog.archive.to_string());
         let text = format!(
-            "{}\nFetching takes about {seconds} s; writing and checking come on top. --at tx{} names this point\n",
+            "{}\nFetching takes about {seconds} s; writing and checking come on top. --at tx{} names this point\n\
+             To see its tables first, restore it with --to FILE and give that file to restore plan\n",
             self.described(),
             point.txid
         );

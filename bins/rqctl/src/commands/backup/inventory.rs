@@ -18,7 +18,7 @@ use crate::{
 pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure> {
     let copies = copies::list(&Folder::of(place)?).await?;
     if copies.is_empty() {
-        context.say(&format!("there is no copy in {}", place.display()));
+        context.say(&copies::none_in(place));
     }
     let now = copies::now();
     let row = |copy: &Copy| {

@@ -33,7 +33,7 @@ pub(super) async fn sample(context: &Context, path: &Path, count: u16) -> Result
     if all.is_empty() {
         return Err(Failure::new(
             Exit::NotFound,
-            format!("there is no copy in {}", path.display()),
+            copies::none_in(path),
         ));
     }
     let (mut data, mut names, mut text) = (Vec::new(), Vec::new(), String::new());

@@ -35,7 +35,8 @@ impl Baseline {
                 path.display(),
                 figure.name()
             );
-            return Err(Failure::new(Exit::Invalid, message));
+            // Not `Invalid`: that would read as a figure that got worse.
+            return Err(Failure::new(Exit::Usage, message));
         };
         Ok(Self { data, figure, tolerance })
     }

@@ -138,7 +138,7 @@ fn read_one(argument: &str, load: &BenchLoad) -> Result<Script, Failure> {
     let bytes =
         fs::read(path).map_err(|error| Failure::new(Exit::NotFound, format!("{path}: {error}")))?;
     let name = Path::new(path).file_name().unwrap_or_default().to_string_lossy();
-    let wrong = |reason: String| Failure::new(Exit::Invalid, format!("{path}:{reason}"));
+    let wrong = |reason: String| Failure::new(Exit::Usage, format!("{path}:{reason}"));
     let text = rq_text::decode(&bytes).map_err(|error| wrong(format!(" {error}")))?;
     Script::parse(&name, weight, text, load).map_err(wrong)
 }
