@@ -21,7 +21,7 @@ use thiserror::Error;
 use crate::{
     connection::{Access, Guarded, PAGE_SIZE, open_copy, open_copy_through},
     copy::dump::{self, DumpError},
-    copy::indexes,
+    copy::indexes::{Sums, sums_of_indexes, sums_of_rows},
     copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
     entry::EntryId,
@@ -161,24 +161,27 @@ fn write_anew(from: &Path, to: &Path, shape: &Shape) -> Result<(), AdoptError> {
 /// `PRAGMA integrity_check` of one table stops after this many problems.
 const PROBLEMS_MAX: usize = 100;
 
-/// Checks the whole file: its pages on this thread, its indexes on another.
+/// Checks the whole file: its pages on this thread, its rows and its indexes on one more each.
 pub(crate) fn check(path: &Path) -> Result<(), AdoptError> {
     const ALL: &str = "PRAGMA integrity_check(2147483647)";
     let connection = open_to_scan(path)?;
     let tables = tables(&connection).map_err(|error| AdoptError::Damaged(error.message))?;
     let is_damaged = Arc::new(AtomicBool::new(false));
-    let (checked, sound) = thread::scope(|scope| {
-        let indexes = scope.spawn(|| sound_indexes(path, &tables, Arc::clone(&is_damaged)));
+    let (checked, [rows, indexes]) = thread::scope(|scope| {
+        let summing = [sums_of_rows, sums_of_indexes].map(|sums| {
+            let (tables, is_damaged) = (&tables, Arc::clone(&is_damaged));
+            scope.spawn(move || sum_up(path, tables, sums, is_damaged))
+        });
         let checked = find_damage(&connection, "PRAGMA quick_check(2147483647)");
         is_damaged.store(checked.is_err(), Ordering::Relaxed);
-        (checked, indexes.join().expect("a check does not panic"))
+        (checked, summing.map(|thread| thread.join().expect("a check does not panic")))
     });
     let is_checked = checked?.is_some();
-    for (table, are_indexes_sound) in tables.into_iter().zip(sound?) {
+    for ((table, rows), indexes) in tables.into_iter().zip(rows?).zip(indexes?) {
         if !is_checked {
             check_alone(&connection, &table)?;
         }
-        if are_indexes_sound {
+        if rows.is_some() && rows == indexes {
             continue;
         }
         let table = format!("PRAGMA integrity_check({})", dump::identifier(&table));
@@ -196,17 +199,18 @@ fn open_to_scan(path: &Path) -> Result<Guarded, OpenError> {
         .map_err(|error| error.into_open_error(path, "opening it"))
 }
 
-/// Whether the indexes of each table are certainly sound. Gives up once damage is known: a damaged tree may have no end.
-fn sound_indexes(
+/// Takes the sums of each table. Gives up once damage is known: a damaged tree may have no end.
+fn sum_up(
     path: &Path,
     tables: &[String],
+    sums: fn(&Connection, &str) -> Result<Sums, SqliteError>,
     is_damaged: Arc<AtomicBool>,
-) -> Result<Vec<bool>, AdoptError> {
+) -> Result<Vec<Sums>, AdoptError> {
     let mut connection = open_to_scan(path)?;
     let watched =
         connection.progress_handler(100_000, Some(move || is_damaged.load(Ordering::Relaxed)));
     watched.map_err(|error| AdoptError::Sqlite(error.to_string()))?;
-    Ok(tables.iter().map(|table| indexes::are_sound(&connection, table).unwrap_or(false)).collect())
+    Ok(tables.iter().map(|table| sums(&connection, table).ok().flatten()).collect())
 }
 
 /// Checks one table. If its schema names something that is missing here, its rows are at least read.

@@ -22,6 +22,14 @@ struct Index {
     keys: Vec<Key>,
 }
 
+impl Index {
+    /// The columns of an entry, for a query.
+    fn columns(&self, row_number: &str) -> String {
+        let columns = self.keys.iter().map(|key| identifier(&key.column));
+        columns.chain([row_number.to_owned()]).collect::<Vec<_>>().join(", ")
+    }
+}
+
 struct Key {
     column: String,
     collation: Collation,
@@ -35,41 +43,42 @@ enum Collation {
     RightTrimmed,
 }
 
-/// Whether the indexes of a table certainly match its rows. If not, SQLite must check them.
-pub(super) fn are_sound(connection: &Connection, table: &str) -> Result<bool, SqliteError> {
-    let Some(row_number) = row_number(connection, table)? else { return Ok(false) };
-    let Some(indexes) = indexes(connection, table)? else { return Ok(false) };
-    if indexes.is_empty() {
-        return Ok(true);
-    }
-    let table = identifier(table);
-    let columns = |index: &Index| {
-        let columns = index.keys.iter().map(|key| identifier(&key.column));
-        columns.chain([row_number.to_owned()]).collect::<Vec<_>>().join(", ")
+/// A sum for each index of a table. If [`sums_of_indexes`] and [`sums_of_rows`] give the same, the indexes match the rows.
+/// Otherwise, and for `None`, SQLite must check them.
+pub(super) type Sums = Option<Vec<u128>>;
+
+/// Sums up the entries that each index has.
+pub(super) fn sums_of_indexes(connection: &Connection, table: &str) -> Result<Sums, SqliteError> {
+    let Some(row_number) = row_number(connection, table)? else { return Ok(None) };
+    let Some(indexes) = indexes(connection, table)? else { return Ok(None) };
+    let sum = |index: &Index| {
+        let (columns, name) = (index.columns(row_number), identifier(&index.name));
+        let sql = format!("SELECT {columns} FROM {} INDEXED BY {name}", identifier(table));
+        sum_of_index(connection, &sql, index)
     };
-    let mut sums = Vec::new();
-    for index in &indexes {
-        let sql = format!(
-            "SELECT {} FROM {table} INDEXED BY {}",
-            columns(index),
-            identifier(&index.name)
-        );
-        let Some(sum) = sum_of_index(connection, &sql, index)? else { return Ok(false) };
-        sums.push(sum);
+    indexes.iter().map(sum).collect()
+}
+
+/// Sums up the entries that each index should have.
+pub(super) fn sums_of_rows(connection: &Connection, table: &str) -> Result<Sums, SqliteError> {
+    let Some(row_number) = row_number(connection, table)? else { return Ok(None) };
+    let Some(indexes) = indexes(connection, table)? else { return Ok(None) };
+    let mut sums = vec![0_u128; indexes.len()];
+    if indexes.is_empty() {
+        return Ok(Some(sums));
     }
-    let all = indexes.iter().map(columns).collect::<Vec<_>>().join(", ");
-    let mut rows =
-        Prepared::internal(connection, &format!("SELECT {all} FROM {table} NOT INDEXED"))?;
-    let mut buffer = Vec::new();
+    let all = indexes.iter().map(|index| index.columns(row_number)).collect::<Vec<_>>().join(", ");
+    let sql = format!("SELECT {all} FROM {} NOT INDEXED", identifier(table));
+    let (mut rows, mut buffer) = (Prepared::internal(connection, &sql)?, Vec::new());
     while rows.step()? {
         let mut column = 0;
         for (index, sum) in indexes.iter().zip(&mut sums) {
             let end = column + index.keys.len() + 1;
-            *sum = sum.wrapping_sub(hash((column..end).map(|at| rows.value(at)), &mut buffer));
+            *sum = sum.wrapping_add(hash((column..end).map(|at| rows.value(at)), &mut buffer));
             column = end;
         }
     }
-    Ok(sums.iter().all(|sum| *sum == 0))
+    Ok(Some(sums))
 }
 
 /// The name of a table's row number; `None` if the table is virtual, WITHOUT ROWID or has generated columns.
@@ -251,7 +260,10 @@ mod tests {
                  CREATE TABLE keyed(a PRIMARY KEY) WITHOUT ROWID;",
             )
             .unwrap();
-        let is_sound = |table| are_sound(&database, table).unwrap();
+        let is_sound = |table| {
+            let rows = sums_of_rows(&database, table).unwrap();
+            rows.is_some() && rows == sums_of_indexes(&database, table).unwrap()
+        };
         assert!(is_sound("t") && is_sound("none"));
         for other in ["partly", "expressed", "computed", "keyed", "missing"] {
             assert!(!is_sound(other), "{other} is left to SQLite");
