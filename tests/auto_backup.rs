@@ -280,3 +280,18 @@ fn no_empty_database_takes_the_place_of_a_backup() {
     node.execute(r#"["CREATE TABLE t (a)"]"#);
     assert!(node.log().contains("continuing with node startup anyway"));
 }
+
+#[test]
+fn upkeep_does_not_make_an_empty_database_worth_a_backup() {
+    let folder = TempDir::new().unwrap();
+    let config = folder.path().join("backup.json");
+    let sub = json!({ "dir": folder.path(), "name": "db.gz" });
+    fs::write(&config, json!({ "type": "file", "interval": "50ms", "sub": sub }).to_string())
+        .unwrap();
+    let node = Node::builder().flags(["-auto-backup", config.to_str().unwrap()]).start();
+    node.execute(r#"["VACUUM"]"#);
+    node.execute(r#"["ANALYZE"]"#);
+    assert_eq!(made(&node), 0);
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    assert_eq!(made(&node), 1);
+}

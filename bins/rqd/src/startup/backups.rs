@@ -74,7 +74,7 @@ impl Database for Source {
 
     fn last_change(&self) -> u64 {
         // An empty database never takes the place of a backup.
-        if self.0.is_untouched().unwrap_or_default() { 0 } else { self.0.last_change() }
+        if self.0.is_empty() { 0 } else { self.0.last_change() }
     }
 
     fn cluster(&self) -> Option<String> {

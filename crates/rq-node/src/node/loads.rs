@@ -52,6 +52,11 @@ impl Node {
         self.inner.loads.is_untouched()
     }
 
+    /// Whether the database here is known to have no tables and no views.
+    pub fn is_empty(&self) -> bool {
+        self.inner.loads.readers.is_empty().unwrap_or(false)
+    }
+
     /// Whether this node takes no writes of clients while it leads, because [`Node::begin_with`] is to come.
     pub fn set_awaits_initial_database(&self, awaits: bool) {
         self.inner().writes.awaits_initial_database.store(awaits, Ordering::Relaxed);

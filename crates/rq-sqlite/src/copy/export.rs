@@ -94,6 +94,14 @@ impl Readers {
         Ok(is_untouched)
     }
 
+    /// Whether the database has no tables and no views. Unlike [`Self::is_untouched`], this outlasts a VACUUM.
+    ///
+    /// # Errors
+    /// The database could not be read.
+    pub fn is_empty(&self) -> Result<bool, PageReadError> {
+        self.page_reader()?.is_empty()
+    }
+
     /// Writes the content of the database file `from` into the new file `to`, without unused pages. Nobody else may use
     /// `from`.
     ///

@@ -207,6 +207,14 @@ impl PageReader {
         self.with("reading the WAL", |opened, _| Ok(listeners.tell(&opened.connection)))
     }
 
+    /// Whether the schema has nothing but what SQLite itself makes.
+    pub(crate) fn is_empty(&mut self) -> Result<bool, PageReadError> {
+        let sql = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*')";
+        self.with("reading the schema", |opened, _| {
+            Ok(opened.connection.query_row(sql, [], |row| row.get(0))?)
+        })
+    }
+
     fn with<R>(
         &mut self,
         doing: &str,

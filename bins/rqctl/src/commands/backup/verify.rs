@@ -31,10 +31,7 @@ pub(super) async fn sample(context: &Context, path: &Path, count: u16) -> Result
     }
     let all = copies::list(&Folder::of(path)?).await?;
     if all.is_empty() {
-        return Err(Failure::new(
-            Exit::NotFound,
-            copies::none_in(path),
-        ));
+        return Err(Failure::new(Exit::NotFound, copies::none_in(path)));
     }
     let (mut data, mut names, mut text) = (Vec::new(), Vec::new(), String::new());
     for copy in fastrand::choose_multiple(all, count.into()) {
