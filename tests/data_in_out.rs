@@ -387,3 +387,15 @@ fn other_programs_may_read_the_file_after_it_was_replaced() {
         }
     }
 }
+
+#[test]
+fn foreign_keys_are_not_switched_within_the_transaction_of_a_script() {
+    let node = Node::start();
+    let script =
+        "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);
+        INSERT INTO p VALUES(1), (2); INSERT INTO c VALUES(1), (2);
+        BEGIN; PRAGMA foreign_keys = ON; DELETE FROM p WHERE id = 1; COMMIT;
+        PRAGMA foreign_keys = ON; DELETE FROM p WHERE id = 2;";
+    assert_eq!(node.post("/db/load", script).status, 200);
+    assert_eq!(node.value("SELECT group_concat(p) FROM c"), "1");
+}

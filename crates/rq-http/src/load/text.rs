@@ -42,6 +42,10 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         let is_blank = match kind {
             Kind::Begin if !is_open => true,
             Kind::Commit if is_open => true,
+            // SQLite ignores it within a transaction. Without the BEGIN it would take effect.
+            Kind::Pragma { ref name, has_argument: true, .. } => {
+                is_open && name.eq_ignore_ascii_case("foreign_keys")
+            }
             Kind::Begin | Kind::Commit | Kind::Rollback | Kind::Vacuum { .. } => {
                 stands_alone = true;
                 false
