@@ -551,6 +551,8 @@ fn any_node_serves_and_the_death_of_a_leader_is_survived() {
     let (code, stdout, stderr) =
         rqsh(&nodes, &["--no-header"], "INSERT INTO t VALUES (2); SELECT count(*) FROM t;");
     assert_eq!((code, stdout.as_str()), (0, "2\n"), "{stderr}");
+    let (code, _, stderr) = rqsh(&nodes, &["-c", ".diff SELECT min(a) FROM t"], "");
+    assert!(code == 5 && stderr.contains("node 1 gave no answer"), "{code} {stderr}");
     nodes[1].kill();
     let (code, _, stderr) = rqsh(&nodes, &["-c", "INSERT INTO t VALUES (3)"], "");
     assert!(matches!(code, 6 | 7), "{code}: {stderr}");

@@ -35,7 +35,7 @@ const LEVELS: [Level; 4] = [Level::Strong, Level::Linearizable, Level::Weak, Lev
 /// The result for each node or level.
 type Answers = Vec<(String, Result<Rows, Failure>)>;
 
-/// `.diff`. Fails if there are differences.
+/// `.diff`. Fails if there are differences, or if somebody gives no answer.
 pub(super) fn diff(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     let text = arguments.text("the statement")?;
     let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
@@ -51,6 +51,10 @@ pub(super) fn diff(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     } else {
         connection.wait(ask_nodes(client, &statement))?
     };
+    let silent = answers.iter().find_map(|(name, rows)| {
+        let exit = rows.as_ref().err().filter(|failure| failure.exit != Exit::Sql)?.exit;
+        Some(Failure::new(exit, format!("{name} gave no answer; those that did agree")))
+    });
     let (report, is_different) = report(answers)?;
     print(printable(&report).as_bytes())?;
     if is_different {
@@ -58,7 +62,7 @@ pub(super) fn diff(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
         let message = format!("the {who} do not all have the same; under load, look again");
         return Err(Failure::new(Exit::Invalid, message));
     }
-    Ok(())
+    silent.map_or(Ok(()), Err)
 }
 
 /// Compares all answers with the first that has rows, and says whether there are differences.
@@ -83,7 +87,7 @@ fn report(answers: Answers) -> Result<(String, bool), Failure> {
                 report.push_str(&rows.only(&expected, "  +", SHOWN_MAX));
             }
             Err(failure) => {
-                is_different = true;
+                is_different |= failure.exit == Exit::Sql;
                 report.push_str(&format!("{name}: {}\n", failure.message));
             }
         }

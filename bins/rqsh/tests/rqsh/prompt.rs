@@ -823,6 +823,9 @@ fn with_the_keys_of_vi_the_history_is_searched_and_text_objects_are_changed() {
         "SELECT 6\r, 7;\x1bk0ciwVALUES\r",
         // Alt-Enter runs nothing.
         "SELECT 8;\x1bI-- note\x1b\r\r",
+        // Nor do Ctrl-D, a command of ex, or an Enter that belongs to a command.
+        "SELECT 19;\x1bF1\x04:s/9/0/\rd\rF r\r\r",
+        "SELECT 10;\x15\x1bu\r",
     ] {
         terminal.expect("weak> ");
         terminal.type_keys(keys);
@@ -831,7 +834,8 @@ fn with_the_keys_of_vi_the_history_is_searched_and_text_objects_are_changed() {
     let sent = statements(&node);
     assert_eq!(sent[3..6], ["SELECT 'b', 1;", "SELECT 'a', 7;", "SELECT 'a', -7;"]);
     assert_eq!(sent[6..10], ["SELECT 4;", "SELECT 'a', 2;", "SELECT 5;", "VALUES 6\n, 7;"]);
-    assert!(sent.len() == 11 && sent[10].ends_with("SELECT 8;"), "{sent:?}");
+    assert!(sent[10].ends_with("SELECT 8;"), "{sent:?}");
+    assert_eq!(sent[11..], ["SELECT\n9;", "SELECT 10;"]);
 }
 
 #[test]

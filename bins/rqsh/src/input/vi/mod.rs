@@ -42,6 +42,8 @@ enum Mode {
     Command,
     /// A pattern is typed, after `/` or `?`.
     Search,
+    /// A command of ex is typed, after `:`. There are none, but its letters and its Enter must do nothing else.
+    Ex,
 }
 
 /// The last change, for `.`.
@@ -64,8 +66,8 @@ pub(super) struct Vi {
     /// Where the insertion of the last change began, while it goes on.
     inserting: Option<usize>,
     recall: Recall,
-    /// Whether the last key has searched in vain.
-    is_not_found: bool,
+    /// What is shown below the statement until the next key.
+    notice: Option<String>,
 }
 
 impl Vi {
@@ -75,18 +77,19 @@ impl Vi {
             self.mode = Mode::Insert;
         }
         (self.pending, self.undo, self.inserting, self.recall.place) = Default::default();
-        self.is_not_found = false;
+        self.notice = None;
     }
 
     pub(super) fn takes_commands(&self) -> bool {
         self.mode == Mode::Command
     }
 
-    /// The line below the statement: the pattern that is being typed, or that it was not found.
+    /// The line below the statement: what is being typed after `/` or `:`, or a notice.
     pub(super) fn status(&self) -> Option<String> {
         match self.mode {
             Mode::Search => Some(format!("/{}", self.pending)),
-            _ => self.is_not_found.then(|| format!("not found: {}", self.recall.pattern)),
+            Mode::Ex => Some(format!(":{}", self.pending)),
+            _ => self.notice.clone(),
         }
     }
 
@@ -94,13 +97,13 @@ impl Vi {
     pub(super) fn press(&mut self, key: KeyEvent, text: &str, cursor: usize) -> Effect {
         let buffer = || Buffer { text: text.to_owned(), cursor };
         let KeyEvent(code, modifiers) = key;
-        self.is_not_found = false;
+        self.notice = None;
         match (self.mode, code, modifiers) {
             (_, KeyCode::Esc, _) => {
                 // As a move, it also ends a search with Ctrl-R.
-                let is_search = self.mode == Mode::Search;
+                let has_status = self.status().is_some();
                 let steps = u16::from(self.escape(text, cursor) < cursor);
-                Effect::Run(if is_search {
+                Effect::Run(if has_status {
                     Cmd::Repaint
                 } else {
                     Cmd::Move(Movement::BackwardChar(steps))
@@ -111,7 +114,7 @@ impl Vi {
                 let cursor = self.escape(text, cursor);
                 self.command(key, Buffer { cursor, ..buffer() })
             }
-            (Mode::Search, ..) => self.search(key),
+            (Mode::Search | Mode::Ex, ..) => self.type_below(key),
             (Mode::Command, KeyCode::Char(key), Modifiers::NONE) => self.command(key, buffer()),
             (Mode::Replace, KeyCode::Char(key), Modifiers::NONE) => {
                 let mut buffer = buffer();
@@ -120,6 +123,14 @@ impl Vi {
             }
             (Mode::Replace, KeyCode::Backspace, _) => {
                 Effect::Run(Cmd::Move(Movement::BackwardChar(1)))
+            }
+            (Mode::Command, KeyCode::Enter, _) if !self.pending.is_empty() => {
+                self.command('\n', buffer())
+            }
+            // The line editor would run the statement.
+            (_, KeyCode::Char('D'), Modifiers::CTRL) if !text.is_empty() => {
+                self.undo.push(buffer());
+                Effect::Run(Cmd::Kill(Movement::ForwardChar(1)))
             }
             (Mode::Command, KeyCode::Backspace, _) => self.command('h', buffer()),
             (Mode::Command, KeyCode::Tab | KeyCode::BackTab, _) => Effect::Run(Cmd::Noop),
@@ -131,8 +142,8 @@ impl Vi {
             }
             _ => {
                 self.pending.clear();
-                // Delete or a paste may change the text.
-                if self.takes_commands() {
+                // Delete, a paste, Ctrl-U or Ctrl-R may change the text.
+                if self.takes_commands() || modifiers == Modifiers::CTRL {
                     self.undo.push(buffer());
                 }
                 if key == KeyEvent::ctrl('R') {
@@ -151,7 +162,7 @@ impl Vi {
         shown: Buffer,
     ) -> Buffer {
         let Some(text) = self.recall.step(history, wanted, &shown.text) else {
-            self.is_not_found = wanted.is_search;
+            self.notice = wanted.is_search.then(|| format!("not found: {}", self.recall.pattern));
             return shown;
         };
         (self.undo, self.inserting) = Default::default();
@@ -177,8 +188,10 @@ impl Vi {
     /// Enters command mode, and returns the new position of the cursor.
     fn escape(&mut self, text: &str, cursor: usize) -> usize {
         self.pending.clear();
-        if matches!(std::mem::replace(&mut self.mode, Mode::Command), Mode::Command | Mode::Search)
-        {
+        if matches!(
+            std::mem::replace(&mut self.mode, Mode::Command),
+            Mode::Command | Mode::Search | Mode::Ex
+        ) {
             return cursor;
         }
         if let (Some(start), Some(last)) = (self.inserting.take(), &mut self.last) {
@@ -187,8 +200,8 @@ impl Vi {
         motion::step(text, cursor, 'h').unwrap_or(cursor)
     }
 
-    /// Takes a key of the pattern. Enter searches and runs nothing; without a pattern it repeats the last search.
-    fn search(&mut self, key: KeyEvent) -> Effect {
+    /// Takes a key after `/` or `:`. Enter runs nothing; without a pattern it repeats the last search.
+    fn type_below(&mut self, key: KeyEvent) -> Effect {
         match key {
             KeyEvent(KeyCode::Char(key), Modifiers::NONE) => self.pending.push(key),
             KeyEvent(KeyCode::Backspace, _) if self.pending.is_empty() => self.mode = Mode::Command,
@@ -199,7 +212,14 @@ impl Vi {
                 self.pending.truncate(word.unwrap_or(0));
             }
             KeyEvent(KeyCode::Enter, _) | KeyEvent(KeyCode::Char('J'), Modifiers::CTRL) => {
-                self.mode = Mode::Command;
+                if std::mem::replace(&mut self.mode, Mode::Command) == Mode::Ex {
+                    self.pending.clear();
+                    self.notice = Some(
+                        "there are no : commands; Ctrl-C drops the statement, v opens an editor"
+                            .to_owned(),
+                    );
+                    return Effect::Run(Cmd::Repaint);
+                }
                 if !self.pending.is_empty() {
                     self.recall.pattern = std::mem::take(&mut self.pending);
                 }
@@ -232,6 +252,7 @@ impl Vi {
             'N' => return find(SearchDirection::Forward),
             'v' => return Effect::Edit,
             '/' | '?' => self.mode = Mode::Search,
+            ':' => self.mode = Mode::Ex,
             'u' => (0..count).for_each(|_| self.undo(&mut buffer)),
             '.' => self.repeat(command.count, &mut buffer),
             _ => drop(self.change(command, &mut buffer)),
@@ -265,7 +286,7 @@ impl Vi {
         match self.mode {
             Mode::Insert => buffer.replace(buffer.cursor..buffer.cursor, &inserted),
             Mode::Replace => buffer.overwrite(&inserted),
-            Mode::Command | Mode::Search => {}
+            Mode::Command | Mode::Search | Mode::Ex => {}
         }
         buffer.cursor = self.escape(&buffer.text, buffer.cursor);
     }
