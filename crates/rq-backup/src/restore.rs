@@ -19,6 +19,9 @@ const HEADER: &[u8; 16] = b"SQLite format 3\0";
 /// What gzip files begin with.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
+/// The first two bytes of Zstandard files.
+const ZSTD: [u8; 2] = [0x28, 0xb5];
+
 /// A backup that was fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Downloaded {
@@ -73,6 +76,9 @@ fn unpack(packed: NamedTempFile, mut unpacked: NamedTempFile) -> io::Result<Opti
     file.seek(SeekFrom::Start(0))?;
     let database = if start == GZIP {
         io::copy(&mut MultiGzDecoder::new(BufReader::new(file)), &mut unpacked)?;
+        unpacked
+    } else if start == ZSTD {
+        zstd::stream::copy_decode(file, &mut unpacked)?;
         unpacked
     } else {
         packed

@@ -80,16 +80,19 @@ impl Folder {
         &self.name
     }
 
-    /// The origin of the last backup, unless it was deleted.
-    pub(crate) async fn last_origin(&self) -> Result<Option<Origin>, Error> {
-        let path = self.folder.join(METADATA);
+    /// The origin of the last backup, unless it was deleted or is not named as backups are now.
+    pub(crate) async fn last_origin(&self, timestamp: bool) -> Result<Option<Origin>, Error> {
+        let (path, wanted) = (self.folder.join(METADATA), self.name.clone());
         let last = blocking(move || {
-            let text = match fs::read(path) {
+            let text = match fs::read(&path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
                 text => text?,
             };
             let Metadata { id, name, cluster, .. } = serde_json::from_slice(&text)?;
-            Ok(name.try_exists()?.then_some(Origin { id, cluster }))
+            let found = name.file_name().unwrap_or_default().to_string_lossy();
+            let fits = if timestamp { name::is_stamped(&found, &wanted) } else { found == wanted };
+            Ok((fits && path.with_file_name(&*found).try_exists()?)
+                .then_some(Origin { id, cluster }))
         });
         last.await.map_err(Error::file(self.folder.join(METADATA)))
     }

@@ -76,7 +76,7 @@ impl Store {
     /// The origin of the last backup, if it records one.
     pub(crate) async fn last_origin(&self, timestamp: bool) -> Result<Option<Origin>, Error> {
         match self {
-            Self::Folder(folder) => folder.last_origin().await,
+            Self::Folder(folder) => folder.last_origin(timestamp).await,
             Self::Objects(objects) if timestamp => match self.newest().await? {
                 Some(name) => objects.origin(&name).await,
                 None => Ok(None),

@@ -157,7 +157,7 @@ impl Objects {
     /// The origin in an object's metadata; `None` if the object or the metadata is missing.
     pub(crate) async fn origin(&self, name: &str) -> Result<Option<Origin>, Error> {
         let head = GetOptions::new().with_head(true);
-        match self.store.get_opts(&Path::from(name), head).await {
+        match self.store.get_opts(&named(name)?, head).await {
             Ok(found) => {
                 let said = |key: &'static str| {
                     let value = found.attributes.get(&Attribute::Metadata(key.into()))?;
@@ -184,7 +184,7 @@ impl Objects {
         });
         let options =
             PutMultipartOptions { attributes: attributes.collect(), ..Default::default() };
-        let path = Path::from(name);
+        let path = named(name)?;
         let begun = async { Ok(self.store.put_multipart_opts(&path, options).await?) };
         let mut upload = unless_stopped(stop, begun).await?;
         let sent = unless_stopped(stop, send(&mut *upload, parts, may_name)).await;
@@ -204,20 +204,25 @@ impl Objects {
         &self,
         name: &str,
     ) -> Result<BoxStream<'static, Result<Bytes, Error>>, Error> {
-        let object = self.store.get(&Path::from(name)).await?;
+        let object = self.store.get(&named(name)?).await?;
         Ok(object.into_stream().map(|piece| piece.map_err(Error::from)).boxed())
     }
 
     pub(crate) async fn stamped(&self) -> Result<Vec<String>, Error> {
-        let folder = self.path().rsplit_once('/').map(|(folder, _)| Path::from(folder));
+        let folder = self.path().rsplit_once('/').map(|(folder, _)| named(folder)).transpose()?;
         let found = self.store.list_with_delimiter(folder.as_ref()).await?;
         let names = found.objects.into_iter().map(|object| object.location.to_string());
         Ok(names.filter(|name| name::is_stamped(name, self.path())).collect())
     }
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), Error> {
-        Ok(self.store.delete(&Path::from(name)).await?)
+        Ok(self.store.delete(&named(name)?).await?)
     }
+}
+
+/// The object of exactly this name. `Path::from` would escape `ü` or `~`, and so name another one.
+fn named(name: &str) -> object_store::Result<Path> {
+    Ok(Path::parse(name)?)
 }
 
 /// Sends all parts and makes an object of them.

@@ -69,6 +69,14 @@ async fn each_change_is_backed_up_once_also_after_a_restart() {
     let node = Node::start(&config(folder.path(), ""), &data);
     node.until(|counts| counts.num_uploads_ok == 1).await;
     node.stop().await;
+
+    // Nor does a backup count that a restore with the same settings would not find.
+    let renamed = config(folder.path(), "").replace("db.gz", "new.gz");
+    for config in [renamed, config(folder.path(), r#", "timestamp": true"#)] {
+        let node = Node::start(&config, &data);
+        node.until(|counts| counts.num_uploads_ok == 1).await;
+        node.stop().await;
+    }
 }
 
 #[tokio::test]

@@ -213,3 +213,32 @@ async fn the_store_is_asked_to_encrypt() {
             || server.has_seen("POST", r#"[Some("aws:kms"), Some(Sensitive)]"#)
     );
 }
+
+#[tokio::test]
+async fn a_name_with_any_letters_is_stored_pruned_and_found_as_it_is() {
+    let (server, data) = (Server::start().await, Data::at(0));
+    let config =
+        config(&server, r#", "timestamp": true, "keep": 1"#).replace("daily/db", "mü~n/d#b");
+    let node = Node::start(&config, &data);
+    for change in 1..=2 {
+        data.change.store(change, SeqCst);
+        node.until(|counts| counts.num_uploads_ok == change).await;
+    }
+    node.rest().await;
+    node.stop().await;
+    assert_eq!(fs::read_dir(server.object("mü~n")).unwrap().count(), 1);
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("restored");
+    download(&RestoreConfig::read(&config, |_| None).unwrap(), &path).await.unwrap();
+    assert_eq!(fs::read(path).unwrap(), data.content());
+}
+
+#[tokio::test]
+async fn a_backup_packed_with_zstd_is_restored() {
+    let (server, folder) = (Server::start().await, tempfile::tempdir().unwrap());
+    let (content, path) = (Data::at(1).content(), folder.path().join("restored"));
+    fs::create_dir(server.object("daily")).unwrap();
+    fs::write(server.object("daily/db"), zstd::encode_all(&content[..], 1).unwrap()).unwrap();
+    fetch(&server, "", &path).await.unwrap();
+    assert_eq!(fs::read(path).unwrap(), content);
+}
