@@ -303,7 +303,7 @@ mod tests {
             (ReplacementError::Read(full()), Code::DiskFull),
             (ReplacementError::Adopt(AdoptError::Io(full())), Code::DiskFull),
             (ReplacementError::Read(io::ErrorKind::NotFound.into()), Code::Internal),
-            (ReplacementError::Adopt(AdoptError::Extended), Code::InvalidRequest),
+            (ReplacementError::Adopt(AdoptError::Damaged(String::new())), Code::InvalidRequest),
         ] {
             assert_eq!(code_of(&error), expected, "{error}");
         }

@@ -303,6 +303,11 @@ pub(crate) fn open(path: &Path, mode: OpenFlags, vfs: &Arc<Vfs>) -> Result<Guard
 
 /// Builds the name by which SQLite opens a file that nobody changes: without locks, WAL and shared memory.
 pub(crate) fn immutable(path: &Path) -> PathBuf {
+    uri(path, "immutable=1")
+}
+
+/// Names a file with parameters for SQLite.
+pub(crate) fn uri(path: &Path, query: &str) -> PathBuf {
     let mut name = OsString::from("file:");
     for byte in path.as_os_str().as_bytes() {
         match byte {
@@ -312,7 +317,7 @@ pub(crate) fn immutable(path: &Path) -> PathBuf {
             _ => name.push(format!("%{byte:02x}")),
         }
     }
-    name.push("?immutable=1");
+    name.push(format!("?{query}"));
     name.into()
 }
 

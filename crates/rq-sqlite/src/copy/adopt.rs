@@ -19,7 +19,7 @@ use rusqlite::{Connection, ffi};
 use thiserror::Error;
 
 use crate::{
-    connection::{Access, Guarded, PAGE_SIZE, open_copy, open_copy_through},
+    connection::{Access, Guarded, PAGE_SIZE, open_copy, open_copy_through, uri},
     copy::dump::{self, DumpError},
     copy::indexes::{Sums, sums_of_indexes, sums_of_rows},
     copy::read_ahead::ReadAhead,
@@ -44,11 +44,6 @@ pub enum AdoptError {
     /// It is damaged.
     #[error("the database is damaged: {0}")]
     Damaged(String),
-    /// Only the program that made it can read it.
-    #[error(
-        "the database has bytes of an extension in each page, as encryption makes them: decrypt or dump it first"
-    )]
-    Extended,
     /// SQLite refuses to read or to rebuild it.
     #[error("the database cannot be read: {0}")]
     Sqlite(String),
@@ -66,7 +61,8 @@ pub enum AdoptError {
 /// What a file's header tells about its form.
 struct Shape {
     page_size: u32,
-    extension_bytes: u8,
+    /// Unused bytes at the end of each page, as some builds of SQLite leave them.
+    reserved_bytes: u8,
     auto_vacuum: bool,
     is_utf_8: bool,
 }
@@ -84,7 +80,7 @@ impl Shape {
         };
         // A database without any text has no encoding yet.
         let is_utf_8 = word(56) <= 1;
-        Ok(Self { page_size, extension_bytes: header[20], auto_vacuum: word(52) != 0, is_utf_8 })
+        Ok(Self { page_size, reserved_bytes: header[20], auto_vacuum: word(52) != 0, is_utf_8 })
     }
 }
 
@@ -100,11 +96,9 @@ pub fn adopt(from: &Path, to: &Path) -> Result<bool, AdoptError> {
     let begins = open(from)?.query_row("PRAGMA schema_version", [], |_| Ok(()));
     begins.map_err(|error| AdoptError::Damaged(SqliteError::from(error).message))?;
     let shape = Shape::read(from)?;
-    if shape.extension_bytes != 0 {
-        return Err(AdoptError::Extended);
-    }
     drop_state(from)?;
-    let is_ours = shape.is_utf_8 && i64::from(shape.page_size) == PAGE_SIZE && !shape.auto_vacuum;
+    let has_our_pages = i64::from(shape.page_size) == PAGE_SIZE && shape.reserved_bytes == 0;
+    let is_ours = shape.is_utf_8 && has_our_pages && !shape.auto_vacuum;
     if is_ours {
         fs::rename(from, to)?;
     } else {
@@ -250,7 +244,7 @@ fn find_damage(connection: &Connection, check: &str) -> Result<Option<usize>, Ad
         while let Some(row) = problems.next()? {
             let problem: String = row.get(0)?;
             if problem != "ok" && !is_only_unwanted(&problem) {
-                return Ok(Err(problem));
+                return Ok(Err(with_advice(problem)));
             }
             count += 1;
         }
@@ -262,6 +256,17 @@ fn find_damage(connection: &Connection, check: &str) -> Result<Option<usize>, Ad
         Err(error) if error.code & 0xff == ffi::SQLITE_ERROR => Ok(None),
         Err(error) => Err(AdoptError::Damaged(error.message)),
     }
+}
+
+/// Versions of SQLite round and print numbers differently, so an index on an expression may be sound for its maker only.
+fn with_advice(problem: String) -> String {
+    if !problem.contains(" missing from index ") {
+        return problem;
+    }
+    format!(
+        "{problem}. If that index is on an expression, another version of SQLite may have computed it differently: drop it \
+         in a copy of the file, load that, and create it again"
+    )
 }
 
 /// Whether a row violates a rule of its table, as a row older than the rule may. The file is sound then.
@@ -278,14 +283,14 @@ pub(crate) fn open(path: &Path) -> Result<Guarded, OpenError> {
     open_copy(path, Access::Frozen).map_err(|error| error.into_open_error(path, "opening it"))
 }
 
-/// Rewrites the file with our page size. Row numbers are kept.
+/// Rewrites the file with our page size and without reserved bytes. Row numbers are kept.
 fn rebuild(from: &Path, to: &Path) -> Result<(), SqliteError> {
     // Not opened as immutable: SQLite would then keep the page size. The caller has switched the file out of WAL mode,
     // otherwise this would create a WAL.
     let connection = open_copy(from, Access::Read)?;
     connection.pragma_update(None, "page_size", PAGE_SIZE)?;
     connection.pragma_update(None, "auto_vacuum", "NONE")?;
-    connection.execute("VACUUM INTO ?1", [to.to_string_lossy()])?;
+    connection.execute("VACUUM INTO ?1", [uri(to, "reserve=0").to_string_lossy()])?;
     Ok(())
 }
 
@@ -356,6 +361,23 @@ mod tests {
                 "{shape}"
             );
         }
+    }
+
+    #[test]
+    fn reserved_bytes_are_taken_out() {
+        prepare_library().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let [from, to] = ["from", "to ?%"].map(|name| directory.path().join(name));
+        let source = Connection::open_in_memory().unwrap();
+        source.execute_batch("CREATE TABLE t(a); INSERT INTO t VALUES(zeroblob(9000))").unwrap();
+        source.execute("VACUUM INTO ?1", [uri(&from, "reserve=12").to_str()]).unwrap();
+        assert_eq!(Shape::read(&from).unwrap().reserved_bytes, 12);
+        adopt(&from, &to).unwrap();
+        assert_eq!(Shape::read(&to).unwrap().reserved_bytes, 0);
+        assert_eq!(
+            open(&to).unwrap().query_row("SELECT length(a) FROM t", [], |row| row.get(0)),
+            Ok(9000)
+        );
     }
 
     #[test]
