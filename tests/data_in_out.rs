@@ -194,21 +194,13 @@ fn what_was_backed_up_comes_back_in_another_node() {
         let loaded = other.request(&Request::post("/db/load", file.clone()));
         assert_eq!(loaded.status, 200, "{query}: {}", loaded.text());
         assert!(!loaded.text().contains("error"), "{query}: {}", loaded.text());
-        let mut found = content(&open(&directory, &backup(&other, "").body));
-        if query.contains("sql") {
-            // As by SQLite's own dump, rows without a key of their own are numbered anew.
-            for row in found.iter_mut().filter(|row| row.len() == 3) {
-                if let Value::Integer(number @ 1..=3) = &mut row[0] {
-                    *number += 1;
-                }
-            }
-        }
+        let found = content(&open(&directory, &backup(&other, "").body));
         assert_eq!(found, expected, "{query}");
+        let text = other.value("SELECT body FROM found WHERE found MATCH 'second'");
+        assert_eq!(text, "second", "{query}: row numbers are kept");
         if query.contains("sql") {
             continue;
         }
-        let text = other.value("SELECT body FROM found WHERE found MATCH 'second'");
-        assert_eq!(text, "second", "{query}: row numbers are kept");
         // In the place of what is there, however often.
         other.execute(r#"["CREATE TABLE later(x)", "DROP TABLE keyed"]"#);
         let booted = other.request(&Request::post("/boot", file));
@@ -398,4 +390,17 @@ fn foreign_keys_are_not_switched_within_the_transaction_of_a_script() {
         PRAGMA foreign_keys = ON; DELETE FROM p WHERE id = 2;";
     assert_eq!(node.post("/db/load", script).status, 200);
     assert_eq!(node.value("SELECT group_concat(p) FROM c"), "1");
+}
+
+#[test]
+fn with_http_1_0_every_backup_announces_its_length() {
+    let node = filled();
+    for query in ["?fmt=sql", "?compress", "?fmt=sql&compress=zstd"] {
+        let (mut client, mut raw) = (TcpStream::connect(node.http_addr()).unwrap(), Vec::new());
+        client.write_all(format!("GET /db/backup{query} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
+        client.read_to_end(&mut raw).unwrap();
+        let body = backup(&node, query).body;
+        let head = String::from_utf8_lossy(raw.strip_suffix(&body[..]).unwrap()).to_lowercase();
+        assert!(head.contains(&format!("content-length: {}\r\n", body.len())), "{query}: {head}");
+    }
 }

@@ -16,7 +16,7 @@
 //! # What is not kept
 //!
 //! - Numbers of rows (`rowid`) in tables without an `INTEGER PRIMARY KEY`: their rows keep their order and are numbered
-//!   from 1, as by VACUUM.
+//!   from 1, as by VACUUM. They are kept if the database has a virtual table, since a search index may refer to them.
 //! - Page size, encoding, `auto_vacuum`: those of the database the text is loaded into. A text with a NUL character in
 //!   it, or with bytes that are not UTF-8, comes back right in UTF-8 databases alone.
 //! - Statistics in tables other than `sqlite_stat1`, which only some builds of SQLite have.
@@ -128,6 +128,7 @@ struct Dump<'a, W: Write> {
 impl<W: Write> Dump<'_, W> {
     fn write(&mut self, names: Option<&[String]>) -> Result<(), DumpError> {
         let mut tables = self.tables()?;
+        self.keeps_numbers |= tables.iter().any(|table| table.is_virtual);
         if let Some(names) = names {
             let chosen = self.with_shadows(names)?;
             tables.retain(|table| chosen.contains(&table.name));
@@ -212,7 +213,8 @@ impl<W: Write> Dump<'_, W> {
             columns.push(identifier(&text(row, 0, 0)?));
             Ok(())
         })?;
-        let number = if self.keeps_numbers { self.row_number(table, &columns)? } else { None };
+        let keeps_numbers = self.keeps_numbers && !table.starts_with("sqlite_");
+        let number = if keeps_numbers { self.row_number(table, &columns)? } else { None };
         let table = identifier(table);
         let mut insert = format!("INSERT INTO {table} VALUES(");
         if let Some(number) = number {
