@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
     nodes::{Contact, Node},
-    status::{LOG_WAITS, WRITES_REFUSED, WRITES_WAIT},
+    status::{LOG_WAITS, Status, WRITES_REFUSED, WRITES_WAIT},
 };
 use rq_client::{Client, Host};
 use rq_terminal::failure::{Exit, Failure};
@@ -282,8 +282,8 @@ impl Member {
     /// Why that is not known.
     pub(crate) async fn ask(&self, client: &Client) -> Result<MemberStatus, String> {
         let client = self.client(client).map_err(|failure| failure.message)?;
-        match timeout(MEMBER_TIMEOUT, client.status("")).await {
-            Ok(Ok(status)) => Ok(MemberStatus::read(&status)),
+        match timeout(MEMBER_TIMEOUT, client.status()).await {
+            Ok(Ok(status)) => Ok(MemberStatus::read(status)),
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err(format!("no answer within {} s", MEMBER_TIMEOUT.as_secs())),
         }
@@ -338,68 +338,58 @@ impl MemberStatus {
     }
 
     /// Reads a document of `/status`. What rqlite does not say stays empty.
-    fn read(status: &Value) -> Self {
-        let text = |path: &str| status.pointer(path).and_then(Value::as_str).unwrap_or_default();
-        let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
-        let texts = |paths: &[&str]| {
-            let lists = paths.iter().filter_map(|path| status.pointer(path)?.as_array()).flatten();
-            lists.filter_map(Value::as_str).map(str::to_owned).collect()
-        };
-        let mut troubles: Vec<String> = texts(&["/store/impairments"]);
-        // Every node knows the last proof; report its error only for the node that writes the archive.
-        let proof =
-            if status["archive"]["writing"] == true { text("/archive/proof/error") } else { "" };
-        let is_recent = |at: Timestamp| Timestamp::now().duration_since(at).as_hours() < 24;
-        let emptied = Some(text("/archive/emptied")).filter(|at| at.parse().is_ok_and(is_recent));
+    fn read(status: Status) -> Self {
+        let (makes_backups, has_archive) =
+            (status.auto_backups.is_some(), status.archive.is_some());
+        let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());
+        let (backups, archive) =
+            (status.auto_backups.unwrap_or_default(), status.archive.unwrap_or_default());
+        let is_recent = |at: &Timestamp| Timestamp::now().duration_since(*at).as_hours() < 24;
+        let emptied = archive.emptied.filter(is_recent).map(|at| at.to_string());
+        let followed = status.followed_archive;
         let errors = [
-            ("the archive was emptied, and has no points from before", emptied.unwrap_or_default()),
-            ("the last automatic backup failed", text("/auto_backups/last_error")),
-            ("the archive is not written", text("/archive/error")),
-            ("the archive gets no snapshot", text("/archive/snapshot_error")),
-            ("the archive is not pruned", text("/archive/upkeep_error")),
-            ("files of the archive are missing or damaged", text("/archive/lost/0")),
-            ("the last proof of the archive failed", proof),
-            ("the archive is not followed", text("/followed_archive/error")),
+            ("the archive was emptied, and has no points from before", emptied),
+            ("the last automatic backup failed", backups.last_error),
+            ("the archive is not written", archive.error),
+            ("the archive gets no snapshot", archive.snapshot_error),
+            ("the archive is not pruned", archive.upkeep_error),
+            ("files of the archive are missing or damaged", archive.lost.into_iter().next()),
+            // Every node knows the last proof; report its error only for the node that writes the archive.
+            (
+                "the last proof of the archive failed",
+                archive.proof.error.filter(|_| archive.writing),
+            ),
+            ("the archive is not followed", followed.as_ref().and_then(|it| it.error.clone())),
         ];
-        let errors = errors.into_iter().filter(|(_, error)| !error.is_empty());
-        troubles.extend(errors.map(|(what, error)| format!("{what}: {error}")));
-        let version = match text("/build/rq") {
-            "" => format!("rqlite {}", text("/build/version")),
-            // The first release has the same version number, but reports no free space.
-            version
-                if status["store"]["open"].is_object()
-                    && status["store"].get("dir_free").is_none() =>
-            {
-                format!("rq {version} (first release)")
-            }
-            version => format!("rq {version}"),
-        };
+        let errors =
+            errors.into_iter().filter_map(|(what, error)| Some(format!("{what}: {}", error?)));
+        // The first release has the same version number, but reports no free space.
+        let is_first =
+            !status.build.rq.is_empty() && store.open.is_object() && store.dir_free.is_none();
         Self {
-            version,
-            uptime: text("/node/uptime").to_owned(),
-            term: number("/store/raft/term"),
-            is_ready: status.pointer("/store/ready").and_then(Value::as_bool).unwrap_or(true),
-            applied_index: number("/store/raft/applied_index"),
-            database_bytes: number("/store/sqlite3/db_size"),
-            free_bytes: status.pointer("/store/dir_free").and_then(Value::as_u64),
-            // Before the first backup, the node reports the year 1.
-            backup_at: text("/auto_backups/last_upload_time")
+            version: status.build.name() + if is_first { " (first release)" } else { "" },
+            uptime: status.node.uptime,
+            term: store.raft.term,
+            is_ready: store.ready.unwrap_or(true),
+            applied_index: store.raft.applied_index,
+            database_bytes: store.sqlite3.db_size,
+            free_bytes: store.dir_free,
+            backup_at: backups
+                .last_upload_time
                 .parse()
                 .ok()
                 .filter(|at| *at > Timestamp::UNIX_EPOCH),
-            verified_at: text("/auto_backups/last_verified_time").parse().ok(),
-            internode_until: text("/mux/tls/expires").parse().ok(),
-            makes_backups: status.get("auto_backups").is_some(),
-            archive: status.get("archive").map(|_| ArchiveState {
-                url: text("/archive/url").to_owned(),
-                behind_since: text("/archive/behind_since").parse().ok(),
-                proved: text("/archive/proof/time").parse().ok(),
+            verified_at: backups.last_verified_time.and_then(|at| at.parse().ok()),
+            internode_until: mux.tls.and_then(|tls| tls.expires),
+            makes_backups,
+            archive: has_archive.then_some(ArchiveState {
+                url: archive.url,
+                behind_since: archive.behind_since,
+                proved: archive.proof.time,
             }),
-            follows: status.get("followed_archive").map(|_| {
-                (text("/followed_archive/url").to_owned(), number("/followed_archive/txid"))
-            }),
-            troubles,
-            warnings: texts(&["/http/warnings", "/mux/warnings"]),
+            follows: followed.map(|followed| (followed.url, followed.txid)),
+            troubles: store.impairments.into_iter().chain(errors).collect(),
+            warnings: [status.http.warnings, mux.warnings].concat(),
         }
     }
 }

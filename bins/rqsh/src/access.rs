@@ -9,7 +9,6 @@ use rq_terminal::{
     profile::Profiles,
     settings::Settings,
 };
-use serde_json::Value;
 
 use crate::shell::Shell;
 
@@ -109,7 +108,7 @@ impl Shell {
 }
 
 async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> {
-    let status = match client.status("").await {
+    let status = match client.status().await {
         Ok(status) => status,
         // A user without this permission may still be allowed to run statements.
         Err(Error::Unauthorized { host, user }) => {
@@ -132,15 +131,11 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
         }
         Err(error) => return Err(error.into()),
     };
-    let text = |path: &str| status.pointer(path).and_then(Value::as_str).unwrap_or_default();
-    let version = match text("/build/rq") {
-        "" => format!("rqlite {}", text("/build/version")),
-        version if is_newer(version) => format!("rq {version}, newer than this shell"),
-        version => format!("rq {version}"),
-    };
-    let (node, state) = (text("/store/node_id"), text("/store/raft/state").to_lowercase());
+    let newer = if is_newer(&status.build.rq) { ", newer than this shell" } else { "" };
+    let (version, store) = (status.build.name() + newer, status.store.unwrap_or_default());
+    let (node, state) = (store.node_id, store.raft.state.to_lowercase());
     let host = client.preferred_host();
-    let server = if text("/build/rq").is_empty() { Server::Rqlite } else { Server::Rq };
+    let server = if status.build.rq.is_empty() { Server::Rqlite } else { Server::Rq };
     let who = if node.is_empty() { "starting".to_owned() } else { format!("node {node}, {state}") };
     Ok((format!("connected to {host} ({version}, {who})"), Some(server)))
 }

@@ -295,13 +295,12 @@ impl Client {
         self.done(sql_request(path, effect, statements, params)?).await
     }
 
-    /// Gives the status of a host, or the part of it that a path of keys selects.
+    /// Gives the status of a host.
     ///
     /// # Errors
     /// There is no answer, or it is a refusal. So with all that follow.
-    pub async fn status(&self, key: &str) -> Result<Value, Error> {
-        let params = Params { key: key.to_owned(), ..Params::default() };
-        let request = Request::get(target(paths::STATUS, &params));
+    pub async fn status(&self) -> Result<rq_api::status::Status, Error> {
+        let request = Request::get(paths::STATUS);
         self.decoded(request, |body| serde_json::from_slice(body)).await.map(|(_, status)| status)
     }
 

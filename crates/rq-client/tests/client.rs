@@ -252,12 +252,9 @@ async fn redirects_that_are_not_safe_are_refused() {
 async fn a_prefix_works_with_and_without_a_slash() {
     let server = Server::start(|_| answer("200 OK", "{}"));
     for prefix in ["", "/", "/a/b", "/a/b/"] {
-        client(&[&format!("http://{}{prefix}", server.address)])
-            .status("store.raft")
-            .await
-            .unwrap();
+        client(&[&format!("http://{}{prefix}", server.address)]).status().await.unwrap();
     }
-    let (plain, prefixed) = ("GET /status?key=store.raft", "GET /a/b/status?key=store.raft");
+    let (plain, prefixed) = ("GET /status", "GET /a/b/status");
     assert_eq!(server.lines(), [plain, plain, prefixed, prefixed]);
 }
 

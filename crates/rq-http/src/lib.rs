@@ -73,5 +73,6 @@ mod traffic;
 
 pub use limits::Limits;
 pub use options::{Build, Cluster, Options, QueueOptions};
+pub use rq_api::status::FollowedArchive;
 pub use server::{BindError, Bound, Server, bind};
 pub use slot::{NodeSlot, ServiceShown};

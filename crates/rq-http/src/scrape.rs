@@ -9,7 +9,6 @@ use http::StatusCode;
 use jiff::Timestamp;
 use rq_node::{Impairment, Node, Role, Status, Times};
 use rq_security::ServerTls;
-use serde_json::Value;
 
 use crate::{process, respond::Reply, service::Call};
 
@@ -260,50 +259,45 @@ fn backups(page: &mut Page, call: &Call<'_>) {
 
 /// The archive that this node writes while it leads, or the one it follows.
 fn archive(page: &mut Page, call: &Call<'_>) {
-    let seconds = |time: &Value| time.as_str()?.parse().ok().map(Timestamp::as_second);
+    let seconds = |time: Option<Timestamp>| time.map_or(0, Timestamp::as_second);
     if let Some(followed) = call.service.slot.followed_archive() {
         let help = "When this node last had the newest point of the archive it follows, since 1970; 0 for never.";
-        page.gauge(
-            "rq_archive_followed_timestamp_seconds",
-            help,
-            seconds(&followed["seen"]).unwrap_or(0),
-        );
+        page.gauge("rq_archive_followed_timestamp_seconds", help, seconds(followed.seen));
     }
     let Some(archive) = call.service.slot.archive() else { return };
-    for (key, help) in [
-        ("files", "Files that this node has stored in the archive."),
-        ("bytes", "Their bytes."),
-        ("snapshots", "The snapshots among them."),
-        ("gaps", "Times that changes got no points of their own, or lost them."),
-        ("failures", "Attempts to write or prune the archive that failed."),
+    for (key, count, help) in [
+        ("files", archive.files, "Files that this node has stored in the archive."),
+        ("bytes", archive.bytes, "Their bytes."),
+        ("snapshots", archive.snapshots, "The snapshots among them."),
+        ("gaps", archive.gaps, "Times that changes got no points of their own, or lost them."),
+        ("failures", archive.failures, "Attempts to write or prune the archive that failed."),
     ] {
-        page.counter(&format!("rq_archive_{key}_total"), help, &archive[key]);
+        page.counter(&format!("rq_archive_{key}_total"), help, count);
     }
     let lag =
-        seconds(&archive["behind_since"]).map_or(0, |since| Timestamp::now().as_second() - since);
-    let (proof, lost) = (&archive["proof"], archive["lost"].as_array().map_or(0, Vec::len));
+        archive.behind_since.map_or(0, |since| Timestamp::now().as_second() - since.as_second());
     page.gauge(
         "rq_archive_writing",
         "Whether this node writes the archive.",
-        u8::from(archive["writing"] == true),
+        u8::from(archive.writing),
     );
     page.gauge(
         "rq_archive_lag_seconds",
         "How long changes have waited for the archive.",
         lag.max(0),
     );
-    page.gauge("rq_archive_waiting_bytes", "Their bytes on disk.", &archive["waiting_bytes"]);
+    page.gauge("rq_archive_waiting_bytes", "Their bytes on disk.", archive.waiting_bytes);
     page.gauge(
         "rq_archive_lost_windows",
         "Spans of time that missing or damaged files have cost.",
-        lost,
+        archive.lost.len(),
     );
     let help = "The time of the last state that was proved to restore, since 1970; 0 for none.";
-    page.gauge("rq_archive_proved_timestamp_seconds", help, seconds(&proof["time"]).unwrap_or(0));
+    page.gauge("rq_archive_proved_timestamp_seconds", help, seconds(archive.proof.time));
     page.gauge(
         "rq_archive_proof_failed",
         "Whether the last proof failed.",
-        u8::from(proof["error"].is_string()),
+        u8::from(archive.proof.error.is_some()),
     );
 }
 

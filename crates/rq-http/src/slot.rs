@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use rq_api::status::{self, Archive, FollowedArchive};
 use rq_node::Node;
 use serde_json::Value;
 use tokio::sync::SetOnce;
@@ -13,20 +14,17 @@ use tokio::sync::SetOnce;
 #[derive(Clone, Default)]
 pub struct NodeSlot {
     node: Arc<SetOnce<Node>>,
-    backups: Arc<OnceLock<ShowService>>,
-    changes: Arc<OnceLock<ShowService>>,
+    backups: Arc<OnceLock<Show<ServiceShown>>>,
+    changes: Arc<OnceLock<Show<ServiceShown>>>,
     discovery: Arc<OnceLock<Show>>,
     archive: Arc<OnceLock<Show>>,
-    followed_archive: Arc<OnceLock<Show>>,
+    followed_archive: Arc<OnceLock<Show<FollowedArchive>>>,
     downloads: Arc<OnceLock<Value>>,
     collector: Arc<OnceLock<Value>>,
 }
 
 /// Returns a part of `/status`.
-type Show = Box<dyn Fn() -> Value + Send + Sync>;
-
-/// Returns the state of a service.
-type ShowService = Box<dyn Fn() -> ServiceShown + Send + Sync>;
+type Show<T = Value> = Box<dyn Fn() -> T + Send + Sync>;
 
 /// The status of a background service, as shown to users.
 #[derive(Clone, Debug)]
@@ -69,7 +67,10 @@ impl NodeSlot {
     }
 
     /// Sets what `/status` shows as `followed_archive`.
-    pub fn show_followed_archive(&self, show: impl Fn() -> Value + Send + Sync + 'static) {
+    pub fn show_followed_archive(
+        &self,
+        show: impl Fn() -> FollowedArchive + Send + Sync + 'static,
+    ) {
         self.followed_archive.get_or_init(|| Box::new(show));
     }
 
@@ -114,12 +115,12 @@ impl NodeSlot {
     }
 
     /// The state of that archive.
-    pub(crate) fn archive(&self) -> Option<Value> {
-        self.archive.get().map(|show| show())
+    pub(crate) fn archive(&self) -> Option<Archive> {
+        self.archive.get().map(|show| status::read(show()))
     }
 
     /// The state of the archive that this node serves, if any.
-    pub(crate) fn followed_archive(&self) -> Option<Value> {
+    pub(crate) fn followed_archive(&self) -> Option<FollowedArchive> {
         self.followed_archive.get().map(|show| show())
     }
 

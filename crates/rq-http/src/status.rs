@@ -12,7 +12,10 @@ use std::{
 use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
-    status::{LOG_WAITS, REMOVED, WRITES_REFUSED, WRITES_WAIT, friendly_bytes as friendly},
+    status::{
+        self as shown, LOG_WAITS, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED, WRITES_WAIT,
+        friendly_bytes as friendly,
+    },
 };
 use rq_node::{Impairment, Member, Node, Role, Status, TransferStatus};
 use rq_security::{ClientCertificates, ServerTls};
@@ -29,86 +32,78 @@ use crate::{
 pub(crate) fn status(call: &Call<'_>) -> Reply {
     call.service.metrics.status.increment();
     let params = &call.params;
-    Reply::json(rq_api::status::encode(&whole(call.service), &params.key, params.pretty))
+    Reply::json(rq_api::status::encode(&json!(whole(call.service)), &params.key, params.pretty))
 }
 
-fn whole(service: &Service) -> Value {
-    let options = &service.options;
-    let mut whole = Map::new();
-    whole.insert("build".to_owned(), build(service));
-    whole.insert("node".to_owned(), node(service));
-    whole.insert("os".to_owned(), process::os());
-    whole.insert("runtime".to_owned(), process::runtime(&options.build.toolchain));
-    let status = service.slot.get().map(Node::status);
-    whole.insert("http".to_owned(), http(service, status.as_ref()));
-    match status {
-        None => {
-            whole.insert("store".to_owned(), json!({ "open": false }));
-        }
+fn whole(service: &Service) -> shown::Status {
+    let (slot, status) = (&service.slot, service.slot.get().map(Node::status));
+    let mut other = keys(json!({
+        "os": process::os(),
+        "runtime": process::runtime(&service.options.build.toolchain),
+    }));
+    other.extend(keys(match &status {
+        None => json!({ "store": { "open": false } }),
         Some(status) => {
-            whole.insert("cluster".to_owned(), cluster(service, &status));
-            whole.insert("extensions".to_owned(), extensions(&status));
-            whole.insert("mux".to_owned(), mux(service, &status));
-            whole.insert("network".to_owned(), process::network());
-            whole.insert("store".to_owned(), store(service, &status));
+            json!({ "cluster": cluster(service, status), "network": process::network() })
         }
-    }
-    if let Some(backups) = service.slot.backups() {
-        whole.insert("auto_backups".to_owned(), backups.status);
-    }
-    whole.extend(service.slot.archive().map(|archive| ("archive".to_owned(), archive)));
-    whole.extend(
-        service.slot.followed_archive().map(|archive| ("followed_archive".to_owned(), archive)),
-    );
-    if let Some(changes) = service.slot.changes() {
-        whole.insert("cdc".to_owned(), changes.status);
-    }
-    if let Some(collector) = service.slot.collector() {
-        whole.insert("otlp_metrics".to_owned(), collector);
-    }
-    if let Some(discovery) = service.slot.discovery() {
-        whole.insert("disco".to_owned(), discovery);
-    }
+    }));
+    other.extend(slot.collector().map(|collector| ("otlp_metrics".to_owned(), collector)));
+    other.extend(slot.discovery().map(|discovery| ("disco".to_owned(), discovery)));
     match service.last_backup_ms.load(Ordering::Relaxed) {
         0 => {}
-        at_ms => drop(whole.insert("last_backup_time".to_owned(), json!(time(at_ms)))),
+        at_ms => drop(other.insert("last_backup_time".to_owned(), json!(time(at_ms)))),
     }
-    Value::Object(whole)
+    shown::Status {
+        build: build(service),
+        node: node(service),
+        http: http(service, status.as_ref()),
+        mux: status.as_ref().map(|status| mux(service, status)),
+        store: status.as_ref().map(|status| store(service, status)),
+        extensions: status.as_ref().map(extensions),
+        auto_backups: slot.backups().map(|backups| shown::read(backups.status)),
+        archive: slot.archive(),
+        followed_archive: slot.followed_archive(),
+        cdc: slot.changes().map(|changes| changes.status),
+        other,
+    }
 }
 
-fn extensions(status: &Status) -> Value {
-    let names = rq_node::extensions();
+/// The keys of an object, for the `other` of a part.
+fn keys(object: Value) -> Map<String, Value> {
+    if let Value::Object(keys) = object { keys } else { Map::new() }
+}
+
+fn extensions(status: &Status) -> shown::Extensions {
+    let names: Vec<_> = rq_node::extensions().iter().map(ToString::to_string).collect();
     let directory = status.database.path.with_file_name("extensions");
     let directory = if names.is_empty() { String::new() } else { directory.display().to_string() };
-    json!({ "dir": directory, "names": names })
+    shown::Extensions { names, other: keys(json!({ "dir": directory })) }
 }
 
-fn build(service: &Service) -> Value {
+fn build(service: &Service) -> shown::Build {
     let build = &service.options.build;
-    json!({
-        "version": build.api_version,
-        "rq": build.version,
+    let other = keys(json!({
         "commit": build.commit,
         "build_time": build.build_time,
         "compiler_toolchain": build.toolchain,
         "compiler_command": build.command,
-    })
+    }));
+    shown::Build { version: build.api_version.clone(), rq: build.version.clone(), other }
 }
 
-fn node(service: &Service) -> Value {
-    json!({
+fn node(service: &Service) -> shown::Process {
+    let other = keys(json!({
         "start_time": service.started_at.to_string(),
         "current_time": Timestamp::now().to_string(),
-        "uptime": duration(service.started.elapsed()),
-    })
+    }));
+    shown::Process { uptime: duration(service.started.elapsed()), other }
 }
 
-fn http(service: &Service, status: Option<&Status>) -> Value {
+fn http(service: &Service, status: Option<&Status>) -> shown::Http {
     let options = &service.options;
     let queue = &options.queue;
-    let mut http = json!({
+    let mut other = keys(json!({
         "bind_addr": service.local_addr.to_string(),
-        "auth": if options.users.is_restricted() { "enabled" } else { "disabled" },
         "cluster": {
             "local_node_addr": status.map_or("", |status| status.member.raft_addr.as_str()),
             "timeout": duration(options.cluster.connect_timeout),
@@ -119,62 +114,67 @@ fn http(service: &Service, status: Option<&Status>) -> Value {
             "timeout": duration(queue.timeout),
             "sequence_number": service.queue.processed(),
         } },
-        "tls": tls(service),
         "load": {
             "connections": service.watch.count(),
             "requests": service.requests.load(Ordering::Relaxed),
             "body_bytes": service.body_bytes.load(Ordering::Relaxed),
             "answer_bytes": service.answers.taken(),
         },
-        "warnings": warnings(service),
-    });
+    }));
     if let Some(origin) = &options.allow_origin {
-        http["allow_origin"] = json!(origin);
+        other.insert("allow_origin".to_owned(), json!(origin));
     }
-    http
+    shown::Http {
+        auth: if options.users.is_restricted() { "enabled" } else { "disabled" }.to_owned(),
+        tls: tls(service),
+        warnings: warnings(service),
+        other,
+    }
 }
 
 /// Warnings about settings that an operator may have overlooked.
-fn warnings(service: &Service) -> Vec<&'static str> {
+fn warnings(service: &Service) -> Vec<String> {
     let is_open = !service.local_addr.ip().is_loopback();
     if is_open && !service.options.users.is_restricted() {
         vec![
-            "anybody who can reach this address can read and change the database: no -auth file is set",
+            "anybody who can reach this address can read and change the database: no -auth file is set".to_owned(),
         ]
     } else {
         Vec::new()
     }
 }
 
-fn tls(service: &Service) -> Value {
+fn tls(service: &Service) -> shown::Tls {
     match &service.options.tls {
-        None => json!({ "enabled": "false" }),
+        None => shown::Tls { enabled: "false".to_owned(), ..shown::Tls::default() },
         Some(tls) => {
             let mut tls = files(tls);
-            tls["next_protos"] = json!(["h2", "http/1.1"]);
+            tls.other.insert("next_protos".to_owned(), json!(["h2", "http/1.1"]));
             tls
         }
     }
 }
 
-fn files(tls: &ServerTls) -> Value {
+fn files(tls: &ServerTls) -> shown::Tls {
     let files = tls.options();
     let expires = tls.certificate_expires_at().and_then(|at| i64::try_from(at).ok());
     let (client_auth, ca_file) = match &files.clients {
         ClientCertificates::NotAsked => ("NoClientCert", String::new()),
         ClientCertificates::Required { authority, .. } => (
-            "RequireAndVerifyClientCert",
+            VERIFIES_CLIENTS,
             authority.as_ref().map_or_else(String::new, |path| path.display().to_string()),
         ),
     };
-    json!({
-        "enabled": "true",
-        "client_auth": client_auth,
-        "cert_file": files.certificate.display().to_string(),
-        "key_file": files.key.display().to_string(),
-        "ca_file": ca_file,
-        "expires": expires.and_then(|at| Timestamp::from_second(at).ok()).map(|at| at.to_string()),
-    })
+    shown::Tls {
+        enabled: "true".to_owned(),
+        client_auth: client_auth.to_owned(),
+        expires: expires.and_then(|at| Timestamp::from_second(at).ok()),
+        other: keys(json!({
+            "cert_file": files.certificate.display().to_string(),
+            "key_file": files.key.display().to_string(),
+            "ca_file": ca_file,
+        })),
+    }
 }
 
 fn cluster(service: &Service, status: &Status) -> Value {
@@ -185,66 +185,72 @@ fn cluster(service: &Service, status: &Status) -> Value {
     })
 }
 
-fn mux(service: &Service, status: &Status) -> Value {
+fn mux(service: &Service, status: &Status) -> shown::Mux {
     let cluster = &service.options.cluster;
-    json!({
+    let mut other = keys(json!({
         "addr": status.member.raft_addr,
         "bind_addr": cluster.network.as_ref().map(|network| network.local_addr().to_string()),
         "timeout": duration(cluster.connect_timeout),
         "handlers": {},
-        "tls": match &cluster.tls {
-            None => json!("disabled"),
-            Some(tls) => files(tls),
-        },
-        "secret": cluster.secret,
-        "warnings": internode_warnings(cluster),
-    })
+    }));
+    if cluster.tls.is_none() {
+        other.insert("tls".to_owned(), json!("disabled"));
+    }
+    let tls = cluster.tls.as_deref().map(files);
+    shown::Mux { tls, secret: cluster.secret, warnings: internode_warnings(cluster), other }
 }
 
 /// Warnings about the internode port that an operator may have overlooked.
-fn internode_warnings(cluster: &Cluster) -> Vec<&'static str> {
+fn internode_warnings(cluster: &Cluster) -> Vec<String> {
     let is_open =
         cluster.network.as_ref().is_some_and(|network| !network.local_addr().ip().is_loopback());
     let is_proved =
         |tls: &Arc<ServerTls>| matches!(tls.options().clients, ClientCertificates::Required { .. });
     if is_open && !cluster.secret && !cluster.tls.as_ref().is_some_and(is_proved) {
         vec![
-            "anybody who can reach this address can pass for a node of the cluster: neither -node-verify-client nor -cluster-secret-file is set",
+            "anybody who can reach this address can pass for a node of the cluster: neither -node-verify-client nor -cluster-secret-file is set".to_owned(),
         ]
     } else {
         Vec::new()
     }
 }
 
-fn store(service: &Service, status: &Status) -> Value {
+fn store(service: &Service, status: &Status) -> shown::Store {
+    let mut db_conf =
+        shown::DatabaseSettings { fk_constraints: status.database.foreign_keys, other: Map::new() };
+    if !rq_node::extensions().is_empty() {
+        db_conf.other.insert("extensions".to_owned(), json!(rq_node::extensions()));
+    }
+    shown::Store {
+        open: json!({}),
+        node_id: status.node_id.clone(),
+        ready: Some(status.ready),
+        impairments: status.impairments.iter().map(impairment).collect(),
+        dir_free: status.free_bytes,
+        raft: raft(status, service.options.cluster.compress),
+        sqlite3: sqlite(status),
+        db_conf,
+        other: keys(store_details(service, status)),
+    }
+}
+
+fn store_details(service: &Service, status: &Status) -> Value {
     let cluster = &service.options.cluster;
     let (raft, database, settings) = (&status.raft, &status.database, &status.settings);
     let bytes = database.file_bytes + database.wal_bytes + raft.log_bytes;
     let sends_changes = service.slot.changes().is_some();
-    let mut db_conf = json!({ "fk_constraints": database.foreign_keys });
-    if !rq_node::extensions().is_empty() {
-        db_conf["extensions"] = json!(rq_node::extensions());
-    }
     json!({
-        "open": {},
-        "ready": status.ready,
         "transfers": status.transfers.iter().map(transfer).collect::<Vec<_>>(),
-        "impairments": status.impairments.iter().map(impairment).collect::<Vec<_>>(),
-        "node_id": status.node_id,
         "addr": status.member.raft_addr,
         "dir": status.directory.display().to_string(),
         "dir_size": bytes,
         "dir_size_friendly": friendly(bytes),
-        "dir_free": status.free_bytes,
         "leader": {
             "node_id": status.leader.as_ref().map_or("", |leader| leader.id.as_str()),
             "addr": status.leader.as_ref().map_or("", |leader| leader.raft_addr.as_str()),
         },
         "nodes": status.members.iter().map(server).collect::<Vec<_>>(),
         "quorum": quorum(service),
-        "raft": self::raft(status, cluster.compress),
-        "sqlite3": sqlite(status),
-        "db_conf": db_conf,
         "fsm_index": raft.applied_index,
         "fsm_term": raft.applied_term,
         "fsm_update_time": time(raft.applied_at_ms),
@@ -371,22 +377,20 @@ fn quorum(service: &Service) -> Value {
     })
 }
 
-fn raft(status: &Status, compress: bool) -> Value {
+fn raft(status: &Status, compress: bool) -> shown::Raft {
     let (raft, settings) = (&status.raft, &status.settings);
     let configuration: Vec<String> = status.members.iter().map(configured).collect();
-    json!({
-        "state": match status.role {
-            Role::Leader => "Leader",
-            Role::Follower => "Follower",
-            Role::Candidate => "Candidate",
-            Role::Shutdown => "Shutdown",
-        },
-        "term": raft.term,
+    let state = match status.role {
+        Role::Leader => "Leader",
+        Role::Follower => "Follower",
+        Role::Candidate => "Candidate",
+        Role::Shutdown => "Shutdown",
+    };
+    let other = keys(json!({
         "last_log_index": raft.last_log_index,
         "last_log_term": raft.last_log_term,
         "first_log_index": raft.first_log_index,
         "commit_index": raft.commit_index,
-        "applied_index": raft.applied_index,
         "fsm_pending": raft.commit_index.saturating_sub(raft.applied_index),
         "last_snapshot_index": raft.snapshot_index,
         "last_snapshot_term": raft.snapshot_term,
@@ -424,7 +428,13 @@ fn raft(status: &Status, compress: bool) -> Value {
             "SnapshotThreshold": settings.snapshot_threshold,
             "TrailingLogs": settings.trailing_logs,
         },
-    })
+    }));
+    shown::Raft {
+        state: state.to_owned(),
+        term: raft.term,
+        applied_index: raft.applied_index,
+        other,
+    }
 }
 
 fn configured(member: &Member) -> String {
@@ -432,18 +442,17 @@ fn configured(member: &Member) -> String {
     format!("{{Suffrage:{suffrage} ID:{} Address:{}}}", member.id, member.raft_addr)
 }
 
-fn sqlite(status: &Status) -> Value {
+fn sqlite(status: &Status) -> shown::Sqlite {
     let database = &status.database;
     let pages = database.page_count.saturating_mul(database.page_size);
     let path = database.path.display().to_string();
-    json!({
+    let other = keys(json!({
         "version": database.sqlite_version,
         "rw_dsn": format!("file:{path}?mode=rwc"),
         "ro_dsn": format!("file:{path}?mode=ro"),
         "path": path,
         "size": database.file_bytes,
         "wal_size": database.wal_bytes,
-        "db_size": pages,
         "db_size_friendly": friendly(pages),
         "last_modified": time(database.modified_at_ms),
         "compile_options": database.compile_options,
@@ -464,7 +473,8 @@ fn sqlite(status: &Status) -> Value {
             database.readers_busy,
         ) },
         "transaction": { "rw": false, "ro": false },
-    })
+    }));
+    shown::Sqlite { db_size: pages, other }
 }
 
 /// The settings of the connections that read, and of the one that writes: it differs in what it syncs.

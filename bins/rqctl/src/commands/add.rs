@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use rq_api::params::Params;
+use rq_api::{
+    params::Params,
+    status::{Status, VERIFIES_CLIENTS},
+};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Waiting,
     report::Report,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::node::LOOK_INTERVAL;
@@ -37,7 +40,7 @@ pub(super) async fn add(
         let text = format!("node {name} is a member already");
         context.done(&text, name, json!({ "node": name, "command": null }))?;
     } else {
-        let command = command(name, replica, &cluster, &client.status("").await?);
+        let command = command(name, replica, &cluster, client.status().await?);
         context.print(&Report {
             data: json!({ "node": name, "command": command }),
             names: vec![name.to_owned()],
@@ -67,31 +70,30 @@ pub(super) async fn add(
 
 /// The command that starts a node of this cluster. `status` is what any member says of itself: nodes are mostly started
 /// alike.
-fn command(name: &str, replica: bool, cluster: &Cluster, status: &Value) -> String {
+fn command(name: &str, replica: bool, cluster: &Cluster, status: Status) -> String {
     let there = cluster.members.iter().filter(|member| member.is_reachable());
     let join: Vec<_> = there.map(|member| member.node.address.as_str()).collect();
-    let is = |path: &str, value: &Value| status.pointer(path) == Some(value);
-    let has = |path: &str| status.pointer(path).is_some();
-    let on = json!("true");
+    let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());
+    let node_tls = mux.tls.unwrap_or_default();
     let mut words = vec!["rqd", "-node-id", name];
     words.extend(["-http-addr", "HOST:4001", "-raft-addr", "HOST:4002"]);
     let join = join.join(",");
     words.extend(["-join", &join]);
     for (is_set, flags) in [
         (replica, &["-raft-non-voter"][..]),
-        (is("/http/tls/enabled", &on), &["-http-cert", "FILE", "-http-key", "FILE"]),
-        (is("/mux/tls/enabled", &on), &["-node-cert", "FILE", "-node-key", "FILE"]),
+        (status.http.tls.enabled == "true", &["-http-cert", "FILE", "-http-key", "FILE"]),
+        (node_tls.enabled == "true", &["-node-cert", "FILE", "-node-key", "FILE"]),
         (
-            is("/mux/tls/client_auth", &json!("RequireAndVerifyClientCert")),
+            node_tls.client_auth == VERIFIES_CLIENTS,
             &["-node-ca-cert", "FILE", "-node-verify-client"],
         ),
-        (is("/mux/secret", &json!(true)), &["-cluster-secret-file", "FILE"]),
-        (is("/http/auth", &json!("enabled")), &["-auth", "FILE", "-join-as", "USER"]),
-        (is("/store/db_conf/fk_constraints", &json!(true)), &["-fk"]),
-        (has("/extensions/names/0"), &["-extensions-path", "PATH"]),
-        (has("/auto_backups") && !replica, &["-auto-backup", "FILE"]),
-        (has("/archive") && !replica, &["-archive", "URL"]),
-        (has("/cdc") && !replica, &["-cdc-config", "URL"]),
+        (mux.secret, &["-cluster-secret-file", "FILE"]),
+        (status.http.auth == "enabled", &["-auth", "FILE", "-join-as", "USER"]),
+        (store.db_conf.fk_constraints, &["-fk"]),
+        (status.extensions.is_some_and(|it| !it.names.is_empty()), &["-extensions-path", "PATH"]),
+        (status.auto_backups.is_some() && !replica, &["-auto-backup", "FILE"]),
+        (status.archive.is_some() && !replica, &["-archive", "URL"]),
+        (status.cdc.is_some() && !replica, &["-cdc-config", "URL"]),
     ] {
         if is_set {
             words.extend(flags);
@@ -161,7 +163,10 @@ async fn stage(
 
 #[cfg(test)]
 mod tests {
-    use rq_api::nodes::{Contact, Node};
+    use rq_api::{
+        nodes::{Contact, Node},
+        status::read,
+    };
 
     use super::*;
     use crate::cluster::Member;
@@ -191,18 +196,18 @@ mod tests {
             "rqd -node-id 'n 4' -http-addr HOST:4001 -raft-addr HOST:4002 -join a:4002,c:4002";
         let expected = format!("{plain} DIRECTORY");
         assert_eq!(
-            command("n 4", false, &cluster, &json!({ "mux": { "tls": "disabled" } })),
+            command("n 4", false, &cluster, read(json!({ "mux": { "tls": "disabled" } }))),
             expected
         );
         let status = json!({ "http": { "auth": "enabled" }, "mux": { "secret": true } });
         let expected = format!(
             "{plain} -raft-non-voter -cluster-secret-file FILE -auth FILE -join-as USER DIRECTORY"
         );
-        assert_eq!(command("n 4", true, &cluster, &status), expected);
+        assert_eq!(command("n 4", true, &cluster, read(status)), expected);
         let status = json!({
             "extensions": { "names": ["vec"] }, "archive": {}, "store": { "db_conf": { "fk_constraints": true } },
         });
         let expected = format!("{plain} -fk -extensions-path PATH -archive URL DIRECTORY");
-        assert_eq!(command("n 4", false, &cluster, &status), expected);
+        assert_eq!(command("n 4", false, &cluster, read(status)), expected);
     }
 }

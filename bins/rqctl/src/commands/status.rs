@@ -69,9 +69,8 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
 
 /// Returns an error if the answering node was removed from its cluster, as it cannot report on the others.
 async fn removal(client: &Client) -> Option<Failure> {
-    let impairments = client.status("store.impairments").await.ok()?;
-    let mut said = impairments.as_array()?.iter().filter_map(Value::as_str);
-    let said = said.find(|said| said.starts_with(REMOVED))?;
+    let impairments = client.status().await.ok()?.store?.impairments;
+    let said = impairments.iter().find(|said| said.starts_with(REMOVED))?;
     let message = format!(
         "the node at {} was {said}. Ask another one for the cluster: --host",
         client.preferred_host()

@@ -9,10 +9,7 @@ use crate::Context;
 pub(super) async fn show(context: &Context) -> Result<(), Failure> {
     let own = env!("CARGO_PKG_VERSION");
     let client = context.client()?.with_silence_limit(context.common.connect_timeout);
-    let server = client.status("").await.map(|status| match status["build"]["rq"].as_str() {
-        Some(version) => format!("rq {version}"),
-        None => format!("rqlite {}", status["build"]["version"].as_str().unwrap_or("?")),
-    });
+    let server = client.status().await.map(|status| status.build.name());
     let mut text = format!("rqctl {own}\n");
     match &server {
         Ok(version) => text.push_str(&format!("{version} at {}\n", client.preferred_host())),

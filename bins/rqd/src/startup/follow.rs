@@ -8,9 +8,8 @@ use std::{
 
 use jiff::Timestamp;
 use rq_archive::{Archive, At, Error, Mirror};
-use rq_http::NodeSlot;
+use rq_http::{FollowedArchive, NodeSlot};
 use rq_node::Node;
-use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use crate::config::Config;
@@ -31,7 +30,8 @@ pub(super) async fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Resu
         );
     }
     let url = archive.to_string();
-    let (status, shown) = watch::channel(json!({ "url": url }));
+    let (status, shown) =
+        watch::channel(FollowedArchive { url: url.clone(), ..FollowedArchive::default() });
     slot.show_followed_archive(move || shown.borrow().clone());
     let (follower, config) = (Follower { archive, node: node.clone(), status }, config.clone());
     let opening = tokio::task::spawn_blocking(move || {
@@ -56,7 +56,7 @@ pub(super) async fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Resu
 struct Follower {
     archive: Archive,
     node: Node,
-    status: watch::Sender<Value>,
+    status: watch::Sender<FollowedArchive>,
 }
 
 impl Follower {
@@ -64,7 +64,7 @@ impl Follower {
         let (point, readers) = self.archive.catalog()?.view(at, scratch)?;
         tracing::info!(component = "archive", "serving {point} from {}", self.archive);
         self.node.serve_from(&readers, point.raft_index.unwrap_or_default(), None);
-        self.status.send_modify(|status| status["txid"] = point.txid.into());
+        self.status.send_modify(|status| status.txid = point.txid);
         Ok(())
     }
 
@@ -80,9 +80,9 @@ impl Follower {
                         mirror.raft_index().unwrap_or_default(),
                         Some(began),
                     );
-                    status["seen"] = json!(seen);
+                    status.seen = Some(seen);
                 }
-                Some(error) if status["error"].is_null() => {
+                Some(error) if status.error.is_none() => {
                     tracing::warn!(
                         component = "archive",
                         "following {} fails: {error}",
@@ -91,7 +91,7 @@ impl Follower {
                 }
                 Some(_) => {}
             }
-            (status["txid"], status["error"]) = (mirror.txid().into(), error.into());
+            (status.txid, status.error) = (mirror.txid(), error);
             self.status.send_replace(status);
             thread::sleep(interval);
         }

@@ -179,9 +179,8 @@ pub(super) fn expvar(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 /// `.extensions`.
 pub(super) fn extensions(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     arguments.at_most(0)?;
-    let status = document(shell, paths::STATUS, Request::get(paths::STATUS))?;
-    let names = status.pointer("/extensions/names").and_then(Value::as_array);
-    let names = names.into_iter().flatten().filter_map(Value::as_str);
+    let status = shell.connection.wait(shell.connection.client().status())?;
+    let names = status.extensions.unwrap_or_default().names.into_iter();
     print(names.map(|name| format!("{name}\n")).collect::<String>().as_bytes())
 }
 

@@ -13,7 +13,6 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::print,
 };
-use serde_json::Value;
 use tempfile::NamedTempFile;
 
 use super::{arguments::Arguments, edit::edited, settings::find_level, unfit};
@@ -285,8 +284,9 @@ pub(super) fn conninfo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     let tls = if shell.connection.client().preferred_host().is_https() { "yes" } else { "no" };
     let level = shell.options.level.name();
     // Without the status permission, leave out the index and show the rest.
-    let applied = shell.connection.client().status("store.raft.applied_index");
-    let applied = shell.connection.wait(applied).ok().filter(Value::is_number);
+    let status = shell.connection.wait(shell.connection.client().status()).ok();
+    let store = status.and_then(|status| status.store).filter(|store| store.open != false);
+    let applied = store.map(|store| store.raft.applied_index);
     let applied = applied.map_or_else(String::new, |index| format!("applied index: {index}\n"));
     let text = format!(
         "{greeting}\nuser: {user}\nprofile: {profile}{production}\nTLS: {tls}\nread level: {level}\n{applied}"

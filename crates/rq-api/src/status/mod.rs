@@ -1,10 +1,13 @@
 //! Encodes status documents: `/status` and `/debug/vars`.
 //!
-//! The callers provide the content. This module sorts keys by bytes, writes numbers in full precision, and selects
+//! [`Status`] is the content of `/status`. This module sorts keys by bytes, writes numbers in full precision, and selects
 //! parts by a path of keys.
+
+mod document;
 
 use serde_json::Value;
 
+pub use self::document::*;
 use crate::json;
 
 /// The `/status` text of a node whose log waits for disk space. It stores nothing, so it cannot help form a quorum.
