@@ -46,7 +46,7 @@ Register-ArgumentCompleter -Native -CommandName 'rqsh' -ScriptBlock {
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Form of results [default: box on a terminal, otherwise csv]')
             [CompletionResult]::new('--null', '--null', [CompletionResultType]::ParameterName, 'Text that stands for NULL')
             [CompletionResult]::new('--confirm', '--confirm', [CompletionResultType]::ParameterName, 'Name that must be typed before data or the quorum are put at stake')
-            [CompletionResult]::new('--insecure', '--insecure', [CompletionResultType]::ParameterName, 'Believe any server; who sits in between can read and change everything')
+            [CompletionResult]::new('--insecure', '--insecure', [CompletionResultType]::ParameterName, 'Do not verify the server''s certificate; anyone in between can read and change the traffic')
             [CompletionResult]::new('-1', '-1', [CompletionResultType]::ParameterName, 'Run everything in one transaction')
             [CompletionResult]::new('--transaction', '--transaction', [CompletionResultType]::ParameterName, 'Run everything in one transaction')
             [CompletionResult]::new('--keep-going', '--keep-going', [CompletionResultType]::ParameterName, 'Go on after errors; the exit code is that of the first')

@@ -35,7 +35,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -81,7 +81,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -128,7 +128,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -172,7 +172,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -216,7 +216,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -260,7 +260,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -307,7 +307,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -352,7 +352,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -397,7 +397,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -443,7 +443,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -489,7 +489,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -540,7 +540,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -625,7 +625,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -669,7 +669,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -713,7 +713,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -758,7 +758,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -822,7 +822,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -867,7 +867,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -912,7 +912,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -975,7 +975,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1021,7 +1021,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1088,7 +1088,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1133,7 +1133,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1178,7 +1178,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1224,7 +1224,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1272,7 +1272,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1320,7 +1320,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1397,7 +1397,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1441,7 +1441,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1488,7 +1488,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1534,7 +1534,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1568,7 +1568,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Remove what is older than it must be; whoever writes the archive does this by itself
+  # Remove points that are past their retention; the archive's writer does this by itself
   export extern "rqctl archive prune" [
     --keep: string            # How long to keep all points, those of level 2, and those of level 3 and snapshots, like 1d,7d,30d
     --host: string            # Host of the cluster: host:port or a URL with http, https or rq; several, with commas, are tried in turn
@@ -1580,7 +1580,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1626,7 +1626,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1672,7 +1672,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1718,7 +1718,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1766,7 +1766,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1816,7 +1816,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1851,7 +1851,7 @@ module completions {
   export extern "rqctl archive help verify" [
   ]
 
-  # Remove what is older than it must be; whoever writes the archive does this by itself
+  # Remove points that are past their retention; the archive's writer does this by itself
   export extern "rqctl archive help prune" [
   ]
 
@@ -1906,7 +1906,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -1953,7 +1953,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2001,7 +2001,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2062,7 +2062,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2136,7 +2136,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2181,7 +2181,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2226,7 +2226,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2276,7 +2276,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2323,7 +2323,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2418,7 +2418,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2463,7 +2463,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2508,7 +2508,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2564,7 +2564,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2609,7 +2609,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2670,7 +2670,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2719,7 +2719,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2764,7 +2764,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2808,7 +2808,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2858,7 +2858,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2904,7 +2904,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -2949,7 +2949,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3018,7 +3018,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3062,7 +3062,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3106,7 +3106,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3150,7 +3150,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3214,7 +3214,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3262,7 +3262,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string@"nu-complete rqctl profile"         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long an answer may take in all, like 90s or 2h [default: 2m, and no limit for copies of the database]
@@ -3404,7 +3404,7 @@ module completions {
   export extern "rqctl help archive verify" [
   ]
 
-  # Remove what is older than it must be; whoever writes the archive does this by itself
+  # Remove points that are past their retention; the archive's writer does this by itself
   export extern "rqctl help archive prune" [
   ]
 

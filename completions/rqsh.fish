@@ -15,7 +15,7 @@ complete -c rqsh -l timeout -d 'How long a statement may take in all, like 90s o
 complete -c rqsh -s c -l command -d 'Statement or dot command to run; may be repeated, also between --file' -r
 complete -c rqsh -s f -l file -d 'File to run; - for standard input; may be repeated' -r -F
 complete -c rqsh -s p -l param -d 'Value of a bind variable; may be repeated' -r
-complete -c rqsh -l level -d 'Read level' -r -f -a "none\t'What the node has that is asked, however old'
+complete -c rqsh -l level -d 'Read level' -r -f -a "none\t'The data of the node you ask, however old'
 weak\t'What the leader has; after a change of leaders it may be old for a moment'
 linearizable\t'Everything acknowledged before'
 strong\t'The same, through the log'
@@ -37,7 +37,7 @@ html\t'Rows of an HTML table'
 off\t'Nothing'"
 complete -c rqsh -l null -d 'Text that stands for NULL' -r
 complete -c rqsh -l confirm -d 'Name that must be typed before data or the quorum are put at stake' -r
-complete -c rqsh -l insecure -d 'Believe any server; who sits in between can read and change everything'
+complete -c rqsh -l insecure -d 'Do not verify the server\'s certificate; anyone in between can read and change the traffic'
 complete -c rqsh -s 1 -l transaction -d 'Run everything in one transaction'
 complete -c rqsh -l keep-going -d 'Go on after errors; the exit code is that of the first'
 complete -c rqsh -l read-only -d 'Only read; writes are refused by the server'

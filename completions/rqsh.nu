@@ -23,7 +23,7 @@ module completions {
     --cert: path              # PEM file of the certificate to show to servers; needs --key
     --key: path               # PEM file of the key of --cert
     --server-name: string     # Name the servers' certificates must be for, instead of their host
-    --insecure                # Believe any server; who sits in between can read and change everything
+    --insecure                # Do not verify the server's certificate; anyone in between can read and change the traffic
     --profile: string         # Named connection to use; see rqctl profile
     --connect-timeout: string # How long a connection may take
     --timeout: string         # How long a statement may take in all, like 90s or 2h [default: no limit]

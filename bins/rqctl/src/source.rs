@@ -112,7 +112,7 @@ impl Source {
         Ok(Self { reader, kind, length, name, is_empty, time: None })
     }
 
-    /// Its name with what tells it from others, for a question.
+    /// Its name, time, age and size, for a confirmation prompt.
     pub(crate) fn described(&self) -> String {
         let time = self.time.map_or_else(String::new, |time| {
             let age = copies::age(time, copies::now());

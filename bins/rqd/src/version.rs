@@ -1,6 +1,6 @@
 //! Prints the version line, with Go's names for systems and processors.
 
-use std::env::consts;
+pub use rq_http::{architecture, operating_system};
 
 /// The version of this program.
 pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
@@ -16,21 +16,4 @@ pub fn line(program: &str, sqlite_version: &str) -> String {
         "{program} {VERSION} {system} {processor} {COMPILER} sqlite{sqlite_version} \
          (commit {COMMIT}, compiler rustc)\n"
     )
-}
-
-/// Gives the operating system as Go calls it.
-pub fn operating_system() -> &'static str {
-    match consts::OS {
-        "macos" => "darwin",
-        other => other,
-    }
-}
-
-/// Gives the processor's architecture as Go calls it.
-pub fn architecture() -> &'static str {
-    match consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        other => other,
-    }
 }

@@ -152,19 +152,9 @@ impl Code {
         TABLE.iter().find(|entry| entry.name == name).map(|entry| entry.code)
     }
 
-    /// See [`Entry::status`].
-    pub fn status(self) -> u16 {
-        self.entry().status
-    }
-
     /// See [`Entry::outcome`].
     pub fn outcome(self) -> Outcome {
         self.entry().outcome
-    }
-
-    /// See [`Entry::is_retryable`].
-    pub fn is_retryable(self) -> bool {
-        self.entry().is_retryable
     }
 
     /// The value of the header [`ERROR`](crate::headers::ERROR): `CODE; outcome=not-done` or `CODE; outcome=unknown`.

@@ -209,7 +209,7 @@ impl Catalog {
             return Ok(None);
         };
         let next = self.point(*txid)?;
-        // Where an index lies in time is known only roughly: before the next point.
+        // An index has no exact time; use that of the next point.
         let time = if let At::Time(time) = at { time } else { next.time };
         Ok(gaps.iter().any(|gap| gap.since < time && time <= gap.until).then_some(next))
     }

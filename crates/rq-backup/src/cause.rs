@@ -53,7 +53,7 @@ pub(crate) fn told(error: &object_store::Error) -> String {
         text = format!("{text}: {last}");
     }
     let code = element(&text, "Code");
-    // Where there is no code, a mark is looked for in the address that was asked.
+    // Without an error code, search the whole text, which includes the URL.
     let place = code.unwrap_or(&text);
     let known = KNOWN.iter().find(|(marks, _)| marks.iter().any(|mark| place.contains(mark)));
     let said = match (known, code) {

@@ -252,7 +252,7 @@ impl RestoreConfig {
         let timeout = keys.timeout.positive()?;
         let store = match keys.kind.as_str() {
             "file" => Store::existing_folder(parse::<Destination<_>>(&text)?.sub)?,
-            // So that the store's reason is heard before the time for all of it is over.
+            // A third, so that the store's own error arrives before the overall timeout.
             kind => object_store(kind, &text, timeout / 3)?,
         };
         let Keys { timestamp, continue_on_failure, .. } = keys;

@@ -73,6 +73,7 @@ mod traffic;
 
 pub use limits::Limits;
 pub use options::{Build, Cluster, Options, QueueOptions};
+pub use process::{architecture, operating_system};
 pub use rq_api::status::FollowedArchive;
 pub use server::{BindError, Bound, Server, bind};
 pub use slot::{NodeSlot, ServiceShown};

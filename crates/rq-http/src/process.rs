@@ -35,7 +35,7 @@ pub(crate) fn runtime(toolchain: &str) -> Value {
 }
 
 /// The architecture by Go's name for it.
-fn architecture() -> &'static str {
+pub fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
@@ -44,7 +44,7 @@ fn architecture() -> &'static str {
 }
 
 /// The operating system by Go's name for it.
-fn operating_system() -> &'static str {
+pub fn operating_system() -> &'static str {
     match std::env::consts::OS {
         "macos" => "darwin",
         other => other,

@@ -107,7 +107,7 @@ pub use changes::{
 pub use cluster::formation::{Directory, Formation, Lookup};
 pub use cluster::holding::{Holding, NextEntry};
 pub use copies::{Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256};
-pub use environment::{Clock, Entropy, Environment, Seeded, SystemClock, SystemEntropy};
+pub use environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use error::{EffectKnown, Error, OpenError};
 pub use forward::Route;
 pub use histogram::{Histogram, Times};

@@ -130,7 +130,7 @@ fn open_database(
     Ok(database)
 }
 
-/// Where the engine notes what the database file has no room for.
+/// Stores term, membership and rules, which do not fit in the database's header.
 #[derive(Debug)]
 pub(crate) struct NotesFile {
     files: Arc<dyn Files>,

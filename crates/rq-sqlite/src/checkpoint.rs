@@ -37,7 +37,6 @@ use crate::{
     connection::{self, Guarded},
     entry::EntryId,
     error::{LocalError, SqliteError},
-    file::image::{Image, read_image},
     file::notes::Notes,
     file::state,
     file::written::Listeners,
@@ -355,8 +354,9 @@ impl Checkpointer {
     ///
     /// # Errors
     /// A failure of this node.
-    pub fn image(&mut self) -> Result<Image, LocalError> {
-        let image = read_image(&self.connection, &self.notes);
+    #[cfg(feature = "testing")]
+    pub fn image(&mut self) -> Result<crate::Image, LocalError> {
+        let image = crate::file::image::read_image(&self.connection, &self.notes);
         image.map_err(|error| error.into_local("reading the pages of the database"))
     }
 }

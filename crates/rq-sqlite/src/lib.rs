@@ -46,7 +46,7 @@
 //!
 //! What remains are failures of this node alone (a full disk, an I/O error, no memory). They never become a result: the
 //! entry is rolled back and tried again. `error` separates the two kinds; `disk_full` and `memory` supply what SQLite's
-//! codes do not tell. [`Image`] compares the pages of two databases.
+//! codes do not tell.
 //!
 //! # What must be durable before what
 //!
@@ -114,7 +114,9 @@ pub use entry::{
 };
 pub use error::{LocalError, LocalKind, OpenError};
 pub use extension::{ExtensionError, extensions, use_extensions, versioned_extensions};
-pub use file::image::{Image, checksum_of_page};
+pub use file::checksum::checksum_of_page;
+#[cfg(feature = "testing")]
+pub use file::image::Image;
 pub use file::notes::SmallFile;
 pub use file::page_set::PageSet;
 pub use file::state::StoredState;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReadLevel {
-    /// What the node has that is asked, however old
+    /// The data of the node you ask, however old
     None,
     /// What the leader has; after a change of leaders it may be old for a moment
     Weak,

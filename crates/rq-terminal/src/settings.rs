@@ -77,7 +77,7 @@ pub struct Settings {
     #[arg(long, global = true, hide_short_help = true, value_name = "NAME", value_hint = ValueHint::Hostname)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_name: Option<String>,
-    /// Believe any server; who sits in between can read and change everything
+    /// Do not verify the server's certificate; anyone in between can read and change the traffic
     #[arg(long, global = true, hide_short_help = true)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub insecure: bool,

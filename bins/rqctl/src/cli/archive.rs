@@ -32,7 +32,7 @@ pub enum Archive {
         #[arg(long)]
         quick: bool,
     },
-    /// Remove what is older than it must be; whoever writes the archive does this by itself
+    /// Remove points that are past their retention; the archive's writer does this by itself
     Prune {
         /// The archive.
         #[command(flatten)]

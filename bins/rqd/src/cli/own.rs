@@ -36,8 +36,8 @@ pub struct OwnFlags {
     /// File of the password of the user of -join-as, where the -auth file holds only its hash
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
     pub join_as_password_file: String,
-    /// Record changes of rows always, so that who follows them may stay away for longer than ten minutes.
-    /// If not set, they are recorded while somebody follows
+    /// Always record changes of rows, so that a subscriber can be away for more than ten minutes.
+    /// If not set, they are recorded only while there is a subscriber
     #[arg(long, value_name = "bool", default_value = "false")]
     pub record_changes: Switch,
     /// Time between two comparisons of the database with those of the voters. A node that differs from most

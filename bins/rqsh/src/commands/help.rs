@@ -1,7 +1,5 @@
 //! `.help`, and the list of commands in the program's own help.
 
-use std::io::Write as _;
-
 use clap::ValueEnum as _;
 use rq_sql::classify::{Kind, kind};
 use rq_terminal::failure::Failure;
@@ -10,6 +8,7 @@ use super::{
     arguments::Arguments,
     find,
     passages::passages,
+    schema::print,
     table::{COMMANDS, Command, Run, Takes},
 };
 use crate::{access::Server, input::complete::is_keyword, output::mode::Mode, shell::Shell};
@@ -135,10 +134,4 @@ fn search(word: &str) -> String {
 
 fn paragraph(text: &str) -> String {
     format!("\n{}\n", wrap(text, 0))
-}
-
-fn print(shell: &mut Shell, text: &str) -> Result<(), Failure> {
-    // A write fails if the user quits the pager early, which is not an error.
-    drop(shell.target.write_all(text.as_bytes()));
-    shell.target.finish()
 }

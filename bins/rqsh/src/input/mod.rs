@@ -82,12 +82,8 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
                 if interrupts == 2 {
                     shell.say(".exit or Ctrl-D leaves");
                 }
-                // Keep several lines in the history, so that the user can correct them. Never a part: it may lack its WHERE.
-                let text = keys.take_cancelled().map(|line| format!("{typed}{line}"));
-                if let Some(text) = text.filter(|text| text.contains('\n')) {
-                    history::add(&mut editor, history.as_deref(), &text);
-                }
-                typed.clear();
+                let text = worth_keeping(&std::mem::take(&mut typed), keys.take_cancelled());
+                history::add(&mut editor, history.as_deref(), &text);
                 script = Script::new(shell.is_rqlite);
                 continue;
             }
@@ -135,6 +131,12 @@ pub(crate) fn run(shell: &mut Shell) -> Result<(), Failure> {
         report(&failure);
     }
     Ok(())
+}
+
+/// What the history keeps after Ctrl-C: several lines, so that the user can correct them. Never a part: it may lack its WHERE.
+fn worth_keeping(typed: &str, last_line: Option<String>) -> String {
+    let text = last_line.map(|line| format!("{typed}{line}"));
+    text.filter(|text| text.contains('\n')).unwrap_or_default()
 }
 
 /// Deals with a command that was typed within an unfinished statement. Only those that leave and edit work there.

@@ -105,7 +105,7 @@ fn stop_if_unsynced(progress: &Progress, error: &LocalError) {
 /// The message to the operator about a failed sync.
 pub(crate) fn sentence(error: &LocalError) -> String {
     format!(
-        "{error}: the disk has failed to store what it had taken. Look after the disk, and restart the machine before this \
-         node: until then what is lost may seem to be there"
+        "{error}: the disk failed to store data that it had accepted. Check the disk, and restart the machine before this \
+         node: until then, lost data may still appear to be there"
     )
 }

@@ -252,7 +252,7 @@ impl Inner {
     pub(crate) fn metadata(&self) -> Metadata {
         let view = self.consensus.view();
         let last = self.log.state().last;
-        // Who has given up takes nothing either.
+        // A node that has given up accepts no entries either.
         let has_given_up = self.progress.given_up().is_some();
         let disk = if has_given_up { DiskState::Stuck } else { self.progress.disk() };
         Metadata {

@@ -98,14 +98,14 @@ impl AsyncRuntime for Runtime {
 
 #[cfg(test)]
 thread_local! {
-    static SIMULATED: std::cell::RefCell<Option<crate::environment::Seeded>> =
+    static SIMULATED: std::cell::RefCell<Option<crate::testing::seeded::Seeded>> =
         const { std::cell::RefCell::new(None) };
 }
 
 /// Seeds all random numbers that openraft draws on this thread from now on.
 #[cfg(test)]
 pub(crate) fn seed_this_thread(seed: u64) {
-    SIMULATED.set(Some(crate::environment::Seeded::new(seed, 0)));
+    SIMULATED.set(Some(crate::testing::seeded::Seeded::new(seed, 0)));
 }
 
 /// The seed of the next generator.

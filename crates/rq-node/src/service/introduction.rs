@@ -182,40 +182,24 @@ impl From<Metadata> for MetadataMessage {
             let Settings { foreign_keys, budget: Budget { steps, pages, memory } } = settings;
             SettingsMessage { foreign_keys, steps, pages, memory }
         });
-        let Metadata {
-            name,
-            raft_id,
-            cluster,
-            api_url,
-            version,
-            commit_index,
-            leads,
-            process,
-            free_bytes,
-            founds,
-            database_user,
-            changes_delivered,
-            checks,
-            ..
-        } = metadata;
         Self {
-            name,
-            raft_id,
-            cluster,
-            api_url,
-            version,
-            commit_index,
-            leads,
+            name: metadata.name,
+            raft_id: metadata.raft_id,
+            cluster: metadata.cluster,
+            api_url: metadata.api_url,
+            version: metadata.version,
+            commit_index: metadata.commit_index,
+            leads: metadata.leads,
             last_term,
             last_index,
             disk,
-            process,
+            process: metadata.process,
             settings,
-            free_bytes,
-            founds,
-            database_user,
-            changes_delivered,
-            checks,
+            free_bytes: metadata.free_bytes,
+            founds: metadata.founds,
+            database_user: metadata.database_user,
+            changes_delivered: metadata.changes_delivered,
+            checks: metadata.checks,
         }
     }
 }
@@ -228,39 +212,23 @@ impl From<MetadataMessage> for Metadata {
             let SettingsMessage { foreign_keys, steps, pages, memory } = settings;
             Settings { foreign_keys, budget: Budget { steps, pages, memory } }
         });
-        let MetadataMessage {
-            name,
-            raft_id,
-            cluster,
-            api_url,
-            version,
-            commit_index,
-            leads,
-            process,
-            free_bytes,
-            founds,
-            database_user,
-            changes_delivered,
-            checks,
-            ..
-        } = message;
         Self {
-            name,
-            raft_id,
-            cluster,
-            api_url,
-            version,
-            commit_index,
-            leads,
+            name: message.name,
+            raft_id: message.raft_id,
+            cluster: message.cluster,
+            api_url: message.api_url,
+            version: message.version,
+            commit_index: message.commit_index,
+            leads: message.leads,
             last_log,
             disk,
             settings,
-            process,
-            free_bytes,
-            founds,
-            database_user,
-            changes_delivered,
-            checks,
+            process: message.process,
+            free_bytes: message.free_bytes,
+            founds: message.founds,
+            database_user: message.database_user,
+            changes_delivered: message.changes_delivered,
+            checks: message.checks,
         }
     }
 }

@@ -29,7 +29,7 @@ use super::{
     world::{Disks, Event},
     write,
 };
-use crate::{Environment, Error, Level, Node, Options, Write, environment::Seeded};
+use crate::{Environment, Error, Level, Node, Options, Write, testing::seeded::Seeded};
 
 /// Lives of all runs together, if nothing else is asked for.
 const POINTS: u64 = 300;

@@ -29,6 +29,7 @@ pub(crate) mod pause;
 mod recovery;
 mod replay;
 mod schedules;
+pub(crate) mod seeded;
 mod simulation;
 mod switchboard;
 mod transfer;
@@ -46,7 +47,7 @@ use rq_storage::{LogOptions, Salts};
 
 use crate::{
     Environment, Error, Level, Limits, Node, Options, Read, Served, Snapshots, Timing, Write,
-    Written, environment::Seeded, read::Collected,
+    Written, read::Collected, testing::seeded::Seeded,
 };
 
 /// When the simulated clock begins.

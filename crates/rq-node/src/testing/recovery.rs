@@ -13,7 +13,7 @@ use super::{
     done, options, simulated, simulated_runtime, values,
     world::{Disks, Event},
 };
-use crate::{Environment, Level, Node, Options, environment::Seeded};
+use crate::{Environment, Level, Node, Options, testing::seeded::Seeded};
 
 /// The address that the file gives.
 const ADDRESS: &str = "10.0.0.7:4002";

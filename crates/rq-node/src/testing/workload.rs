@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use rq_sql::{Outcome, Statement, Value};
 
 use super::{transaction, with_parameters, write};
-use crate::{EffectKnown, Error, Write, Written, environment::Seeded};
+use crate::{EffectKnown, Error, Write, Written, testing::seeded::Seeded};
 
 /// What a request must leave behind, and what is known about it.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use rq_sqlite::{FaultDisk, FileKind};
 use rq_storage::FaultFiles;
 
 use super::simulated;
-use crate::{Environment, environment::Seeded, threads::lock};
+use crate::{Environment, testing::seeded::Seeded, threads::lock};
 
 /// What happens at an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -274,7 +274,7 @@ impl PagesDraft {
         &self.buffer[self.room..]
     }
 
-    /// Has other content in the place of what there is.
+    /// Replaces the content with `data`.
     pub(super) fn replace(&mut self, data: &[u8]) {
         self.buffer.truncate(self.room);
         self.push(data);

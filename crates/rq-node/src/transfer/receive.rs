@@ -38,7 +38,7 @@ use super::{
 };
 use crate::threads::lock;
 
-/// What becomes of what was received; the node's business.
+/// Admits and installs a received database; the node implements it.
 pub(crate) trait Installer: Send + Sync + 'static {
     /// Whether an offer with this header is for this node, and wanted.
     ///

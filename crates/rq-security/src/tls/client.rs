@@ -148,11 +148,6 @@ impl ClientTls {
         }
     }
 
-    /// Gives the files and demands it was opened with.
-    pub fn options(&self) -> &ClientTlsOptions {
-        &self.options
-    }
-
     fn refresh_pair(&self) {
         let Some(PairFiles { certificate, key }) = &self.options.pair else { return };
         let refresh = self.pair_watch.refresh(|| {

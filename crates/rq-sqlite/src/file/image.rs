@@ -1,22 +1,20 @@
-//! Computes checksums of all pages of a database, as of one transaction, to compare nodes.
+//! Computes checksums of all pages of a database, as of one transaction, for tests that compare nodes.
 //!
 //! Two nodes that applied the same entries hold equal images. The comparison ignores what does not affect the data: the
 //! change counter and the version numbers in the header (bytes 24–27 and 92–99 of page 1), and the content of free
 //! pages, which counts as zeros, because a page that was spilled and rolled back keeps the spilled content.
-//!
-//! The checksum of an image is the sum of the checksums of its pages, each mixed with its page number. So it could be
-//! updated by subtracting and adding what changed. It detects accidents, not an adversary, and is equal on every CPU
-//! (XXH3, seeded with the page number).
 
 use std::collections::HashSet;
 
 use rusqlite::Connection;
-use twox_hash::XxHash3_128;
 
-use crate::{entry::EntryId, error::SqliteError, file::notes::Notes, file::state};
-
-/// Bytes of page 1 that do not count: the change counter; "version valid for" and SQLite's version.
-const MASKED: [std::ops::Range<usize>; 2] = [24..28, 92..100];
+use crate::{
+    entry::EntryId,
+    error::SqliteError,
+    file::checksum::{big_endian, checksum_of_page, page_checksum},
+    file::notes::Notes,
+    file::state,
+};
 
 /// Where page 1 names the first trunk page of the list of free pages.
 const FIRST_TRUNK: usize = 32;
@@ -65,21 +63,6 @@ pub(crate) fn read_image(connection: &Connection, notes: &Notes) -> Result<Image
     Ok(Image { applied, pages })
 }
 
-/// The checksum of a page, used or free, without the ignored bytes of page 1. Sums of them are checksums of many pages.
-/// It is 0 only with a chance of 1 in 2¹²⁸.
-pub fn checksum_of_page(number: u32, data: &[u8]) -> u128 {
-    if number != 1 {
-        return page_checksum(number, data);
-    }
-    let mut masked = data.to_vec();
-    for range in MASKED {
-        if let Some(bytes) = masked.get_mut(range) {
-            bytes.fill(0);
-        }
-    }
-    page_checksum(number, &masked)
-}
-
 /// The numbers of all pages on the free list, trunk pages included.
 fn free_pages(connection: &Connection) -> Result<HashSet<u32>, SqliteError> {
     let mut free = HashSet::new();
@@ -97,12 +80,4 @@ fn free_pages(connection: &Connection) -> Result<HashSet<u32>, SqliteError> {
         trunk = big_endian(&data, 0);
     }
     Ok(free)
-}
-
-pub(crate) fn big_endian(data: &[u8], at: usize) -> u32 {
-    data.get(at..).and_then(|rest| rest.first_chunk()).map_or(0, |bytes| u32::from_be_bytes(*bytes))
-}
-
-fn page_checksum(number: u32, data: &[u8]) -> u128 {
-    XxHash3_128::oneshot_with_seed(u64::from(number), data)
 }

@@ -1,6 +1,8 @@
 //! The database file and its WAL: our data in and beside them, their checksums, and which pages were written.
 
+pub(crate) mod checksum;
 pub(crate) mod header;
+#[cfg(feature = "testing")]
 pub(crate) mod image;
 pub(crate) mod notes;
 pub(crate) mod page_set;

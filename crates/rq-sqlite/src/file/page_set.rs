@@ -26,11 +26,6 @@ impl PageSet {
         self.0.iter_mut().zip(&other.0).for_each(|(own, other)| *own |= other);
     }
 
-    /// Whether there is no page in it.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// The pages, ascending.
     pub fn iter(&self) -> impl Iterator<Item = u32> {
         let words = self.0.iter().zip(0_u32..).filter(|(word, _)| **word != 0);

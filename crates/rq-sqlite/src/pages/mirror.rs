@@ -8,8 +8,8 @@ use crate::{
     checkpoint::checkpoint,
     connection::{self, Guarded},
     error::{LocalError, SqliteError},
+    file::checksum::big_endian,
     file::header::RESERVED,
-    file::image::big_endian,
     read::readers::Readers,
 };
 

@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, ops::Range};
 
-use crate::{file::image::checksum_of_page, file::page_set::PageSet};
+use crate::{file::checksum::checksum_of_page, file::page_set::PageSet};
 
 /// Bytes of page 1 that are no part of the data: the change counter; the applied index and SQLite's version numbers.
 const INCIDENTAL: [Range<usize>; 2] = [24..28, 72..100];

@@ -17,7 +17,7 @@ use crate::{
     apply::writer::Writer,
     entry::EntryId,
     error::SqliteError,
-    file::image::big_endian,
+    file::checksum::big_endian,
     file::page_set::PageSet,
     file::written::{Written, lock},
     pages::sums::Sums,

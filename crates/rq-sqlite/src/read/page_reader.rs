@@ -22,7 +22,7 @@ use thiserror::Error;
 use crate::{
     connection::{self, Guarded},
     error::{LocalError, SqliteError},
-    file::image::checksum_of_page,
+    file::checksum::checksum_of_page,
     file::notes::Notes,
     file::state::{self, StoredState},
     file::written::Listeners,

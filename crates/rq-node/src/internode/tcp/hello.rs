@@ -344,7 +344,7 @@ fn gone(error: io::Error) -> GreetError {
 
 fn encode_proofs(proofs: &[Proof]) -> io::Result<[u8; PROOFS_BYTES]> {
     let mut bytes = [0; PROOFS_BYTES];
-    // What is not a proof looks like one, so that nobody can count secrets.
+    // Unused slots get random bytes, to hide how many secrets there are.
     random(&mut bytes[8..])?;
     for (place, proof) in bytes[8..].chunks_exact_mut(PROOF_BYTES).zip(proofs) {
         place.copy_from_slice(proof);

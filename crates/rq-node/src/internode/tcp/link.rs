@@ -234,7 +234,7 @@ impl Link {
         true
     }
 
-    /// Notes a failed attempt, and fails who waited for it unless another connection may take the calls.
+    /// Records a failed attempt and fails the waiting calls, unless another connection can take them.
     fn failed(&self, reason: &str) {
         let mut state = self.lock();
         state.back_off();

@@ -25,8 +25,8 @@ use super::{
     witness::Witness,
 };
 use crate::{
-    environment::Seeded,
     internode::{Answerer, Call, CallError, Lane, Network, kind::RAFT},
+    testing::seeded::Seeded,
     threads::lock,
 };
 

@@ -16,7 +16,7 @@ use super::{
     trace::Trace,
 };
 use crate::{
-    Error, Level, Node, Read, Route, Write, Written, environment::Seeded, read::Collected,
+    Error, Level, Node, Read, Route, Write, Written, read::Collected, testing::seeded::Seeded,
     threads::lock,
 };
 

@@ -16,7 +16,7 @@ use super::{
     air::{Air, Host},
     trace::Trace,
 };
-use crate::{Environment, Formation, Node, Options, Snapshots, environment::Seeded};
+use crate::{Environment, Formation, Node, Options, Snapshots, testing::seeded::Seeded};
 
 /// How long a node may take to open and to end.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -22,7 +22,7 @@ use super::{
     machine::{Life, Machine, address},
     trace::Trace,
 };
-use crate::{Formation, Level, environment::Seeded, threads::lock};
+use crate::{Formation, Level, testing::seeded::Seeded, threads::lock};
 
 /// The names machines have; as many as there are at most.
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];

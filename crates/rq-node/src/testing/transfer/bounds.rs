@@ -10,9 +10,9 @@ use tokio::time::Instant;
 
 use super::world::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers};
 use crate::{
-    environment::Seeded,
     internode::Network,
     testing::crash::scratch_directory,
+    testing::seeded::Seeded,
     threads::lock,
     transfer::{TransferError, TransferOptions, Transfers},
 };

@@ -6,7 +6,7 @@ use rq_storage::Execution;
 
 use super::world::{Disk, Party, Wires, send};
 use crate::{
-    environment::Seeded,
+    testing::seeded::Seeded,
     testing::{
         crash::scratch_directory,
         operations_to_hit,

@@ -15,8 +15,8 @@ use rq_storage::Execution;
 
 use super::world::{Disk, Party, TO, Wires};
 use crate::{
-    environment::Seeded,
     internode::Network,
+    testing::seeded::Seeded,
     transfer::{TransferOptions, Transfers},
 };
 

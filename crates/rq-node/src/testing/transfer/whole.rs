@@ -6,9 +6,9 @@ use rq_storage::Execution;
 
 use super::world::{Disk, Fate, Party, TO, Wires, check, send, send_with, small, transfers};
 use crate::{
-    environment::Seeded,
     internode::Network,
     testing::crash::scratch_directory,
+    testing::seeded::Seeded,
     transfer::{TransferOptions, Transfers},
 };
 

@@ -25,10 +25,10 @@ use tempfile::TempDir;
 
 use crate::{
     apply::{Applier, Core, durability::Durability},
-    environment::Seeded,
     internode::{Answerer, Call, CallError, Lane, Network},
     metrics::Metrics,
     progress::Progress,
+    testing::seeded::Seeded,
     testing::{crash::scratch_directory, no_arrivals, no_changes},
     threads::lock,
     transfer::{Cargo, Installer, Receiver, Sent, TransferError, TransferOptions, Transfers},

@@ -1,0 +1,46 @@
+//! Makes simulations repeatable.
+
+use std::sync::{Mutex, PoisonError};
+
+use crate::{Clock, Entropy};
+
+/// Randomness and time from one seed, for simulations.
+#[derive(Debug)]
+pub(crate) struct Seeded {
+    state: Mutex<u64>,
+    start_ms: i64,
+}
+
+impl Seeded {
+    /// Everything follows from `seed`; the clock begins at `start_ms` and advances a little with each look.
+    pub(crate) fn new(seed: u64, start_ms: i64) -> Self {
+        Self { state: Mutex::new(seed), start_ms }
+    }
+
+    /// The next number (`SplitMix64`, Steele et al. 2014).
+    pub(crate) fn next(&self) -> u64 {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let mut mixed = *state;
+        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+        mixed ^ (mixed >> 31)
+    }
+}
+
+impl Entropy for Seeded {
+    fn fill(&self, buffer: &mut [u8]) {
+        for chunk in buffer.chunks_mut(8) {
+            let bytes = self.next().to_le_bytes();
+            chunk.copy_from_slice(&bytes[..chunk.len()]);
+        }
+    }
+}
+
+impl Clock for Seeded {
+    fn now_ms(&self) -> i64 {
+        // Steps both ways, as machines do after a correction of their clock.
+        let wobble = i64::try_from(self.next() % 7_200_000).unwrap_or_default();
+        self.start_ms + wobble
+    }
+}
