@@ -184,11 +184,17 @@ impl<D: Database> Backups<D> {
             return Ok(());
         }
         let origin = Origin { id: index.to_string(), cluster: self.database.cluster() };
-        if self.is_stored(&origin, stop).await? {
+        let last = self.last_origin(stop).await?;
+        // After a failure the stored one may be one that failed its verification.
+        if self.state().failure.is_none() && last.as_ref().is_some_and(|last| last.is_same(&origin))
+        {
             let mut state = self.state();
             state.counts.num_uploads_skipped_id += 1;
             state.last.index = index;
             return Ok(());
+        }
+        if !self.config.timestamp && last.is_some_and(|last| last.is_foreign(&origin)) {
+            self.keep_previous(stop).await?;
         }
         let (began, time) = (Instant::now(), self.database.now());
         let name = match self.config.store.path() {
@@ -209,11 +215,25 @@ impl<D: Database> Backups<D> {
         Ok(())
     }
 
-    /// Whether the last backup, by any node, already contains this change.
-    async fn is_stored(&self, origin: &Origin, stop: &mut Stop) -> Result<bool, Error> {
-        if self.state().failure.is_some() {
-            return Ok(false);
-        }
+    /// Keeps the backup of another cluster, which is about to be replaced: this node may have been started empty by mistake.
+    async fn keep_previous(&self, stop: &mut Stop) -> Result<(), Error> {
+        let store = &self.config.store;
+        let name = format!("{}.previous", store.path());
+        let fate = match unless_stopped(stop, store.copy_to(&name)).await {
+            Ok(()) => format!("is kept as {name}"),
+            Err(Error::Stopped) => return Err(Error::Stopped),
+            // S3 copies no more than 5 GB. That must not end all backups.
+            Err(error) => format!("cannot be kept: {error}"),
+        };
+        tracing::warn!(
+            component = "uploader",
+            "the backup at {store} is of another cluster, and {fate}"
+        );
+        Ok(())
+    }
+
+    /// What the last backup, by any node, contains; `None` if that is not known.
+    async fn last_origin(&self, stop: &mut Stop) -> Result<Option<Origin>, Error> {
         match unless_stopped(stop, self.config.store.last_origin(self.config.timestamp)).await {
             Err(Error::Stopped) => Err(Error::Stopped),
             Err(error) => {
@@ -223,9 +243,9 @@ impl<D: Database> Backups<D> {
                     component = "uploader",
                     "cannot tell what the last backup at {store} holds, so another is made: {error}"
                 );
-                Ok(false)
+                Ok(None)
             }
-            Ok(last) => Ok(last.is_some_and(|last| last.is_same(origin))),
+            Ok(last) => Ok(last),
         }
     }
 

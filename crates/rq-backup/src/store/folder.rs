@@ -97,6 +97,18 @@ impl Folder {
         last.await.map_err(Error::file(self.folder.join(METADATA)))
     }
 
+    pub(crate) async fn copy_to(&self, name: &str) -> Result<(), Error> {
+        let (folder, from, to) =
+            (self.folder.clone(), self.folder.join(&self.name), self.folder.join(name));
+        let copied = blocking(move || {
+            let copy = temporary(&folder)?;
+            fs::copy(from, copy.path())?;
+            copy.as_file().sync_all()?;
+            copy.persist(to).map(drop).map_err(|error| error.error)
+        });
+        copied.await.map_err(Error::file(&self.folder))
+    }
+
     pub(crate) async fn put(
         &self,
         name: &str,

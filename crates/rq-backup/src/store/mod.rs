@@ -29,8 +29,12 @@ pub(crate) struct Origin {
 impl Origin {
     /// Whether both hold the same, as far as they say.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        let clusters = self.cluster.as_ref().zip(other.cluster.as_ref());
-        self.id == other.id && clusters.is_none_or(|(one, other)| one == other)
+        self.id == other.id && !self.is_foreign(other)
+    }
+
+    /// Whether they are known to be of different clusters.
+    pub(crate) fn is_foreign(&self, other: &Self) -> bool {
+        self.cluster.as_ref().zip(other.cluster.as_ref()).is_some_and(|(one, other)| one != other)
     }
 }
 
@@ -82,6 +86,14 @@ impl Store {
                 None => Ok(None),
             },
             Self::Objects(objects) => objects.origin(objects.path()).await,
+        }
+    }
+
+    /// Gives the backup a second name, in the place of a file of that name.
+    pub(crate) async fn copy_to(&self, name: &str) -> Result<(), Error> {
+        match self {
+            Self::Folder(folder) => folder.copy_to(name).await,
+            Self::Objects(objects) => objects.copy_to(name).await,
         }
     }
 

@@ -91,6 +91,7 @@ async fn another_cluster_at_the_same_index_is_backed_up() {
         node.rest().await;
         assert_eq!(node.stop().await.num_uploads_ok, expected, "{cluster:?}");
     }
+    assert_eq!(names(folder.path()), ["METADATA.json", "db.gz", "db.gz.previous"]);
 }
 
 #[tokio::test]

@@ -242,3 +242,20 @@ async fn a_backup_packed_with_zstd_is_restored() {
     fetch(&server, "", &path).await.unwrap();
     assert_eq!(fs::read(path).unwrap(), content);
 }
+
+#[tokio::test]
+async fn the_backup_of_another_cluster_is_kept_beside_the_new_one() {
+    let (server, mut stored) = (Server::start().await, Vec::new());
+    for (cluster, change) in [("one", 7), ("two", 1), ("two", 2)] {
+        let data = Data::at(change);
+        *data.cluster.lock().unwrap() = Some(cluster.to_owned());
+        let node = Node::start(&config(&server, ""), &data);
+        node.until(|counts| counts.num_uploads_ok == 1).await;
+        node.stop().await;
+        stored.push(fs::read(server.object("daily/db")).unwrap());
+    }
+    assert!(
+        fs::read(server.object("daily/db.previous")).unwrap() == stored[0]
+            && stored[0] != stored[1]
+    );
+}
