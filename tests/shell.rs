@@ -726,3 +726,24 @@ fn a_log_does_again_what_was_done_and_nothing_else() {
         assert_eq!(node.value("SELECT group_concat(a) FROM t"), "2,3");
     }
 }
+
+#[test]
+fn no_number_is_imported_a_thousand_times_too_large_or_too_small() {
+    let (nodes, folder) = ([Node::start()], tempfile::tempdir().unwrap());
+    nodes[0].execute(r#"["CREATE TABLE t (name UNIQUE, n INTEGER)"]"#);
+    let import =
+        |rows: &str, rest: &str| rqsh(&nodes, &[], &format!(".import '|printf \"{rows}\"' {rest}"));
+    let (code, _, said) = import(r"name\tn\na\t1.200\n", "t");
+    assert!(code == 8 && said.contains("--decimal says"), "{said}");
+    assert_eq!(import(r"ip,kg\n192.168.100.200,1.250\n", "hosts --create").0, 0);
+    assert_eq!(nodes[0].value("SELECT ip || ' ' || kg FROM hosts"), "192.168.100.200 1.25");
+    // Refused rows keep their meaning when they are loaded with the same flags.
+    let rejects = folder.path().join("rejects.csv").display().to_string();
+    let flags = "t --encoding windows-1252";
+    let (_, _, said) =
+        import(r"name;n\n\374;1,5\n\374;1.200\n", &format!("{flags} --rejects {rejects}"));
+    assert!(said.contains("with --decimal comma"), "{said}");
+    let again = format!("DELETE FROM t;\n.import {rejects} {flags} --decimal comma");
+    assert_eq!(rqsh(&nodes, &[], &again).0, 0);
+    assert_eq!(nodes[0].value("SELECT name || n FROM t"), "ü1200");
+}

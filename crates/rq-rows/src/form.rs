@@ -65,6 +65,11 @@ pub struct Form {
 }
 
 impl Form {
+    /// Whether the file is in UTF-8.
+    pub fn is_utf_8(&self) -> bool {
+        self.encoding == UTF_8
+    }
+
     /// Finds out how a file is written, from its name and its beginning.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! Scans a file before sending it: validates all rows, detects the decimal separator, and infers the column types of a
 //! new table.
 
-use std::fs::File;
+use std::{fs::File, net::Ipv4Addr};
 
 use rq_client::Value;
 use rq_rows::{
@@ -152,6 +152,7 @@ impl Found {
             self.has_text = true;
             return;
         };
+        self.has_text |= text.parse::<Ipv4Addr>().is_ok();
         self.has_integer = true;
         for (index, mark) in [Mark::Point, Mark::Comma].into_iter().enumerate() {
             self.has_fraction[index] |=
@@ -205,6 +206,12 @@ fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
             None => Ok(mark),
         };
     }
+    // Spreadsheets write a byte-order mark, and in a column of integers a point is likelier to separate thousands.
+    let may_have_commas = |column: &Column| {
+        let is_of_integers = column.type_name.to_ascii_uppercase().contains("INT");
+        let is_tabular = job.form.separator != b',' && job.form.format != Format::Ndjson;
+        job.form.separator == b';' || is_tabular && (job.form.has_mark || is_of_integers)
+    };
     match (point, comma) {
         (Some((_, point)), Some(comma)) => {
             let reason = format!(
@@ -217,7 +224,7 @@ fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
         (Some(_), None) => Ok(Mark::Point),
         (None, None) => match first(|found| &found.either) {
             // Assume a decimal point unless the file suggests decimal commas.
-            Some((_, seen)) if job.form.separator != b';' && !seen.text.contains(',') => {
+            Some((column, seen)) if !may_have_commas(column) && !seen.text.contains(',') => {
                 Ok(Mark::Point)
             }
             Some(seen) => {

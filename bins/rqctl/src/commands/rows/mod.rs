@@ -88,7 +88,8 @@ pub(super) async fn load(
     if table.is_new {
         send::create(&client, table).await?;
     }
-    let (name, is_new, blank) = (table.name.clone(), table.is_new, checked.blank);
+    let (name, is_new, blank, mark) =
+        (table.name.clone(), table.is_new, checked.blank, checked.mark);
     let mut sender = Sender::new(&client, &job, rejects);
     sender.run(file, checked, stop).await?;
     let (done, skipped, refused) = (sender.done - sender.skipped, sender.skipped, sender.refused);
@@ -119,7 +120,7 @@ pub(super) async fn load(
         context.say_only_a_backup_undoes();
     }
     match sender.into_rejects() {
-        Some(rejects) if refused > 0 => Err(rejects.finish(refused)),
+        Some(rejects) if refused > 0 => Err(rejects.finish(refused, mark)),
         _ => Ok(()),
     }
 }

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_rows::{Form, Format};
+use rq_rows::{Form, Format, number::Mark};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::Value;
 
@@ -60,8 +60,8 @@ impl Rejects {
         let file = if let Some(file) = &mut self.file {
             file
         } else {
-            // Some spreadsheets recognize UTF-8 only by its byte-order mark.
-            if form.has_mark {
+            // Some spreadsheets recognize UTF-8 only by its byte-order mark. The mark also overrules the source's --encoding.
+            if form.has_mark || !form.is_utf_8() {
                 row.write_all("\u{feff}".as_bytes())?;
             }
             if form.format != Format::Ndjson {
@@ -90,10 +90,11 @@ impl Rejects {
         Ok(())
     }
 
-    /// Says where the rows are.
-    pub(super) fn finish(&self, count: u64) -> Failure {
+    /// Says where the rows are. They alone may not show the decimal separator of their source.
+    pub(super) fn finish(&self, count: u64, mark: Mark) -> Failure {
+        let flag = if mark == Mark::Comma { " with --decimal comma" } else { "" };
         let message = format!(
-            "{} refused: {} has them, each with the reason in front; mend them and load that file",
+            "{} refused: {} has them, each with the reason in front; mend them and load that file{flag}",
             counted(count, "row"),
             self.path()
         );
