@@ -544,3 +544,47 @@ fn no_change_is_lost_when_the_wal_starts_over_between_two_points() {
         count
     );
 }
+
+#[test]
+fn an_older_data_directory_is_noticed_and_a_backup_does_not_hide_the_archive() {
+    let folder = TempDir::new().unwrap();
+    let [url, old, to] =
+        ["archive", "old", "to.db"].map(|name| folder.path().join(name).display().to_string());
+    let mut node = archiving(&url).start();
+    write(&node, "CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
+    rqctl(&format!("--host {} backup create {url}/", node.http_addr()), 0, "SHA-256");
+    node.kill();
+    assert!(
+        Command::new("cp").arg("-a").arg(node.directory()).arg(&old).status().unwrap().success()
+    );
+    node.restart();
+    (0..5).for_each(|_| _ = write(&node, "INSERT INTO t (v) VALUES (1)"));
+    rqctl(&format!("restore run {url}/ --to {to}"), 0, "the archive is taken");
+    assert_eq!(
+        Connection::open(&to).unwrap().query_row("SELECT count(*) FROM t", [], |row| row.get(0)),
+        Ok(5)
+    );
+    assert!(status(&node)["went_back"].is_null());
+    node.kill();
+    fs::remove_dir_all(node.directory()).unwrap();
+    fs::rename(&old, node.directory()).unwrap();
+    node.restart();
+    wait(|| status(&node)["went_back"].is_string());
+    rqctl(&format!("--host {} status", node.http_addr()), 0, "the cluster has gone back");
+}
+
+#[test]
+fn copies_of_one_cluster_neither_displace_nor_stand_for_those_of_another() {
+    let folder = TempDir::new().unwrap();
+    let place = folder.path().display();
+    for (name, node) in [("a", Node::start()), ("b", Node::start())] {
+        let create = format!("--host {} backup create", node.http_addr());
+        rqctl(&format!("{create} {place}/ --max-age 1h --dry-run"), 0, "This copies");
+        rqctl(&format!("{create} {place}/{name}.sqlite"), 0, "SHA-256");
+        rqctl(&format!("{create} {place}/ --max-age 1h"), 0, "nothing to do");
+        let link = format!("{place}/link-{name}");
+        std::os::unix::fs::symlink(format!("{name}.sqlite"), &link).unwrap();
+        rqctl(&format!("{create} {link} --force"), 11, "is a link");
+    }
+    rqctl(&format!("backup prune {place}/ --keep-last 1 --yes"), 0, "nothing to remove");
+}

@@ -345,10 +345,15 @@ impl MemberStatus {
         let (backups, archive) =
             (status.auto_backups.unwrap_or_default(), status.archive.unwrap_or_default());
         let is_recent = |at: &Timestamp| Timestamp::now().duration_since(*at).as_hours() < 24;
-        let emptied = archive.emptied.filter(is_recent).map(|at| at.to_string());
+        let [emptied, went_back] = [archive.emptied, archive.went_back]
+            .map(|at| at.filter(is_recent).map(|at| at.to_string()));
         let followed = status.followed_archive;
         let errors = [
             ("the archive was emptied, and has no points from before", emptied),
+            (
+                "the cluster has gone back, and earlier points of the archive hold writes that it lacks",
+                went_back,
+            ),
             ("the last automatic backup failed", backups.last_error),
             ("the archive is not written", archive.error),
             ("the archive gets no snapshot", archive.snapshot_error),

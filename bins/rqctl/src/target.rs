@@ -59,6 +59,14 @@ impl Target {
         if !force && path.symlink_metadata().is_ok() {
             return Err(exists(&path));
         }
+        if let Ok(target) = path.read_link() {
+            let message = format!(
+                "{} is a link, and the copy would replace it: name the file itself, {}",
+                path.display(),
+                target.display()
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let file = tempfile::Builder::new()
             .prefix(&format!(".{name}."))

@@ -12,6 +12,8 @@ pub const DETAIL: &str = "x-rq-detail";
 pub const LEVEL: &str = "x-rq-level";
 /// The last log entry in a backup.
 pub const INDEX: &str = "x-rq-index";
+/// The cluster that a backup is of.
+pub const CLUSTER: &str = "x-rq-cluster";
 /// The SHA-256 of a backup; a trailer if it is not known before.
 pub const SHA256: &str = "x-rq-sha256";
 /// With the value 1 in a request, no text is taken for a BLOB, and each failed result has a code.

@@ -43,7 +43,7 @@ pub(crate) async fn backup(call: &Call<'_>) -> Reply {
         Ok(copy) => {
             call.service.metrics.backups_made.increment();
             call.service.last_backup_ms.store(copy.made_at_ms, Ordering::Relaxed);
-            send(call, copy).await
+            send(call, copy, node.cluster_id()).await
         }
         Err(CopyError::Node(error)) => error::in_text(call, &error, ""),
         Err(error @ CopyError::NoRoom { .. }) => error::no_room(&error.to_string()),
@@ -52,7 +52,7 @@ pub(crate) async fn backup(call: &Call<'_>) -> Reply {
 }
 
 /// The reply that streams a copy. Its file is deleted when everything is sent.
-async fn send(call: &Call<'_>, copy: DatabaseCopy) -> Reply {
+async fn send(call: &Call<'_>, copy: DatabaseCopy, cluster: Option<String>) -> Reply {
     let params = &call.params;
     let content = match params.backup_format {
         BackupFormat::Sql => Content::Sql(params.tables.clone()),
@@ -86,7 +86,7 @@ async fn send(call: &Call<'_>, copy: DatabaseCopy) -> Reply {
     });
     Reply {
         content_type: Some(content_type),
-        streamed: Some(Streamed { stream, index, made_at, sha256, trailer }),
+        streamed: Some(Streamed { stream, index, cluster, made_at, sha256, trailer }),
         ..Reply::empty(StatusCode::OK).served(ServedBy::ThisNode)
     }
 }

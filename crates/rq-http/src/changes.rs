@@ -53,7 +53,7 @@ pub(crate) async fn follow(call: &Call<'_>) -> Reply {
     let stream = outgoing::start("stream of changes", None, silence_max, move |outlet| {
         tell(follower, &tables, are_events, outlet).map(|()| HeaderMap::new())
     });
-    let streamed = Streamed { stream, index: None, made_at: None, sha256: None, trailer: None };
+    let streamed = Streamed::new(stream);
     Reply {
         content_type: Some(if are_events { EVENTS } else { LINES }),
         streamed: Some(streamed),

@@ -73,7 +73,7 @@ pub(crate) async fn reply(
 
 fn begin(stream: Stream, done: Done) -> Reply {
     let trailer = Some(X_RQ_ERROR);
-    let streamed = Streamed { stream, index: None, made_at: None, sha256: None, trailer };
+    let streamed = Streamed { trailer, ..Streamed::new(stream) };
     Reply {
         content_type: Some(JSON),
         level: done.level,

@@ -47,6 +47,8 @@ pub(crate) struct Streamed {
     pub(crate) stream: Stream,
     /// The last entry applied to the data in it, if it holds data.
     pub(crate) index: Option<u64>,
+    /// The cluster whose data it holds.
+    pub(crate) cluster: Option<String>,
     /// When it was made, as HTTP writes times.
     pub(crate) made_at: Option<String>,
     /// Its SHA-256 sum in hexadecimal digits, if it is known.
@@ -146,10 +148,18 @@ impl Reply {
 }
 
 impl Streamed {
+    /// A body of which nothing is known in advance.
+    pub(crate) fn new(stream: Stream) -> Self {
+        Self { stream, index: None, cluster: None, made_at: None, sha256: None, trailer: None }
+    }
+
     /// Writes what is known of the body into the headers.
     fn head(self, headers: &mut HeaderMap) -> Stream {
         if let Some(index) = self.index {
             headers.insert(X_RQ_INDEX, HeaderValue::from(index));
+        }
+        if let Some(Ok(cluster)) = self.cluster.map(HeaderValue::try_from) {
+            headers.insert(rq_api::headers::CLUSTER, cluster);
         }
         if let Some(Ok(time)) = self.made_at.map(HeaderValue::try_from) {
             headers.insert(header::LAST_MODIFIED, time);

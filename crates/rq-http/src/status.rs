@@ -224,6 +224,7 @@ fn store(service: &Service, status: &Status) -> shown::Store {
     shown::Store {
         open: json!({}),
         node_id: status.node_id.clone(),
+        cluster_id: service.slot.get().and_then(Node::cluster_id),
         ready: Some(status.ready),
         impairments: status.impairments.iter().map(impairment).collect(),
         dir_free: status.free_bytes,

@@ -21,6 +21,9 @@ pub(crate) struct Manifest {
     pub(crate) applied_index: Option<u64>,
     /// The node that gave it: its name if it was asked for by name, otherwise its address.
     pub(crate) node: String,
+    /// The cluster that it is of, if the server said so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster: Option<String>,
     /// The length of the file.
     pub(crate) bytes: u64,
     /// The SHA-256 of the file in hexadecimal.

@@ -107,6 +107,8 @@ parts! {
         open: Value,
         /// The name of the node.
         node_id: String,
+        /// The id of its cluster, once it has one.
+        cluster_id: Option<String>,
         /// Whether it serves.
         ready: Option<bool>,
         /// What keeps it from working as it should.
@@ -183,6 +185,8 @@ parts! {
         failures: u64,
         /// When this process last found all of it removed.
         emptied: Option<Timestamp>,
+        /// When this process found that the archive had more than the cluster.
+        went_back: Option<Timestamp>,
         /// Why writing fails.
         error: Option<String>,
         /// Why a snapshot that is due is not written.

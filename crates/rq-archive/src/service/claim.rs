@@ -80,7 +80,19 @@ pub(super) fn claim(
     let version = archive.swap(HEAD, version.as_ref(), &head)?;
     let mut catalog = archive.catalog()?;
     let (highest, index) = (catalog.highest(), shared.database.applied());
-    if highest > 0 && (!is_own || (leadership.term.is_some() && head.base + index < highest)) {
+    let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
+    if went_back && !was_released {
+        tracing::warn!(
+            component = "archive",
+            "{archive} has more than this cluster, as when an older data directory was put back: the points up to \
+             tx{highest} hold writes that the cluster lacks. Restore them before they are pruned"
+        );
+        lock(&shared.status).went_back = Some(Timestamp::now());
+    }
+    if highest == 0 {
+        tracing::info!(component = "archive", "{archive} has no points yet: a new archive begins");
+    }
+    if went_back || (highest > 0 && !is_own) {
         (head.line_after, head.base) =
             (highest, (highest + LINE_STEP / 2).next_multiple_of(LINE_STEP));
     } else if highest > 0 && leadership.term.is_none() {

@@ -30,6 +30,8 @@ pub struct Status {
     pub gaps: u64,
     /// When this process last found that somebody had removed all of it.
     pub emptied: Option<Timestamp>,
+    /// When this process found that the archive had more than the cluster.
+    pub went_back: Option<Timestamp>,
     /// Attempts that failed.
     pub failures: u64,
     /// Why writing fails at the moment.

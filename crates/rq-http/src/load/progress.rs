@@ -73,13 +73,7 @@ pub(super) fn replace(call: &Call<'_>, node: &Node, replacement: Replacement) ->
     });
     Reply {
         content_type: Some(LINES),
-        streamed: Some(Streamed {
-            stream,
-            index: None,
-            made_at: None,
-            sha256: None,
-            trailer: None,
-        }),
+        streamed: Some(Streamed::new(stream)),
         ..Reply::empty(StatusCode::OK)
     }
 }

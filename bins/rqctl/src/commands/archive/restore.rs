@@ -39,15 +39,22 @@ pub(crate) async fn choose(source: &Path, at: Option<At>) -> Result<Option<Chose
     let Some(url) = source.to_str().filter(|url| url.contains("://") || source.is_dir()) else {
         return Ok(None);
     };
-    match async { Copy::find(&copies::resolve(source).await?).await }.await {
-        Ok(_) => return Ok(None),
-        Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => {}
+    let has_copy = match async { Copy::find(&copies::resolve(source).await?).await }.await {
+        Ok(_) if !copies::is_folder(source) => return Ok(None),
+        Ok(_) => true,
+        Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => false,
         Err(failure) => return Err(failure),
-    }
+    };
     let catalog = match list(&ArchiveUrl { url: url.to_owned() }).await {
         Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => return Ok(None),
+        Err(_) if has_copy => return Ok(None),
         catalog => catalog?,
     };
+    if has_copy {
+        rq_terminal::terminal::warn(&format!(
+            "{url} holds an archive and backups: the archive is taken; for a backup, name its file"
+        ));
+    }
     let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await?;
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     Ok(Some(Chosen { catalog, plan }))

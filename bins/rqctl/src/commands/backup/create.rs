@@ -125,7 +125,7 @@ async fn unless_fresh(
 /// Finds a copy that is young enough, and says so.
 async fn fresh(context: &Context, args: &BackupCreate) -> Result<Option<Ended>, Failure> {
     let Some(age) = args.max_age else { return Ok(None) };
-    let Some(copy) = cron::younger(args, age).await? else { return Ok(None) };
+    let Some(copy) = cron::younger(context, args, age).await? else { return Ok(None) };
     let age = copies::age(copy.time(), copies::now());
     let text = format!("nothing to do: {} is {age} old", copy.path);
     let data = json!({ "path": copy.path, "created": false, "bytes": copy.bytes });
@@ -346,6 +346,7 @@ async fn check_database(_: &Context, _: &Path) -> Result<(), Failure> {
 struct Told {
     sha256: Option<String>,
     index: Option<u64>,
+    cluster: Option<String>,
     node: String,
 }
 
@@ -355,6 +356,7 @@ impl Told {
         Self {
             sha256: header(headers::SHA256),
             index: header(headers::INDEX).and_then(|index| index.parse().ok()),
+            cluster: header(headers::CLUSTER),
             node: header(headers::SERVED_BY).unwrap_or_else(|| copy.host().to_string()),
         }
     }
@@ -385,6 +387,7 @@ fn manifest(args: &BackupCreate, time: Timestamp, told: Told, finding: &Finding)
         time,
         applied_index: told.index,
         node: args.node.clone().unwrap_or(told.node),
+        cluster: told.cluster,
         bytes: finding.bytes,
         sha256: finding.sha256.clone(),
         form: args.format,

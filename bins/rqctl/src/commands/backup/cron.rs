@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use crate::{
     Context,
     cli::BackupCreate,
+    cluster::MEMBER_TIMEOUT,
     copies::{self, Copy, Folder},
     signals::unless_stopped,
     spool::in_thread,
@@ -58,11 +59,15 @@ pub(super) async fn lock(
     }
 }
 
-/// Gives the newest checked copy of the same tables at the destination, if it is younger than `age`. One that is from the future says nothing.
+/// Gives the newest checked copy of the same cluster and tables at the destination, if it is younger than `age`. One that is from the future says nothing.
 ///
 /// # Errors
 /// The destination cannot be read.
-pub(super) async fn younger(args: &BackupCreate, age: Duration) -> Result<Option<Copy>, Failure> {
+pub(super) async fn younger(
+    context: &Context,
+    args: &BackupCreate,
+    age: Duration,
+) -> Result<Option<Copy>, Failure> {
     let path = &args.destination;
     let found = if copies::is_folder(path) {
         copies::list(&Folder::of(path)?).await?
@@ -72,12 +77,24 @@ pub(super) async fn younger(args: &BackupCreate, age: Duration) -> Result<Option
             copy => vec![copy?],
         }
     };
-    let is_like = |copy: &Copy| copy.trusted().is_ok_and(|manifest| manifest.tables == args.tables);
+    let of = |copy: &Copy| copy.trusted().ok()?.cluster.clone();
+    // If the cluster does not tell its id, any copy may be its own.
+    let cluster =
+        if found.iter().any(|copy| of(copy).is_some()) { cluster_id(context).await } else { None };
+    let is_like = |copy: &Copy| {
+        copy.trusted().is_ok_and(|manifest| manifest.tables == args.tables)
+            && of(copy).zip(cluster.as_ref()).is_none_or(|(its, ours)| its == *ours)
+    };
     let newest = found.into_iter().rfind(is_like);
     let now = copies::now();
     Ok(newest.filter(|copy| {
         Duration::try_from(now.duration_since(copy.time())).is_ok_and(|passed| passed < age)
     }))
+}
+
+async fn cluster_id(context: &Context) -> Option<String> {
+    let client = context.client().ok()?;
+    timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?.store?.cluster_id
 }
 
 /// Runs the command that is to follow a success or a failure.

@@ -66,7 +66,7 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     context.end_dry_run(context.common.dry_run && !old.is_empty())
 }
 
-/// Applies the rules to the copies of each set of tables. The newest copy with all tables always stays, and so does what has no manifest or is damaged.
+/// Applies the rules to the copies of each cluster and set of tables. The newest copy with all tables always stays, and so does what has no manifest or is damaged.
 fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
     let mut judged: Vec<_> = copies
         .into_iter()
@@ -80,13 +80,13 @@ fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
         daily: args.keep_daily.unwrap_or_default(),
         weekly: args.keep_weekly.unwrap_or_default(),
     };
-    // Group by set of tables, so that a partial backup never displaces a fuller one.
-    let mut sets = BTreeMap::<Vec<String>, Vec<&mut Judged>>::new();
+    // A partial backup never displaces a fuller one, nor that of a node started empty by mistake the real ones.
+    let mut sets = BTreeMap::<_, Vec<&mut Judged>>::new();
     for judged in judged.iter_mut().rev() {
         if let Ok(manifest) = judged.copy.trusted() {
             let mut tables = manifest.tables.clone();
             tables.sort();
-            sets.entry(tables).or_default().push(judged);
+            sets.entry((manifest.cluster.clone(), tables)).or_default().push(judged);
         }
     }
     for set in sets.into_values() {
@@ -138,6 +138,7 @@ mod tests {
             time,
             applied_index: None,
             node: String::new(),
+            cluster: None,
             bytes: 1,
             sha256: String::new(),
             form: CopyFormat::Sqlite,
