@@ -404,3 +404,20 @@ fn with_http_1_0_every_backup_announces_its_length() {
         assert!(head.contains(&format!("content-length: {}\r\n", body.len())), "{query}: {head}");
     }
 }
+
+#[test]
+fn a_commit_in_a_script_ends_savepoints_and_checks_foreign_keys() {
+    let node = Node::builder().flags(["-fk"]).start();
+    for (script, is_done) in [
+        // Children may come first where the whole text defers.
+        ("PRAGMA defer_foreign_keys = ON; CREATE TABLE p(id INTEGER PRIMARY KEY);
+          CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES(1); INSERT INTO p VALUES(1);", true),
+        ("BEGIN; SAVEPOINT s; COMMIT; PRAGMA foreign_keys = OFF; DELETE FROM p; INSERT INTO p VALUES(1);", true),
+        ("SAVEPOINT s; DELETE FROM c;", false),
+        ("BEGIN; PRAGMA defer_foreign_keys = ON; INSERT INTO c VALUES(9); COMMIT; PRAGMA defer_foreign_keys = OFF;", false),
+    ] {
+        let answer = node.post("/db/load", script);
+        assert_eq!(answer.status == 200 && !answer.text().contains("error"), is_done, "{script}: {}", answer.text());
+        assert_eq!(node.value("SELECT group_concat(p) FROM c"), "1", "{script}");
+    }
+}

@@ -37,16 +37,25 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
     let (mut is_open, mut stands_alone, mut last) = (false, false, Kind::Empty);
+    let mut defers = false;
     for piece in statements(text) {
         let kind = kind(piece.text);
+        let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
+        // A COMMIT checks deferred foreign keys and ends the deferring. A blanked one does neither.
+        let ends_deferring = sets("defer_foreign_keys") || last == Kind::Commit && !piece.is_empty;
+        stands_alone |= defers && ends_deferring;
+        defers |= sets("defer_foreign_keys");
         let is_blank = match kind {
             Kind::Begin if !is_open => true,
             Kind::Commit if is_open => true,
             // SQLite ignores it within a transaction. Without the BEGIN it would take effect.
-            Kind::Pragma { ref name, has_argument: true, .. } => {
-                is_open && name.eq_ignore_ascii_case("foreign_keys")
-            }
-            Kind::Begin | Kind::Commit | Kind::Rollback | Kind::Vacuum { .. } => {
+            Kind::Pragma { .. } => is_open && sets("foreign_keys"),
+            // Nor would a blanked COMMIT release savepoints.
+            Kind::Begin
+            | Kind::Commit
+            | Kind::Rollback
+            | Kind::Vacuum { .. }
+            | Kind::Savepoint { .. } => {
                 stands_alone = true;
                 false
             }

@@ -230,7 +230,8 @@ impl Task {
             return;
         }
         let metrics = &upkeep.metrics;
-        if self.vacuum.is_due() {
+        // A vacuum would make a new database count as used, and no backup could be restored into it at a start.
+        if self.vacuum.is_due() && !upkeep.loads.is_untouched().unwrap_or(false) {
             let vacuum = Maintenance::Vacuum { page_size: None, auto_vacuum: None };
             match timed(upkeep, vacuum).await {
                 Ok(took) => {

@@ -25,7 +25,7 @@ use crate::{
     copy::read_ahead::ReadAhead,
     copy::script::{ScriptError, run_script},
     entry::EntryId,
-    error::{OpenError, SqliteError},
+    error::{LocalKind, OpenError, SqliteError},
     file::header::{Mark, RESERVED},
     file::state::table,
     library::prepare_library,
@@ -149,7 +149,10 @@ fn write_anew(from: &Path, to: &Path, shape: &Shape) -> Result<(), AdoptError> {
     }
     File::options().write(true).open(from)?.write_all_at(&[1, 1], FORMAT_VERSIONS)?;
     let rebuilt = write_back::steadily(|| rebuild(from, to)).and_then(|rebuilt| rebuilt);
-    rebuilt.map_err(|error| AdoptError::Sqlite(error.message))
+    rebuilt.map_err(|error| match error.local_kind() {
+        Some(LocalKind::DiskFull) => io::Error::from(io::ErrorKind::StorageFull).into(),
+        _ => AdoptError::Sqlite(error.message),
+    })
 }
 
 /// `PRAGMA integrity_check` of one table stops after this many problems.
