@@ -299,8 +299,8 @@ fn upkeep_does_not_make_an_empty_database_worth_a_backup() {
 #[test]
 fn automatic_vacuums_leave_a_new_database_new() {
     let node = Node::builder().flags(["-auto-vacuum-int=10ms", "-auto-optimize-int=10ms"]).start();
-    crate::members::wait("no upkeep", || node.log().matches("database optimized").count() > 1);
+    wait("no upkeep", || node.log().matches("database optimized").count() > 1);
     assert_eq!(node.value("PRAGMA schema_version"), 0);
     node.execute(r#"["CREATE TABLE t (a)"]"#);
-    crate::members::wait("no vacuum", || node.log().contains("database vacuumed"));
+    wait("no vacuum", || node.log().contains("database vacuumed"));
 }
