@@ -99,7 +99,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),
     ("prost", &["rq-node", "rq-push"]),
-    ("zstd", &["rq-node", "rqctl"]),
+    ("zstd", &["rq-backup", "rq-node", "rqctl"]),
     ("mimalloc", &["rqd", "rq-tests"]),
     ("goldenscript", &["rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];

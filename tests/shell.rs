@@ -730,13 +730,15 @@ fn a_log_does_again_what_was_done_and_nothing_else() {
 #[test]
 fn no_number_is_imported_a_thousand_times_too_large_or_too_small() {
     let (nodes, folder) = ([Node::start()], tempfile::tempdir().unwrap());
-    nodes[0].execute(r#"["CREATE TABLE t (name UNIQUE, n INTEGER)"]"#);
+    nodes[0].execute(r#"["CREATE TABLE t (name UNIQUE, n INTEGER, kg REAL)"]"#);
     let import =
         |rows: &str, rest: &str| rqsh(&nodes, &[], &format!(".import '|printf \"{rows}\"' {rest}"));
-    let (code, _, said) = import(r"name\tn\na\t1.200\n", "t");
+    let (code, _, said) = import(r"kg\tn\n1.250\t1.200\n", "t");
     assert!(code == 8 && said.contains("--decimal says"), "{said}");
     assert_eq!(import(r"ip,kg\n192.168.100.200,1.250\n", "hosts --create").0, 0);
     assert_eq!(nodes[0].value("SELECT ip || ' ' || kg FROM hosts"), "192.168.100.200 1.25");
+    assert_eq!(import(r"n;v\na;1.200.000.000\nb;1.200.100.100\n", "sums --create").0, 0);
+    assert_eq!(nodes[0].value("SELECT max(v) FROM sums"), 1_200_100_100);
     // Refused rows keep their meaning when they are loaded with the same flags.
     let rejects = folder.path().join("rejects.csv").display().to_string();
     let flags = "t --encoding windows-1252";

@@ -36,6 +36,9 @@ pub trait Database: Send + Sync + 'static {
     /// The id of the cluster whose log that index belongs to.
     fn cluster(&self) -> Option<String>;
 
+    /// Whether this process has begun the database with a backup.
+    fn was_restored(&self) -> bool;
+
     /// The time.
     fn now(&self) -> Timestamp;
 
@@ -193,8 +196,9 @@ impl<D: Database> Backups<D> {
             state.last.index = index;
             return Ok(());
         }
-        if !self.config.timestamp && last.is_some_and(|last| last.is_foreign(&origin)) {
-            self.keep_previous(stop).await?;
+        let foreign = last.filter(|last| last.is_foreign(&origin)).and_then(|last| last.cluster);
+        if let Some(cluster) = foreign.filter(|_| !self.database.was_restored()) {
+            self.keep_foreign(&cluster, stop).await?;
         }
         let (began, time) = (Instant::now(), self.database.now());
         let name = match self.config.store.path() {
@@ -215,11 +219,19 @@ impl<D: Database> Backups<D> {
         Ok(())
     }
 
-    /// Keeps the backup of another cluster, which is about to be replaced: this node may have been started empty by mistake.
-    async fn keep_previous(&self, stop: &mut Stop) -> Result<(), Error> {
+    /// Keeps the last backup of another cluster from being replaced or pruned: this node may have been started empty by mistake.
+    async fn keep_foreign(&self, cluster: &str, stop: &mut Stop) -> Result<(), Error> {
         let store = &self.config.store;
-        let name = format!("{}.previous", store.path());
-        let fate = match unless_stopped(stop, store.copy_to(&name)).await {
+        let name = format!(
+            "{}.of-{}",
+            store.path(),
+            cluster.replace(|c: char| !c.is_ascii_alphanumeric(), "")
+        );
+        let copied = async {
+            let newest = if self.config.timestamp { store.newest().await? } else { None };
+            store.copy(newest.as_deref().unwrap_or(store.path()), &name).await
+        };
+        let fate = match unless_stopped(stop, copied).await {
             Ok(()) => format!("is kept as {name}"),
             Err(Error::Stopped) => return Err(Error::Stopped),
             // S3 copies no more than 5 GB. That must not end all backups.
@@ -227,7 +239,7 @@ impl<D: Database> Backups<D> {
         };
         tracing::warn!(
             component = "uploader",
-            "the backup at {store} is of another cluster, and {fate}"
+            "the last backup at {store} is of another cluster, and {fate}"
         );
         Ok(())
     }

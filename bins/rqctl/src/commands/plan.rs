@@ -37,7 +37,9 @@ type Definitions = BTreeMap<(String, String), Sides>;
 
 /// `restore plan`.
 pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
-    if let Some(point) = super::archive::restore::choose(&from.source, from.at).await? {
+    if let Some(point) =
+        super::archive::restore::choose(&from.source, from.at, from.to.is_some()).await?
+    {
         return point.plan(context).await;
     }
     super::replace::refuse_file(from)?;

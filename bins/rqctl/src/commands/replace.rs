@@ -25,7 +25,9 @@ use crate::{
 /// `restore run`: whichever way the cluster takes.
 pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     #[cfg(feature = "examine")]
-    if let Some(point) = super::archive::restore::choose(&from.source, from.at).await? {
+    if let Some(point) =
+        super::archive::restore::choose(&from.source, from.at, from.to.is_some()).await?
+    {
         return point.run(context, from).await;
     }
     refuse_file(from)?;

@@ -81,6 +81,10 @@ impl Database for Source {
         self.0.cluster_id()
     }
 
+    fn was_restored(&self) -> bool {
+        self.0.counters()["store"]["num_auto_restores"] > 0
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp::now()
     }

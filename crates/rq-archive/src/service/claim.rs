@@ -81,7 +81,7 @@ pub(super) fn claim(
     let mut catalog = archive.catalog()?;
     let (highest, index) = (catalog.highest(), shared.database.applied());
     let went_back = is_own && leadership.term.is_some() && head.base + index < highest;
-    if went_back && !was_released {
+    if went_back {
         tracing::warn!(
             component = "archive",
             "{archive} has more than this cluster, as when an older data directory was put back: the points up to \

@@ -97,9 +97,9 @@ impl Folder {
         last.await.map_err(Error::file(self.folder.join(METADATA)))
     }
 
-    pub(crate) async fn copy_to(&self, name: &str) -> Result<(), Error> {
+    pub(crate) async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
         let (folder, from, to) =
-            (self.folder.clone(), self.folder.join(&self.name), self.folder.join(name));
+            (self.folder.clone(), self.folder.join(from), self.folder.join(to));
         let copied = blocking(move || {
             let copy = temporary(&folder)?;
             fs::copy(from, copy.path())?;

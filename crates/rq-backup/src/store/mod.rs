@@ -89,11 +89,11 @@ impl Store {
         }
     }
 
-    /// Gives the backup a second name, in the place of a file of that name.
-    pub(crate) async fn copy_to(&self, name: &str) -> Result<(), Error> {
+    /// Copies a backup, in the place of a file of that name.
+    pub(crate) async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
         match self {
-            Self::Folder(folder) => folder.copy_to(name).await,
-            Self::Objects(objects) => objects.copy_to(name).await,
+            Self::Folder(folder) => folder.copy(from, to).await,
+            Self::Objects(objects) => objects.copy(from, to).await,
         }
     }
 

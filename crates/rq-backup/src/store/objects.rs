@@ -215,8 +215,8 @@ impl Objects {
         Ok(names.filter(|name| name::is_stamped(name, self.path())).collect())
     }
 
-    pub(crate) async fn copy_to(&self, name: &str) -> Result<(), Error> {
-        Ok(self.store.copy(&self.path, &named(name)?).await?)
+    pub(crate) async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
+        Ok(self.store.copy(&named(from)?, &named(to)?).await?)
     }
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), Error> {

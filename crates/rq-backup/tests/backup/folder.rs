@@ -91,7 +91,15 @@ async fn another_cluster_at_the_same_index_is_backed_up() {
         node.rest().await;
         assert_eq!(node.stop().await.num_uploads_ok, expected, "{cluster:?}");
     }
-    assert_eq!(names(folder.path()), ["METADATA.json", "db.gz", "db.gz.previous"]);
+    assert_eq!(names(folder.path()), ["METADATA.json", "db.gz", "db.gz.of-one"]);
+    // A cluster that began with the backup only continues it.
+    let data = Data::at(8);
+    *data.cluster.lock().unwrap() = Some("three".to_owned());
+    data.was_restored.store(true, SeqCst);
+    let node = Node::start(&config(folder.path(), ""), &data);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.stop().await;
+    assert_eq!(names(folder.path()).len(), 3);
 }
 
 #[tokio::test]

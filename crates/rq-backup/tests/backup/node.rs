@@ -27,6 +27,7 @@ pub(crate) struct Data {
     pub(crate) is_deposed: AtomicBool,
     /// Whether copies are no sound databases.
     pub(crate) is_damaged: AtomicBool,
+    pub(crate) was_restored: AtomicBool,
     pub(crate) change: AtomicU64,
     pub(crate) cluster: Mutex<Option<String>>,
     pub(crate) copies: AtomicU64,
@@ -65,6 +66,10 @@ impl Database for Handle {
 
     fn cluster(&self) -> Option<String> {
         self.0.cluster.lock().unwrap().clone()
+    }
+
+    fn was_restored(&self) -> bool {
+        self.0.was_restored.load(SeqCst)
     }
 
     fn now(&self) -> Timestamp {

@@ -244,18 +244,20 @@ async fn a_backup_packed_with_zstd_is_restored() {
 }
 
 #[tokio::test]
-async fn the_backup_of_another_cluster_is_kept_beside_the_new_one() {
-    let (server, mut stored) = (Server::start().await, Vec::new());
-    for (cluster, change) in [("one", 7), ("two", 1), ("two", 2)] {
-        let data = Data::at(change);
-        *data.cluster.lock().unwrap() = Some(cluster.to_owned());
-        let node = Node::start(&config(&server, ""), &data);
-        node.until(|counts| counts.num_uploads_ok == 1).await;
-        node.stop().await;
-        stored.push(fs::read(server.object("daily/db")).unwrap());
+async fn the_last_backup_of_another_cluster_is_neither_replaced_nor_pruned() {
+    for more in ["", r#", "timestamp": true, "keep": 1"#] {
+        let (server, data) = (Server::start().await, Data::at(0));
+        for (cluster, change) in [("real", 7), ("empty", 1), ("empty", 2), ("another", 1)] {
+            *data.cluster.lock().unwrap() = Some(cluster.to_owned());
+            data.change.store(change, SeqCst);
+            let node = Node::start(&config(&server, more), &data);
+            node.until(|counts| counts.num_uploads_ok == 1).await;
+            node.stop().await;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("restored");
+        let kept = config(&server, "").replace("daily/db", "daily/db.of-real");
+        download(&RestoreConfig::read(&kept, |_| None).unwrap(), &path).await.unwrap();
+        assert_eq!(fs::read(path).unwrap(), Data::at(7).content(), "{more}");
     }
-    assert!(
-        fs::read(server.object("daily/db.previous")).unwrap() == stored[0]
-            && stored[0] != stored[1]
-    );
 }

@@ -34,28 +34,39 @@ pub(crate) struct Chosen {
     plan: Plan,
 }
 
-/// Finds the point to restore if the source is an archive; `None` for a backup or a folder of backups.
-pub(crate) async fn choose(source: &Path, at: Option<At>) -> Result<Option<Chosen>, Failure> {
+/// Finds the point to restore if the source is an archive; `None` for a backup or a folder of backups. In a folder with both
+/// the newer one counts, unless only an archive will do.
+pub(crate) async fn choose(
+    source: &Path,
+    at: Option<At>,
+    needs_archive: bool,
+) -> Result<Option<Chosen>, Failure> {
     let Some(url) = source.to_str().filter(|url| url.contains("://") || source.is_dir()) else {
         return Ok(None);
     };
-    let has_copy = match async { Copy::find(&copies::resolve(source).await?).await }.await {
+    let copy = match async { Copy::find(&copies::resolve_at(source, at).await?).await }.await {
         Ok(_) if !copies::is_folder(source) => return Ok(None),
-        Ok(_) => true,
-        Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => false,
+        Ok(copy) => Some(copy).filter(|_| !needs_archive),
+        Err(Failure { exit: Exit::NotFound | Exit::Usage | Exit::Invalid, .. }) => None,
         Err(failure) => return Err(failure),
     };
     let catalog = match list(&ArchiveUrl { url: url.to_owned() }).await {
         Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => return Ok(None),
-        Err(_) if has_copy => return Ok(None),
+        Err(_) if copy.is_some() => return Ok(None),
         catalog => catalog?,
     };
-    if has_copy {
+    let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await;
+    if let Some(copy) = copy {
+        let is_newer = plan.as_ref().is_ok_and(|plan| plan.point.time >= copy.time());
+        let newer = if is_newer { "the archive" } else { &copy.path };
         rq_terminal::terminal::warn(&format!(
-            "{url} holds an archive and backups: the archive is taken; for a backup, name its file"
+            "{url} holds an archive and backups; {newer} is newer, and is taken"
         ));
+        if !is_newer {
+            return Ok(None);
+        }
     }
-    let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await?;
+    let plan = plan?;
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     Ok(Some(Chosen { catalog, plan }))
 }

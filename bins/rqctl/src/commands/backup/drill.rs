@@ -42,7 +42,7 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let rqd = find_rqd(args.rqd.as_deref())?;
     let (examined, fetched);
     let (name, database) = if let Some(point) =
-        archive::restore::choose(&args.source, args.at).await?
+        archive::restore::choose(&args.source, args.at, false).await?
     {
         fetched = point.fetch(context).await?;
         unless_stopped(look_through(&fetched.1, context.progress()), "it was not checked").await?;

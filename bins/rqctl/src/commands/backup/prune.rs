@@ -81,12 +81,16 @@ fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
         weekly: args.keep_weekly.unwrap_or_default(),
     };
     // A partial backup never displaces a fuller one, nor that of a node started empty by mistake the real ones.
+    // Copies that name no cluster count for the one that came next.
+    let first = judged.iter().find_map(|judged| judged.copy.trusted().ok()?.cluster.clone());
     let mut sets = BTreeMap::<_, Vec<&mut Judged>>::new();
     for judged in judged.iter_mut().rev() {
         if let Ok(manifest) = judged.copy.trusted() {
             let mut tables = manifest.tables.clone();
             tables.sort();
-            sets.entry((manifest.cluster.clone(), tables)).or_default().push(judged);
+            sets.entry((manifest.cluster.clone().or_else(|| first.clone()), tables))
+                .or_default()
+                .push(judged);
         }
     }
     for set in sets.into_values() {
@@ -199,6 +203,20 @@ mod tests {
         assert_eq!(
             reasons(copies, [Some(1), None, None]),
             ["", "newest, last 1", "last 1", "no manifest"]
+        );
+    }
+
+    #[test]
+    fn each_cluster_keeps_its_own_and_those_from_before_it() {
+        let clusters = [None, Some("real"), Some("empty"), Some("empty")];
+        let copies = (1..).zip(clusters).map(|(day, cluster)| {
+            let mut copy = copy(&format!("2026-01-0{day}T00:00"), &[], true);
+            copy.manifest.as_mut().unwrap().cluster = cluster.map(str::to_owned);
+            copy
+        });
+        assert_eq!(
+            reasons(copies.collect(), [Some(1), None, None]),
+            ["", "last 1", "", "newest, last 1"]
         );
     }
 

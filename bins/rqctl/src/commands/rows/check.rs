@@ -88,6 +88,9 @@ pub(super) fn check(
     }
     let Walk { mut table, blank, header, .. } = walk;
     columns.resize_with(table.columns.len(), Found::default);
+    for found in &mut columns {
+        found.has_text |= found.addresses > 0 && found.addresses == found.values;
+    }
     let mark = mark(job, &table, &columns).map_err(|wrong| fail(&wrong))?;
     if table.is_new {
         for (column, found) in table.columns.iter_mut().zip(&columns) {
@@ -110,6 +113,9 @@ struct Seen {
 struct Found {
     /// Whether a value is not a number, or would change if stored as one.
     has_text: bool,
+    /// How many values it has, and how many of them are both numbers and IP addresses, like 192.168.100.200.
+    values: usize,
+    addresses: usize,
     has_integer: bool,
     /// Whether a value has a fraction, with a point and with a comma as the decimal separator.
     has_fraction: [bool; 2],
@@ -136,6 +142,7 @@ impl Found {
         if text.trim_ascii().is_empty() {
             return;
         }
+        self.values += 1;
         let digits = text.strip_prefix(b"-").unwrap_or(text);
         // 007 and +49 are codes, not numbers.
         let is_code = digits.first() == Some(&b'0')
@@ -152,7 +159,7 @@ impl Found {
             self.has_text = true;
             return;
         };
-        self.has_text |= text.parse::<Ipv4Addr>().is_ok();
+        self.addresses += usize::from(text.parse::<Ipv4Addr>().is_ok());
         self.has_integer = true;
         for (index, mark) in [Mark::Point, Mark::Comma].into_iter().enumerate() {
             self.has_fraction[index] |=
@@ -212,6 +219,9 @@ fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
         let is_tabular = job.form.separator != b',' && job.form.format != Format::Ndjson;
         job.form.separator == b';' || is_tabular && (job.form.has_mark || is_of_integers)
     };
+    let either = pairs().filter_map(|(column, found)| Some((column, found.either.as_ref()?)));
+    let doubtful =
+        either.filter(|(column, seen)| may_have_commas(column) || seen.text.contains(','));
     match (point, comma) {
         (Some((_, point)), Some(comma)) => {
             let reason = format!(
@@ -222,11 +232,8 @@ fn mark(job: &Job, table: &Table, columns: &[Found]) -> Result<Mark, Wrong> {
         }
         (None, Some(_)) => Ok(Mark::Comma),
         (Some(_), None) => Ok(Mark::Point),
-        (None, None) => match first(|found| &found.either) {
-            // Assume a decimal point unless the file suggests decimal commas.
-            Some((column, seen)) if !may_have_commas(column) && !seen.text.contains(',') => {
-                Ok(Mark::Point)
-            }
+        // Assume a decimal point unless the file suggests decimal commas.
+        (None, None) => match doubtful.min_by_key(|(_, seen)| seen.line) {
             Some(seen) => {
                 let number = |mark| seen.1.reading.with(mark).unwrap_or_default();
                 let reason = format!(

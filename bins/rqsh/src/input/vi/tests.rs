@@ -1,3 +1,5 @@
+//! Keys of command mode, and the text and cursor that they leave.
+
 use super::*;
 
 /// Presses keys in command mode; `⎋` is Escape. `|` marks the cursor in the text and in the result.
