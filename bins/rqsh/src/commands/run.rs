@@ -285,8 +285,8 @@ pub(super) fn conninfo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     let level = shell.options.level.name();
     // Without the status permission, leave out the index and show the rest.
     let status = shell.connection.wait(shell.connection.client().status()).ok();
-    let store = status.and_then(|status| status.store).filter(|store| store.open != false);
-    let applied = store.map(|store| store.raft.applied_index);
+    let applied = status.and_then(|status| status.store).map(|store| store.raft.applied_index);
+    let applied = applied.filter(|index| *index > 0);
     let applied = applied.map_or_else(String::new, |index| format!("applied index: {index}\n"));
     let text = format!(
         "{greeting}\nuser: {user}\nprofile: {profile}{production}\nTLS: {tls}\nread level: {level}\n{applied}"
