@@ -37,9 +37,7 @@ type Definitions = BTreeMap<(String, String), Sides>;
 
 /// `restore plan`.
 pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
-    if let Some(point) =
-        super::archive::restore::choose(&from.source, from.at, from.to.is_some()).await?
-    {
+    if let Some(point) = super::archive::restore::choose_for(from).await? {
         return point.plan(context).await;
     }
     super::replace::refuse_file(from)?;

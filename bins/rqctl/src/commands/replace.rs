@@ -25,9 +25,7 @@ use crate::{
 /// `restore run`: whichever way the cluster takes.
 pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     #[cfg(feature = "examine")]
-    if let Some(point) =
-        super::archive::restore::choose(&from.source, from.at, from.to.is_some()).await?
-    {
+    if let Some(point) = super::archive::restore::choose_for(from).await? {
         return point.run(context, from).await;
     }
     refuse_file(from)?;

@@ -71,6 +71,11 @@ pub(crate) async fn choose(
     Ok(Some(Chosen { catalog, plan }))
 }
 
+/// [`choose`] for `restore`, whose `--to` takes an archive only.
+pub(crate) async fn choose_for(from: &RestoreFrom) -> Result<Option<Chosen>, Failure> {
+    choose(&from.source, from.at, from.to.is_some()).await
+}
+
 impl Chosen {
     /// Its name in messages.
     pub(crate) fn name(&self) -> String {
