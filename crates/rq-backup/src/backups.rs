@@ -188,7 +188,7 @@ impl<D: Database> Backups<D> {
         }
         let origin = Origin { id: index.to_string(), cluster: self.database.cluster() };
         let last = self.last_origin(stop).await?;
-        // After a failure the stored one may be one that failed its verification.
+        // After a failure, back up again: the stored backup may have failed its verification.
         if self.state().failure.is_none() && last.as_ref().is_some_and(|last| last.is_same(&origin))
         {
             let mut state = self.state();
@@ -234,7 +234,7 @@ impl<D: Database> Backups<D> {
         let fate = match unless_stopped(stop, copied).await {
             Ok(()) => format!("is kept as {name}"),
             Err(Error::Stopped) => return Err(Error::Stopped),
-            // S3 copies no more than 5 GB. That must not end all backups.
+            // Go on after any error: some last, like that of S3 for copies over 5 GB, and would end all backups.
             Err(error) => format!("cannot be kept: {error}"),
         };
         tracing::warn!(

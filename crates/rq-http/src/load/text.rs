@@ -48,9 +48,9 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         let is_blank = match kind {
             Kind::Begin if !is_open => true,
             Kind::Commit if is_open => true,
-            // SQLite ignores it within a transaction. Without the BEGIN it would take effect.
+            // SQLite ignores `PRAGMA foreign_keys` within a transaction. With the BEGIN blanked, it would take effect.
             Kind::Pragma { .. } => is_open && sets("foreign_keys"),
-            // Nor would a blanked COMMIT release savepoints.
+            // A savepoint needs the real COMMIT, which releases it.
             Kind::Begin
             | Kind::Commit
             | Kind::Rollback

@@ -80,8 +80,8 @@ fn judge(copies: Vec<Copy>, args: &BackupPrune) -> Vec<Judged> {
         daily: args.keep_daily.unwrap_or_default(),
         weekly: args.keep_weekly.unwrap_or_default(),
     };
-    // A partial backup never displaces a fuller one, nor that of a node started empty by mistake the real ones.
-    // Copies that name no cluster count for the one that came next.
+    // Group by cluster and tables, so that neither a partial copy nor the copy of an empty new cluster displaces a real one.
+    // Copies without a cluster id count for the oldest cluster that is named.
     let first = judged.iter().find_map(|judged| judged.copy.trusted().ok()?.cluster.clone());
     let mut sets = BTreeMap::<_, Vec<&mut Judged>>::new();
     for judged in judged.iter_mut().rev() {

@@ -90,7 +90,7 @@ impl Rejects {
         Ok(())
     }
 
-    /// Says where the rows are. They alone may not show the decimal separator of their source.
+    /// Says where the rows are, and names a decimal comma: these few rows may be too few to detect it again.
     pub(super) fn finish(&self, count: u64, mark: Mark) -> Failure {
         let flag = if mark == Mark::Comma { " with --decimal comma" } else { "" };
         let message = format!(

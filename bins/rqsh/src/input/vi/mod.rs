@@ -1,7 +1,7 @@
 //! The keys of vi: its modes, undo, `.` and the search of the history.
 //!
 //! The line editor has a command mode of its own, but it lacks text objects, `/` and `%`, and cannot be extended: its
-//! operators read their motion past all key bindings. Whoever is used to vi types `ciw` or `di'` in every other statement. So
+//! operators read their motion past all key bindings. Users of vi rely on commands like `ciw` and `di'`. So
 //! the line editor stays in its insert mode, and this module takes the keys of command mode.
 
 mod command;
@@ -100,7 +100,7 @@ impl Vi {
         self.notice = None;
         match (self.mode, code, modifiers) {
             (_, KeyCode::Esc, _) => {
-                // As a move, it also ends a search with Ctrl-R.
+                // Move the cursor even by zero steps: the line editor ends a Ctrl-R search at any move.
                 let has_status = self.status().is_some();
                 let steps = u16::from(self.escape(text, cursor) < cursor);
                 Effect::Run(if has_status {
