@@ -6,8 +6,8 @@
 //!    `target` accepts query strings that the HTTP library would refuse.
 //! 2. `exchange` handles one request; `service` makes the checks in the order clients know: admission, query string,
 //!    `routes`, `authorize`, origin, method.
-//! 3. The endpoint's own file (`execute`, `query`, …) reads `statements` from the `body` or from `q`, and calls the node.
-//!    `results` makes a `respond::Reply` of the outcome; all reads, short ones too, get there through `long_read`. `error`
+//! 3. The endpoint's own file (`request` for statements) reads `statements` from the `body` or from `q`, and calls the node.
+//!    `results` makes a `respond::Reply` of the outcome, `long_read` of a read that needs a thread. `error`
 //!    turns failures into replies.
 //! 4. `respond` writes the headers; the connection sends one buffer, or an answer of unlimited length from `outgoing`.
 //!
@@ -44,8 +44,7 @@ mod respond;
 mod archived;
 mod backup;
 mod changes;
-mod execute;
-mod query;
+mod enqueue;
 mod queue;
 mod request;
 mod running;

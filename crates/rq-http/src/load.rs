@@ -8,7 +8,9 @@ use std::{fs, io, sync::atomic::AtomicBool};
 
 use http::{StatusCode, header::CONTENT_TYPE};
 use rq_api::{error::Code, statement::decode_text};
-use rq_node::{AdoptError, CopyError, LoadProgress, Node, Replacement, ReplacementError, Write};
+use rq_node::{
+    AdoptError, CopyError, LoadProgress, Node, Replacement, ReplacementError, Request, RequestKind,
+};
 use rq_sql::{
     Outcome,
     classify::{Kind as Statement, kind},
@@ -17,7 +19,7 @@ use rq_sql::{
 use crate::{
     error,
     respond::Reply,
-    results::{self, Done, Kind, Unit},
+    results::{self, Done, Unit},
     service::Call,
     spool::{Spooled, spool},
 };
@@ -62,7 +64,7 @@ pub(crate) async fn load(call: &mut Call<'_>) -> Reply {
         return progress::replace(call, &node, replacement);
     }
     match replace(call, replacement).await {
-        Ok(done) => results::reply(call, results::encoder(call, Kind::Write), done),
+        Ok(done) => results::reply(call, results::encoder(call, RequestKind::Execute), done),
         Err(ReplacementError::Node(error)) => error::in_text(call, &error, ""),
         Err(error) => refused(call, &error, StatusCode::INTERNAL_SERVER_ERROR),
     }
@@ -136,32 +138,30 @@ async fn run(call: &mut Call<'_>, body: &Spooled, script: Script) -> Reply {
         Ok(node) => node,
         Err(error) => return error::in_text(call, &error, ""),
     };
-    let mut results = results::encoder(call, Kind::Write);
+    let mut results = results::encoder(call, RequestKind::Execute);
     if statements.is_empty() {
         return results::reply(call, results, Done::nothing());
     }
     call.statements = 1;
     let unit = Unit::of(true, &statements);
-    let write = Write { statements, transaction: true, timeout: None };
-    match node.execute(write, &call.route()).await {
-        Ok(mut written) => {
-            if let Some(result) = written.results.last_mut()
+    let route = call.route();
+    let execute = async |write| node.run(write, &route).await?.collect().await;
+    match execute(Request { transaction: true, ..Request::execute(statements) }).await {
+        Ok((mut written, served)) => {
+            if let Some(result) = written.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
                 && let Ok(Some(sent)) = one_transaction(call, body)
                 && let Some(sent) = sent.statements.first()
             {
                 text::place_error(result, &sent.sql);
             }
-            if vacuums
-                && !written.results.iter().any(|result| matches!(result.outcome, Outcome::Error(_)))
+            if vacuums && !written.iter().any(|result| matches!(result.outcome, Outcome::Error(_)))
             {
                 let statements = vec![rq_sql::Statement::new("VACUUM")];
-                let write = Write { statements, transaction: false, timeout: None };
                 // The text is done, so the answer must not be that nothing was.
-                match node.execute(write, &call.route()).await {
-                    Ok(vacuumed) => written.results.extend(
+                match execute(Request::execute(statements)).await {
+                    Ok((vacuumed, _)) => written.extend(
                         vacuumed
-                            .results
                             .into_iter()
                             .filter(|result| matches!(result.outcome, Outcome::Error(_))),
                     ),
@@ -171,10 +171,10 @@ async fn run(call: &mut Call<'_>, body: &Spooled, script: Script) -> Reply {
                     ),
                 }
             }
-            for result in &written.results {
+            for result in &written {
                 result.outcome.replay(result.elapsed, &mut results);
             }
-            results::reply(call, results, Done::written(written, unit))
+            results::reply(call, results, Done::served(served, RequestKind::Execute, unit))
         }
         Err(error) => error::in_text(call, &error, ""),
     }

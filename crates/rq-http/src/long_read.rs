@@ -1,4 +1,4 @@
-//! Sends the results of all reads. A long read runs on another thread, and streams its answer if that is large.
+//! Runs a long read on another thread, and streams its answer if that is large.
 //!
 //! Up to [`WHOLE_BYTES`] an answer is sent as a whole. Beyond, its parts go out as they are made. The query never waits
 //! for the client, because the WAL cannot be emptied while it runs: what the client has not taken yet stays in memory,
@@ -11,7 +11,7 @@ use rq_api::{
     error::Outcome,
     results::{Envelope, Results},
 };
-use rq_node::{Error, LongRead, Served, StartedRead};
+use rq_node::{Error, LongRead};
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, ValueRef};
 use tokio::sync::oneshot;
 
@@ -19,7 +19,7 @@ use crate::{
     error,
     outgoing::{Parts, Stream},
     respond::{Reply, Streamed, X_RQ_ERROR},
-    results::{self, Done, Unit, counted},
+    results::{self, Done, counted},
     routes::JSON,
     service::Call,
 };
@@ -46,18 +46,8 @@ struct Sender {
     progressed: Option<oneshot::Sender<Progressed>>,
 }
 
-/// Replies with the results of a read, and waits for them if there are none yet.
-pub(crate) async fn reply(
-    call: &Call<'_>,
-    started: StartedRead<Results>,
-    served: Served,
-    unit: Unit,
-) -> Reply {
-    let done = Done::served(served, unit);
-    let (read, results) = match started {
-        StartedRead::Done(results) => return results::reply(call, results, done),
-        StartedRead::Long(read, results) => (read, results),
-    };
+/// Runs the read, and replies when it has ended or its first part is ready.
+pub(crate) async fn reply(call: &Call<'_>, read: LongRead, results: Results, done: Done) -> Reply {
     let (parts, stream) = Parts::new(read.cancel_on_drop());
     let (sender, progressed) = oneshot::channel();
     let (began, raft_index) = (call.began, done.index.filter(|_| call.params.raft_index));

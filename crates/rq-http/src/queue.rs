@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use rq_node::{EffectKnown, Error, Route, TimedOutcome, Write, Written};
+use rq_node::{EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
 use rq_sql::{ErrorKind, Outcome, SqlError, Statement};
 use tokio::{
@@ -346,11 +346,11 @@ impl Worker {
     }
 
     /// The error that undid a batch that was one transaction.
-    fn undone_by(&self, written: &Written) -> Option<SqlError> {
+    fn undone_by(&self, written: &[TimedOutcome]) -> Option<SqlError> {
         if !self.options.transaction {
             return None;
         }
-        written.results.iter().find_map(|result| match &result.outcome {
+        written.iter().find_map(|result| match &result.outcome {
             // Only the result is missing; the statement took effect.
             Outcome::Error(SqlError {
                 kind: ErrorKind::ResultTooLarge | ErrorKind::Value, ..
@@ -360,7 +360,7 @@ impl Worker {
         })
     }
 
-    async fn attempt(&self, items: &[Item]) -> Result<Written, Error> {
+    async fn attempt(&self, items: &[Item]) -> Result<Vec<TimedOutcome>, Error> {
         let node = self.slot.get().ok_or(Error::NotOpen)?;
         let statements = items.iter().flat_map(|item| item.statements.iter().cloned()).collect();
         let transaction = self.options.transaction;
@@ -370,15 +370,16 @@ impl Worker {
             timeout: FORWARD_TIME,
             retries: 0,
         };
-        node.execute(Write { statements, transaction, timeout: None }, &route).await
+        let write = Request { transaction, ..Request::execute(statements) };
+        Ok(node.run(write, &route).await?.collect().await?.0)
     }
 
-    fn count_statement_failures(&self, written: &Written) {
+    fn count_statement_failures(&self, written: &[TimedOutcome]) {
         let failed = |result: &TimedOutcome| match &result.outcome {
             Outcome::Error(error) => Some(error.message.clone()),
             Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
         };
-        let mut failures = written.results.iter().filter_map(failed);
+        let mut failures = written.iter().filter_map(failed);
         if let Some(first) = failures.next() {
             let count = failures.count() + 1;
             self.metrics.queued_statements_failed.add(count as u64);

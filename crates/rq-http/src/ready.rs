@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 use rq_api::{ready::Readiness, results::Results};
-use rq_node::{Error, Level, Node, Read, Route};
+use rq_node::{Error, Level, Node, Request, Route};
 use rq_sql::Statement;
 
 use crate::{respond::Reply, service::Call};
@@ -71,22 +71,15 @@ async fn examine(call: &Call<'_>) -> Readiness {
 /// Reads one row. The error is that of the read, and what it returned.
 async fn prove(node: &Node) -> Result<(), (String, String)> {
     const EXPECTED: &str = r#"{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}"#;
-    let read = Read {
-        statements: vec![Statement::new("SELECT 1")],
-        transaction: false,
-        level: Level::None,
-        freshness: None,
-        freshness_strict: false,
-        linearizable_timeout: PROOF_TIMEOUT,
-        timeout: Some(PROOF_TIMEOUT),
-        min_index: None,
-    };
-    let results =
+    let statements = vec![Statement::new("SELECT 1")];
+    let read = Request { timeout: Some(PROOF_TIMEOUT), ..Request::query(statements, Level::None) };
+    let found = async { node.run(read, &Route::HERE).await?.collect().await };
+    let (found, _) = found.await.map_err(|error| (error.to_string(), "[]".to_owned()))?;
+    let mut results =
         Results::new(rq_api::results::Options::default(), rq_api::results::Limits::default());
-    let (results, _served) = node
-        .query(read, results, &Route::HERE)
-        .await
-        .map_err(|error| (error.to_string(), "[]".to_owned()))?;
+    for result in &found {
+        result.outcome.replay(result.elapsed, &mut results);
+    }
     let answer = results
         .finish(&rq_api::results::Envelope::default())
         .map_err(|error| (error.to_string(), "[]".to_owned()))?;

@@ -8,7 +8,7 @@ use rq_api::{
     results::{Envelope, Limits, Options, Results, Share},
 };
 
-use rq_node::{Level, Served, Written};
+use rq_node::{Level, RequestKind, Served};
 use rq_sql::Statement;
 
 use crate::{
@@ -16,15 +16,6 @@ use crate::{
     respond::{Reply, ServedBy},
     service::Call,
 };
-
-/// Whether column names may be qualified: only reads take that parameter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
-    /// `/db/execute`.
-    Write,
-    /// `/db/query` and `/db/request`.
-    Read,
-}
 
 /// How the results were produced.
 #[derive(Debug)]
@@ -76,13 +67,6 @@ impl Done {
     pub(crate) fn nothing() -> Self {
         Self { index: None, by: ServedBy::ThisNode, level: None, unit: Unit::Reads }
     }
-}
-
-impl Done {
-    /// Describes a write.
-    pub(crate) fn written(written: Written, unit: Unit) -> Self {
-        Self { index: Some(written.index), by: written.served_by.into(), level: None, unit }
-    }
 
     /// Describes the replacement of the database by the entry at `index`.
     pub(crate) fn replaced(index: u64) -> Self {
@@ -90,11 +74,12 @@ impl Done {
         Self { index: Some(index), by, level: None, unit: Unit::Whole }
     }
 
-    /// Describes a read, or a request that may also have written.
-    pub(crate) fn served(served: Served, unit: Unit) -> Self {
+    /// Describes a request that the node has served.
+    pub(crate) fn served(served: Served, kind: RequestKind, unit: Unit) -> Self {
         // A request that went through the log saw all earlier writes, whatever level was requested.
         let level = if served.index.is_some() { Level::Strong } else { served.level };
-        Self { index: served.index, by: served.served_by.into(), level: Some(level), unit }
+        let level = (kind != RequestKind::Execute).then_some(level);
+        Self { index: served.index, by: served.served_by.into(), level, unit }
     }
 
     /// Whether the request had no effect, regardless of its results.
@@ -119,14 +104,14 @@ impl Done {
 }
 
 /// An encoder as the request asks for it.
-pub(crate) fn encoder(call: &Call<'_>, kind: Kind) -> Results {
+pub(crate) fn encoder(call: &Call<'_>, kind: RequestKind) -> Results {
     let params = &call.params;
     let options = Options {
         associative: params.associative,
         timings: params.timings,
         blob_array: params.blob_array,
         exact: params.exact,
-        qualify_columns: params.qualify_columns && kind == Kind::Read,
+        qualify_columns: params.qualify_columns && kind != RequestKind::Execute,
         pretty: params.pretty,
         codes: call.is_strict(),
         fail_on_infinity: call.service.options.fail_on_infinity,

@@ -25,7 +25,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode, header::AUTHORIZATION, request::Parts};
 use jiff::Timestamp;
 use rq_api::{error::Code, params::Params, results::Room};
-use rq_node::{Error, Node};
+use rq_node::{Error, Node, RequestKind};
 use rq_security::{Credentials, Users};
 use tokio_rustls::rustls::ServerConfig;
 
@@ -35,13 +35,12 @@ use crate::{
     authorize::{self, Refusal},
     backup,
     body::{self, BodyError, Inbound, Share},
-    changes, console, debug, error, execute, leader, licenses,
+    changes, console, debug, enqueue, error, leader, licenses,
     limits::Limits,
     load,
     metrics::Metrics,
     nodes,
     options::Options,
-    query,
     queue::Queue,
     quorum::Quorum,
     ready, remove, request,
@@ -286,9 +285,16 @@ async fn dispatch(endpoint: Endpoint, mut call: Call<'_>) -> Reply {
         return refusal;
     }
     match endpoint {
-        Endpoint::Execute => execute::execute(&mut call).await,
-        Endpoint::Query => query::query(&mut call).await,
-        Endpoint::Request => Box::pin(request::request(&mut call)).await,
+        Endpoint::Execute if call.params.queue => Box::pin(enqueue::enqueue(&mut call)).await,
+        Endpoint::Execute | Endpoint::Query | Endpoint::Request => {
+            let kind = match endpoint {
+                Endpoint::Execute => RequestKind::Execute,
+                Endpoint::Query => RequestKind::Query,
+                _ => RequestKind::Unified,
+            };
+            request::run(&mut call, kind).await
+        }
+
         Endpoint::Sql => Box::pin(sql::sql(&mut call)).await,
         Endpoint::Running => Box::pin(running::running(&call)).await,
         Endpoint::Statements => Box::pin(running::statements(&call)).await,

@@ -2,7 +2,7 @@
 //!
 //! # The walk of a write
 //! Read these ten files. The crate documentation of `rq-http` describes the way to the first one, and back.
-//! 1. `node/requests.rs`: [`Node::execute`] runs the write here, or forwards it to the leader.
+//! 1. `node/requests.rs`: [`Node::run`] runs the write here, or forwards it to the leader.
 //! 2. `write/mod.rs` checks the request.
 //! 3. `write/batcher.rs` packs all waiting requests into one command, stamped with clock, seed and settings.
 //! 4. `write/in_flight.rs` proposes the command.
@@ -19,7 +19,7 @@
 //! request in `Batcher::submit`.
 //!
 //! # The walk of a read
-//! 1. `node/requests.rs`: [`Node::start_query`] forwards weak and strong reads to the leader. Others run here, also on a
+//! 1. `node/requests.rs`: [`Node::run`] forwards weak and strong reads to the leader. Others run here, also on a
 //!    follower.
 //! 2. `read/mod.rs` establishes the consistency level. A weak read needs this node to lead and to have applied an entry
 //!    of its term. A linearizable read waits for a round that many reads share (`read/rounds.rs`). A sole voter needs no
@@ -27,7 +27,7 @@
 //! 3. A round runs [`forward::Router::read_index`], as `node/wiring.rs` has arranged. A follower sends `Ask::ReadIndex`
 //!    (`service/client.rs`). The leader (`node/dispatch.rs`) joins a round of its own, in which a quorum confirms that it
 //!    leads (`Consensus::confirm`). The read then waits until that index is applied here (`progress.rs`).
-//! 4. `Reads::start` runs the statements on the async worker, with a pooled connection (`rq-sqlite/src/read/query.rs`). A
+//! 4. [`Accepted::start`] runs the statements on the async worker, with a pooled connection (`rq-sqlite/src/read/query.rs`). A
 //!    read that is long, or finds no permit (`worker_permits.rs`) or connection, is returned as a [`LongRead`];
 //!    `rq-http/src/long_read.rs` runs it on a thread.
 //!
@@ -41,7 +41,7 @@
 //! | [`upkeep::Upkeep`] | checkpoints the WAL, purges the log, watches the disk | loads, writes |
 //! | [`checks::Checks`] | compares the database with those of the voters, and repairs it | |
 //! | [`replacement::Loads`] | replaces the database on all nodes with one that a client sends | reads, writes |
-//! | [`read::Reads`] | establishes levels and runs reads | writes, router |
+//! | [`read::Reads`] | establishes levels and runs reads | router |
 //! | [`write::Writes`] | checks, batches and proposes writes | |
 //! | [`forward::Router`] | finds the leader and asks it | |
 //!
@@ -114,11 +114,12 @@ pub use histogram::{Histogram, Times};
 pub use metrics::Counter;
 pub use node::Node;
 pub use node::peers::{Contact, Reached};
+pub use node::requests::Accepted;
 pub use options::{Limits, Options, Reap, Recording, Sending, Snapshots, Timing};
-pub use read::long::{CancelOnDrop, LongRead, StartedRead};
+pub use read::long::{CancelOnDrop, LongRead};
 pub use read::running::RunningRead;
 pub use replacement::{LoadProgress, Replacement, ReplacementError, ScriptRun};
-pub use request::{Level, Read, Served, Write, Written};
+pub use request::{Level, Request, RequestKind, Served};
 pub use rq_sqlite::{
     AdoptError, Budget, ExtensionError, LONGEST_TEXT, ScriptError, TimedOutcome, check_file,
     extensions, sqlite_version, use_extensions,

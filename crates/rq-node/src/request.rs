@@ -3,38 +3,17 @@
 use std::time::Duration;
 
 use rq_sql::{Statement, classify};
-use rq_sqlite::TimedOutcome;
 
 use crate::Error;
 
-/// A write: `/db/execute`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Write {
-    /// The statement strings, none empty.
-    pub statements: Vec<Statement>,
-    /// All or nothing.
-    pub transaction: bool,
-    /// How long it may wait before it is proposed. After that it cannot be cancelled.
-    pub timeout: Option<Duration>,
-}
-
-/// The result of a write.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Written {
-    /// One element a statement string that was run or refused, in order.
-    pub results: Vec<TimedOutcome>,
-    /// The index of its log entry.
-    pub index: u64,
-    /// The internode address of the leader that did it, if that was another node.
-    pub served_by: Option<String>,
-}
-
-/// A read: `/db/query`; or a request of mixed statements: `/db/request`.
+/// Statements to run, and how. The fields for reading do not apply to [`RequestKind::Execute`].
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Read {
+pub struct Request {
+    /// Whether the statements write, read, or may do both.
+    pub kind: RequestKind,
     /// The statement strings, none empty.
     pub statements: Vec<Statement>,
-    /// One read transaction over all statements (all or nothing, where there are writes).
+    /// One transaction over all statements.
     pub transaction: bool,
     /// How fresh the answer must be.
     pub level: Level,
@@ -44,10 +23,23 @@ pub struct Read {
     pub freshness_strict: bool,
     /// How long a linearizable read may wait for the leader's read index and for the state machine.
     pub linearizable_timeout: Duration,
-    /// How long connection and statements may take together (`db_timeout`); `None` is the node's own limit.
+    /// `db_timeout`. For reads: how long connection and statements may take together; `None` is the node's own limit.
+    /// For writes: how long they may wait before they are proposed. After that they cannot be cancelled.
     pub timeout: Option<Duration>,
     /// Waits until the entry of this index is applied here: read-your-writes.
     pub min_index: Option<u64>,
+}
+
+/// What the statements of a request may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum RequestKind {
+    /// `/db/execute`: they go through the log.
+    Execute,
+    /// `/db/query`: they only read.
+    #[default]
+    Query,
+    /// `/db/request`: they go through the log if one of them writes.
+    Unified,
 }
 
 /// How fresh a read must be. `man/reading.md` says what each level promises.
@@ -66,15 +58,27 @@ pub enum Level {
     Auto,
 }
 
-/// What is known of a read that was served, besides the rows its sink received.
+/// How a request was served.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Served {
-    /// The level really used.
+    /// The level really used; strong for a write.
     pub level: Level,
     /// The index of the log entry the request went through, if it did.
     pub index: Option<u64>,
     /// The internode address of the leader that answered, if that was another node.
     pub served_by: Option<String>,
+}
+
+impl Request {
+    /// Writes, each statement on its own.
+    pub fn execute(statements: Vec<Statement>) -> Self {
+        Self { kind: RequestKind::Execute, statements, ..Self::default() }
+    }
+
+    /// Reads of this level.
+    pub fn query(statements: Vec<Statement>, level: Level) -> Self {
+        Self { statements, level, ..Self::default() }
+    }
 }
 
 impl Level {

@@ -42,9 +42,8 @@ async fn ends(slot: NodeSlot, statements: [&str; 2]) -> [Failure; 2] {
 async fn what_was_under_way_when_the_worker_ended_is_unknown_and_the_rest_is_not_done() {
     let directory = tempfile::tempdir().unwrap();
     let node = node::open(directory.path(), 0).await;
-    let write =
-        Write { statements: statement("CREATE TABLE t(a)"), transaction: false, timeout: None };
-    node.execute(write, &Route::HERE).await.unwrap();
+    let write = Request::execute(statement("CREATE TABLE t(a)"));
+    node.run(write, &Route::HERE).await.unwrap();
     let slot = NodeSlot::new();
     assert!(slot.fill(node.clone()));
     let long = "INSERT INTO t WITH RECURSIVE c(n) AS \

@@ -119,18 +119,12 @@ fn the_queue_is_worked_off() {
     assert!(fixture.stop(Duration::from_secs(10)));
     let node = fixture.slot.get().unwrap().clone();
     let count = fixture.runtime.block_on(async move {
-        let read = rq_node::Read {
-            statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
-            ..rq_node::Read::default()
-        };
-        let results = rq_api::results::Results::new(
-            rq_api::results::Options::default(),
-            rq_api::results::Limits::default(),
-        );
-        let (results, _) = node.query(read, results, &rq_node::Route::HERE).await.unwrap();
-        results.finish(&rq_api::results::Envelope::default()).unwrap().body
+        let statements = vec![rq_sql::Statement::new("SELECT count(*) FROM t")];
+        let read = rq_node::Request::query(statements, rq_node::Level::Weak);
+        node.run(read, &rq_node::Route::HERE).await.unwrap().collect().await.unwrap().0
     });
-    assert!(String::from_utf8(count).unwrap().contains("[[5]]"));
+    let rq_sql::Outcome::Rows(count) = &count[0].outcome else { panic!("{count:?}") };
+    assert_eq!(count.rows, [[rq_sql::Value::Integer(5)]]);
 }
 
 #[test]

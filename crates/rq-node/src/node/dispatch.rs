@@ -4,7 +4,7 @@
 //! Requests to read data, write data or change the cluster carry the *client's* credentials. This node checks them
 //! against its own credentials file, as if the client had connected here. Requests for data must also come from a
 //! member of the same cluster. Any node may ask for this node's metadata. Content that takes more memory than its bytes
-//! is decoded only after these checks (`service::envelope`).
+//! is decoded only after these checks (`service::statements`).
 //!
 //! # Timeouts
 //! A request says how long its sender waits. After that time a read is cancelled, and so is a write that was not
@@ -20,7 +20,7 @@ use futures_util::future::BoxFuture;
 use rq_security::{Credentials, Decision, Permission};
 
 use crate::{
-    Error, Level, Node,
+    Error, Node, RequestKind,
     cluster::membership::MayJoin,
     internode::{
         Answerer, Lane,
@@ -29,10 +29,10 @@ use crate::{
     metrics::Metrics,
     node::Inner,
     raft::{Peer, answer::RaftAnswers},
+    read::ROUND_PATIENCE,
     service::{
-        envelope::{Most, Sealed},
-        gather::Gather,
-        message::{Answer, Ask, Newcomer, Request},
+        message::{Answer, Ask, Envelope, Newcomer},
+        statements::{Encoded, Most},
     },
     transfer::Receiver,
 };
@@ -67,7 +67,7 @@ impl Answerer for Service {
             SERVICE => {
                 let inner = self.inner.upgrade();
                 Box::pin(async move {
-                    let answer = match (inner, Sealed::decode(request)) {
+                    let answer = match (inner, Envelope::decode(request)) {
                         (_, Err(reason)) => Answer::Failed(senseless(&reason)),
                         (None, Ok(_)) => Answer::Failed(Error::ShuttingDown),
                         (Some(inner), Ok(request)) => {
@@ -100,9 +100,11 @@ fn need(ask: &Ask) -> Option<Need> {
         Ask::Repair { .. } => return None,
         // It names the random number of a load that was permitted, which only members know.
         Ask::Direct { .. } => return None,
-        Ask::Execute(_) => ("Execute", &[Permission::Execute]),
-        Ask::Query(_) => ("query", &[Permission::Query]),
-        Ask::Unified(_) => ("Request", &[Permission::Query, Permission::Execute]),
+        Ask::Run(encoded) => match encoded.kind {
+            RequestKind::Execute => ("Execute", &[Permission::Execute]),
+            RequestKind::Query => ("query", &[Permission::Query]),
+            RequestKind::Unified => ("Request", &[Permission::Query, Permission::Execute]),
+        },
         // Which one depends on what it joins as.
         Ask::Join(_) => return None,
         Ask::Notify(_) | Ask::Found { .. } => ("notify", &[Permission::Join]),
@@ -121,9 +123,11 @@ fn count(metrics: &Metrics, ask: &Ask) {
     let counter = match ask {
         Ask::Archived(_) | Ask::Changes(_) | Ask::Repair { .. } | Ask::Direct { .. } => return,
         Ask::Metadata => &metrics.asked_metadata,
-        Ask::Execute(_) => &metrics.asked_execute,
-        Ask::Query(_) => &metrics.asked_query,
-        Ask::Unified(_) => &metrics.asked_unified,
+        Ask::Run(encoded) => match encoded.kind {
+            RequestKind::Execute => &metrics.asked_execute,
+            RequestKind::Query => &metrics.asked_query,
+            RequestKind::Unified => &metrics.asked_unified,
+        },
         Ask::ReadIndex => &metrics.asked_read_index,
         Ask::Join(_) => &metrics.asked_join,
         Ask::Notify(_) | Ask::Found { .. } => &metrics.asked_notify,
@@ -136,9 +140,8 @@ fn count(metrics: &Metrics, ask: &Ask) {
 
 impl Node {
     /// Answers what another node asks.
-    async fn answer(&self, sealed: Sealed) -> Result<Answer, Error> {
-        let Sealed { request, statements } = sealed;
-        let Request { cluster, credentials, time_left, ask } = request;
+    async fn answer(&self, envelope: Envelope) -> Result<Answer, Error> {
+        let Envelope { cluster, credentials, time_left, ask } = envelope;
         let inner = self.open_inner()?;
         count(&inner.metrics, &ask);
         if !matches!(ask, Ask::Metadata | Ask::Join(_) | Ask::Notify(_) | Ask::Found { .. }) {
@@ -155,66 +158,51 @@ impl Node {
                 inner.permit(credentials.as_ref(), *permission, need.name).await?;
             }
         }
-        let limits = &inner.options.limits;
-        let most = Most { statements: limits.statements_max, parameters: limits.parameters_max };
-        let ask = statements.open(ask, most).map_err(|reason| senseless(&reason))?;
-        match time_left {
-            Some(time) if ask.is_about_data() => self.carry_out_within(time, ask).await,
-            _ => self.carry_out(ask, credentials).await,
-        }
-    }
-
-    /// Carries out what is about data for as long as somebody waits for it.
-    async fn carry_out_within(&self, time: Duration, ask: Ask) -> Result<Answer, Error> {
-        let sooner = |timeout: Option<Duration>| timeout.map_or(time, |timeout| timeout.min(time));
-        let (may_write, ask) = match ask {
-            Ask::Execute(mut write) => {
-                write.timeout = Some(sooner(write.timeout));
-                (true, Ask::Execute(write))
-            }
-            Ask::Unified(mut read) => {
-                read.timeout = Some(sooner(read.timeout));
-                (true, Ask::Unified(read))
-            }
-            other => (false, other),
+        let Some(time) = time_left.filter(|_| ask.is_about_data()) else {
+            return self.carry_out(ask, credentials, None).await;
         };
-        match tokio::time::timeout(time, self.carry_out(ask, None)).await {
+        let has_effect = ask.has_effect();
+        match tokio::time::timeout(time, self.carry_out(ask, credentials, Some(time))).await {
             Ok(answer) => answer,
             // It may have been proposed just in time.
-            Err(_) if may_write => {
+            Err(_) if has_effect => {
                 Err(Error::OutcomeUnknown("the time its client gave it is over".to_owned()))
             }
             Err(_) => Err(Error::DeadlineExceeded),
         }
     }
 
-    async fn carry_out(&self, ask: Ask, credentials: Option<Credentials>) -> Result<Answer, Error> {
+    /// Runs a request that another node has forwarded.
+    async fn run_forwarded(
+        &self,
+        encoded: Encoded,
+        time_left: Option<Duration>,
+    ) -> Result<Answer, Error> {
+        let inner = self.open_inner()?;
+        let limits = &inner.options.limits;
+        let most = Most { statements: limits.statements_max, parameters: limits.parameters_max };
+        let mut request = encoded.decode(most).map_err(|reason| senseless(&reason))?;
+        if request.kind != RequestKind::Query {
+            // A write must not be proposed after its sender has given up.
+            request.timeout = request.timeout.into_iter().chain(time_left).min();
+        }
+        let (results, served) = inner.run_here(request, ROUND_PATIENCE).await?.collect().await?;
+        Ok(Answer::Results { results, level: served.level, index: served.index })
+    }
+
+    async fn carry_out(
+        &self,
+        ask: Ask,
+        credentials: Option<Credentials>,
+        time_left: Option<Duration>,
+    ) -> Result<Answer, Error> {
         let inner = self.open_inner()?;
         match ask {
             Ask::Metadata => {
                 inner.metrics.told_metadata.add(1);
                 Ok(Answer::Metadata(inner.metadata()))
             }
-            Ask::Execute(write) => {
-                let written = inner.writes.execute_here(write).await?;
-                Ok(Answer::Results {
-                    results: written.results,
-                    level: Level::Strong,
-                    index: Some(written.index),
-                })
-            }
-            Ask::Query(read) => {
-                let gather = Gather::new(&inner.options.limits);
-                let (collected, served) = inner.reads.query_here(read, gather).await?;
-                let results = collected.outcomes;
-                Ok(Answer::Results { results, level: served.level, index: served.index })
-            }
-            Ask::Unified(read) => {
-                let gather = Gather::new(&inner.options.limits);
-                let (collected, served) = inner.reads.request_here(read, gather).await?;
-                let results = collected.outcomes;
-                Ok(Answer::Results { results, level: served.level, index: served.index })
-            }
+            Ask::Run(encoded) => self.run_forwarded(encoded, time_left).await,
             Ask::ReadIndex => {
                 if !inner.consensus.leads() {
                     return Err(inner.consensus.not_leader(&inner.cluster));

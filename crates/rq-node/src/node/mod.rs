@@ -8,7 +8,7 @@ mod members;
 mod opening;
 pub(crate) mod peers;
 mod report;
-mod requests;
+pub(crate) mod requests;
 mod wiring;
 
 use std::{

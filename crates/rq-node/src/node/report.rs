@@ -13,7 +13,7 @@ use crate::{
     metrics::WriteTimes,
     node::{Inner, Node},
     raft::consensus::View,
-    read::Collected,
+    read::gather::Collected,
     service::message::Metadata,
     threads::lock,
 };

@@ -1,233 +1,229 @@
-//! Entry points for writes and reads: runs them on this node (`write`, `read`) or on the leader (`forward`).
+//! The entry point for writes and reads: runs a request on this node (`write`, `read`) or on the leader (`forward`).
+
+use std::{fmt, ops::ControlFlow, time::Duration};
 
 use rq_sql::ResultSink;
 
 use crate::{
-    Error, Level, Node, Read, RunningRead, Served, Write, Written,
-    forward::{Leader, Route},
-    read::{ROUND_PATIENCE, RequestKind, long::StartedRead},
+    Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead, Served, TimedOutcome,
+    forward::{Attempt, Leader, Route},
+    node::Inner,
+    read::{ROUND_PATIENCE, Reads},
     request::refuse_disallowed,
     service::{
         client::unexpected,
         message::{Answer, Ask},
+        statements::Encoded,
     },
 };
 
+/// A request that no longer depends on who leads. Only its own statements can still fail.
+pub struct Accepted<'a> {
+    /// How it was served.
+    pub served: Served,
+    stage: Stage<'a>,
+}
+
+enum Stage<'a> {
+    /// It went through the log, or the leader has answered it. One result for each statement string.
+    Done(Vec<TimedOutcome>),
+    /// Its level is established, and it has not run yet.
+    ToRead(&'a Reads, Request),
+}
+
+impl Accepted<'_> {
+    /// Passes the results to `sink`. If a read takes long, leaves `sink` empty and returns the read for a thread that may
+    /// block.
+    ///
+    /// # Errors
+    /// No connection to the database was free in time, or the node closes.
+    pub async fn start(
+        self,
+        sink: &mut (dyn ResultSink + Send),
+    ) -> Result<Option<LongRead>, Error> {
+        match self.stage {
+            Stage::ToRead(reads, request) => reads.start(request, sink).await,
+            Stage::Done(results) => {
+                for result in &results {
+                    result.outcome.replay(result.elapsed, sink);
+                }
+                Ok(None)
+            }
+        }
+    }
+
+    /// Returns all results at once, within the node's limits for a result.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn collect(self) -> Result<(Vec<TimedOutcome>, Served), Error> {
+        let results = match self.stage {
+            Stage::ToRead(reads, request) => reads.collect(request).await?,
+            Stage::Done(results) => results,
+        };
+        Ok((results, self.served))
+    }
+}
+
+impl fmt::Debug for Accepted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Accepted").field("served", &self.served).finish_non_exhaustive()
+    }
+}
+
+impl Inner {
+    /// Accepts a read that this node can serve without forwarding it. Returns any other request.
+    async fn try_read(
+        &self,
+        mut request: Request,
+        route: &Route,
+    ) -> Result<ControlFlow<Accepted<'_>, Request>, Error> {
+        match request.kind {
+            RequestKind::Query => {
+                refuse_disallowed(&request.statements)?;
+                request.level = self.reads.resolve(request.level);
+                // With `redirect` the client is sent to the leader, although a follower could serve this read.
+                if request.level == Level::Linearizable && !route.forward && !self.consensus.leads()
+                {
+                    return Err(self.consensus.not_leader(&self.cluster));
+                }
+            }
+            RequestKind::Unified if !self.consensus.leads() => {
+                refuse_disallowed(&request.statements)?;
+                let only_reads;
+                (only_reads, request) = self.reads.all_read(request).await?;
+                match request.level {
+                    Level::None if only_reads => {}
+                    Level::Linearizable if only_reads && route.forward => {}
+                    // For compatibility: rqlite answers `auto` from any node's own data here.
+                    Level::Auto if only_reads => {
+                        (request.level, request.freshness) = (Level::None, None);
+                    }
+                    _ => return Ok(ControlFlow::Continue(request)),
+                }
+            }
+            RequestKind::Unified | RequestKind::Execute => {
+                return Ok(ControlFlow::Continue(request));
+            }
+        }
+        self.count(&request);
+        match self.reads.establish(&request, route.timeout).await {
+            Ok(served) => Ok(ControlFlow::Break(Accepted {
+                served,
+                stage: Stage::ToRead(&self.reads, request),
+            })),
+            // The read needs the leader, and this node does not lead (any more).
+            Err(error) if self.reads.should_forward(&request, &error) => {
+                Ok(ControlFlow::Continue(request))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Runs a request on this node and never forwards it. If it fails because this node does not lead, nothing was
+    /// done. See [`Reads::establish`] for `patience`.
+    pub(crate) async fn run_here(
+        &self,
+        request: Request,
+        patience: Duration,
+    ) -> Result<Accepted<'_>, Error> {
+        self.progress.check_open()?;
+        refuse_disallowed(&request.statements)?;
+        self.count(&request);
+        let (only_reads, request) = match request.kind {
+            RequestKind::Execute => (false, request),
+            RequestKind::Query => (true, request),
+            RequestKind::Unified => self.reads.all_read(request).await?,
+        };
+        if only_reads {
+            let served = self.reads.establish(&request, patience).await?;
+            return Ok(Accepted { served, stage: Stage::ToRead(&self.reads, request) });
+        }
+        if let (RequestKind::Unified, Some(index)) = (request.kind, request.min_index) {
+            // The request's own SELECTs see at least everything applied before it is proposed.
+            self.progress.wait_applied(index, request.linearizable_timeout).await?;
+        }
+        let proposed = self.writes.propose(request).await?;
+        let served = Served { level: Level::Strong, index: Some(proposed.index), served_by: None };
+        Ok(Accepted { served, stage: Stage::Done(proposed.outcome.results) })
+    }
+
+    /// Runs a request wherever the leader is. Tries again as long as it was certainly not done, and there is time.
+    async fn run_on_leader(&self, request: &Request, route: &Route) -> Result<Accepted<'_>, Error> {
+        let metrics = &self.metrics;
+        let (forwarded, failed) = match request.kind {
+            RequestKind::Execute => (&metrics.remote_executions, &metrics.remote_executions_failed),
+            RequestKind::Query => (&metrics.remote_queries, &metrics.remote_queries_failed),
+            RequestKind::Unified => (&metrics.remote_requests, &metrics.remote_requests_failed),
+        };
+        let mut attempt = self.router.attempt(route);
+        loop {
+            let result = match self.router.find_leader(&mut attempt).await? {
+                Leader::Here => self.run_here(request.clone(), route.timeout).await,
+                Leader::There(leader) => {
+                    forwarded.add(1);
+                    self.forward(request, leader, &attempt).await
+                }
+            };
+            let Err(error) = &result else { return result };
+            if !self.router.wait_to_retry(&mut attempt, error).await {
+                failed.add(attempt.forwarded.into());
+                return result;
+            }
+        }
+    }
+
+    async fn forward(
+        &self,
+        request: &Request,
+        leader: Member,
+        attempt: &Attempt<'_>,
+    ) -> Result<Accepted<'_>, Error> {
+        let asked = self.router.ask_leader(&leader, Ask::Run(Encoded::new(request)), attempt);
+        let answer = if request.kind == RequestKind::Query {
+            // A read may be repeated, so it does not wait for a leader that has been replaced.
+            self.router.unless_replaced(self.options.leader_answer_timeout(), asked).await?
+        } else {
+            asked.await?
+        };
+        let Answer::Results { results, level, index } = answer else {
+            return Err(unexpected(&leader.raft_addr, &answer));
+        };
+        let served = Served { level, index, served_by: Some(leader.raft_addr) };
+        Ok(Accepted { served, stage: Stage::Done(results) })
+    }
+
+    fn count(&self, request: &Request) {
+        let metrics = &self.metrics;
+        let (requests, transactions) = match request.kind {
+            RequestKind::Execute => (&metrics.executions, &metrics.execute_transactions),
+            RequestKind::Query => (&metrics.queries, &metrics.query_transactions),
+            RequestKind::Unified => (&metrics.requests, &metrics.request_transactions),
+        };
+        requests.add(1);
+        if request.transaction {
+            transactions.add(1);
+        }
+    }
+}
+
 impl Node {
-    /// Runs a write (`/db/execute`), here or on the leader.
+    /// Runs a request, here or on the leader, as its statements and its level require.
     ///
     /// # Errors
     /// See [`Error`]; a failing statement is a result, not an error. [`Error::OutcomeUnknown`] if the leader's answer
-    /// was lost. Dropping the future does not undo a write that is under way.
-    pub async fn execute(&self, write: Write, route: &Route) -> Result<Written, Error> {
+    /// to a write was lost. Dropping the future does not undo a write that is under way.
+    pub async fn run(&self, request: Request, route: &Route) -> Result<Accepted<'_>, Error> {
         let inner = self.open_inner()?;
-        if inner.consensus.is_alone() {
-            return inner.writes.execute_here(write).await;
-        }
-        let mut attempt = inner.router.attempt(route);
-        loop {
-            let result = match inner.router.find_leader(&mut attempt).await? {
-                Leader::Here => inner.writes.execute_here(write.clone()).await,
-                Leader::There(leader) => {
-                    inner.metrics.remote_executions.add(1);
-                    let asked = inner
-                        .router
-                        .ask_leader(&leader, Ask::Execute(write.clone()), &attempt)
-                        .await;
-                    asked.and_then(|answer| match answer {
-                        Answer::Results { results, index, level: _ } => Ok(Written {
-                            results,
-                            index: index.unwrap_or_default(),
-                            served_by: Some(leader.raft_addr.clone()),
-                        }),
-                        other => Err(unexpected(&leader.raft_addr, &other)),
-                    })
-                }
-            };
-            let error = match result {
-                Ok(written) => return Ok(written),
-                Err(error) => error,
-            };
-            if !inner.router.wait_to_retry(&mut attempt, &error).await {
-                if attempt.forwarded {
-                    inner.metrics.remote_executions_failed.add(1);
-                }
-                return Err(error);
-            }
-        }
-    }
-
-    /// Runs reads (`/db/query`), here or on the leader, depending on their level. Passes the results to `sink` and
-    /// returns it.
-    ///
-    /// # Errors
-    /// See [`Error`]; a failing statement is a result, not an error.
-    pub async fn query<S>(&self, read: Read, sink: S, route: &Route) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        let (progress, served) = self.start_query(read, sink, route).await?;
-        Ok((progress.finish().await?, served))
-    }
-
-    /// As [`Self::query`], but leaves a read that takes long to the caller.
-    ///
-    /// # Errors
-    /// The same.
-    pub async fn start_query<S: ResultSink>(
-        &self,
-        mut read: Read,
-        sink: S,
-        route: &Route,
-    ) -> Result<(StartedRead<S>, Served), Error> {
-        refuse_disallowed(&read.statements)?;
-        let inner = self.open_inner()?;
-        inner.metrics.queries.add(1);
-        if read.transaction {
-            inner.metrics.query_transactions.add(1);
-        }
-        read.level = inner.reads.resolve(read.level);
-        // With `redirect` the client is sent to the leader, although a follower could serve this read.
-        if read.level == Level::Linearizable && !route.forward && !inner.consensus.leads() {
-            return Err(inner.consensus.not_leader(&inner.cluster));
-        }
-        let mut patience = read.linearizable_timeout;
-        if !inner.consensus.leads() {
-            patience = patience.min(route.timeout);
-        }
-        match inner.reads.establish(&read, patience).await {
-            Ok(served) => Ok((inner.reads.start(read, sink).await?, served)),
-            // The read needs the leader, and this node does not lead (any more).
-            Err(error) if inner.reads.should_forward(&read, &error) => {
-                self.run_on_leader(read, sink, route, RequestKind::Query).await
-            }
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Runs mixed statements (`/db/request`), here or on the leader. If all of them read, they run on a reader
-    /// connection; otherwise they go through the log.
-    ///
-    /// # Errors
-    /// See [`Error`], and [`Error::OutcomeUnknown`] if the leader's answer was lost.
-    pub async fn request<S>(&self, read: Read, sink: S, route: &Route) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        let (progress, served) = self.start_request(read, sink, route).await?;
-        Ok((progress.finish().await?, served))
-    }
-
-    /// As [`Self::request`], but leaves reads that take long to the caller.
-    ///
-    /// # Errors
-    /// The same.
-    pub async fn start_request<S: ResultSink>(
-        &self,
-        mut read: Read,
-        sink: S,
-        route: &Route,
-    ) -> Result<(StartedRead<S>, Served), Error> {
-        let inner = self.open_inner()?;
-        if inner.consensus.leads() {
-            if inner.consensus.is_alone() {
-                let begun = inner.reads.begin_request(read, ROUND_PATIENCE).await?;
-                return inner.reads.finish_request(begun, sink).await;
-            }
-            return match inner.reads.begin_request(read.clone(), route.timeout).await {
-                Ok(begun) => inner.reads.finish_request(begun, sink).await,
-                Err(error) if error.leader_is_elsewhere() => {
-                    self.run_on_leader(read, sink, route, RequestKind::Unified).await
-                }
-                Err(error) => Err(error),
-            };
-        }
-        refuse_disallowed(&read.statements)?;
-        let (read_only, same) = inner.reads.all_read(read).await?;
-        read = same;
-        let local = match read.level {
-            Level::None | Level::Auto => true,
-            Level::Linearizable => route.forward,
-            Level::Weak | Level::Strong => false,
+        let request = match inner.try_read(request, route).await? {
+            ControlFlow::Break(accepted) => return Ok(accepted),
+            ControlFlow::Continue(request) => request,
         };
-        if !(read_only && local) {
-            return self.run_on_leader(read, sink, route, RequestKind::Unified).await;
+        if inner.consensus.is_alone() {
+            // No second attempt is possible, so the request need not be copied.
+            return inner.run_here(request, ROUND_PATIENCE).await;
         }
-        // For compatibility: rqlite answers `auto` from any node's own data here, without asking the leader.
-        if read.level == Level::Auto {
-            read.level = Level::None;
-            read.freshness = None;
-        }
-        inner.reads.count_request(&read);
-        match inner.reads.establish(&read, route.timeout).await {
-            Ok(served) => Ok((inner.reads.start(read, sink).await?, served)),
-            Err(error) if inner.reads.should_forward(&read, &error) => {
-                self.run_on_leader(read, sink, route, RequestKind::Unified).await
-            }
-            Err(error) => Err(error),
-        }
-    }
-
-    async fn run_on_leader<S: ResultSink>(
-        &self,
-        read: Read,
-        mut sink: S,
-        route: &Route,
-        kind: RequestKind,
-    ) -> Result<(StartedRead<S>, Served), Error> {
-        let inner = self.open_inner()?;
-        let mut attempt = inner.router.attempt(route);
-        loop {
-            let result = match inner.router.find_leader(&mut attempt).await? {
-                Leader::Here => match inner.reads.begin(kind, &read, route.timeout).await {
-                    Ok(begun) => return inner.reads.finish_request(begun, sink).await,
-                    Err(error) => Err(error),
-                },
-                Leader::There(leader) => {
-                    let ask = match kind {
-                        RequestKind::Query => {
-                            inner.metrics.remote_queries.add(1);
-                            Ask::Query(read.clone())
-                        }
-                        RequestKind::Unified => {
-                            inner.metrics.remote_requests.add(1);
-                            Ask::Unified(read.clone())
-                        }
-                    };
-                    let asked = inner.router.ask_leader(&leader, ask, &attempt);
-                    let asked = match kind {
-                        RequestKind::Query => {
-                            inner
-                                .router
-                                .unless_replaced(inner.options.leader_answer_timeout(), asked)
-                                .await
-                        }
-                        RequestKind::Unified => asked.await,
-                    };
-                    asked.and_then(|answer| match answer {
-                        Answer::Results { results, level, index } => {
-                            for result in &results {
-                                result.outcome.replay(result.elapsed, &mut sink);
-                            }
-                            let served_by = Some(leader.raft_addr.clone());
-                            Ok(Served { level, index, served_by })
-                        }
-                        other => Err(unexpected(&leader.raft_addr, &other)),
-                    })
-                }
-            };
-            let error = match result {
-                Ok(served) => return Ok((StartedRead::Done(sink), served)),
-                Err(error) => error,
-            };
-            if !inner.router.wait_to_retry(&mut attempt, &error).await {
-                match kind {
-                    RequestKind::Query => inner.metrics.remote_queries_failed.add(1),
-                    RequestKind::Unified => inner.metrics.remote_requests_failed.add(1),
-                }
-                return Err(error);
-            }
-        }
+        inner.run_on_leader(&request, route).await
     }
 
     /// The reads that take long on this node.

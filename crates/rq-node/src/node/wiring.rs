@@ -123,7 +123,6 @@ impl Base {
             barriers: barriers(self.consensus.clone()),
             stand_in: self.options.serves_archive.then(StandIn::default),
             running: Arc::default(),
-            writes: Arc::clone(writes),
             readers: self.readers.clone(),
             permits: Arc::clone(&self.engine.permits),
             copies: self.copies.clone(),
@@ -131,7 +130,6 @@ impl Base {
             consensus: self.consensus.clone(),
             cluster: Arc::clone(&self.cluster),
             progress: Arc::clone(&self.progress),
-            metrics: Arc::clone(&self.metrics),
             options: Arc::clone(&self.options),
             execution: self.environment.execution,
         })

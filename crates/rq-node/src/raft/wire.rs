@@ -4,7 +4,7 @@
 //! refuses requests meant for another before openraft sees them; see `answer`. They occur when an address is given to
 //! another node, or when a cluster is recovered without one of its members.
 //!
-//! A request is decoded in two steps: [`Sealed`] decodes the header and keeps the rest as bytes. So a sender that is
+//! A request is decoded in two steps: [`Sealed`] decodes the header and keeps the entries as bytes. So a sender that is
 //! not admitted cannot make this node allocate more memory than the bytes it has sent.
 //!
 //! Field numbers are never reused. Invalid bytes give an error, never a panic. Terms and indexes above [`NUMBER_MAX`]
@@ -27,7 +27,10 @@ use super::{
     log::{pack, unpack},
     log_id,
 };
-use crate::protobuf::Fields;
+use crate::{
+    internode::kind::{RAFT, tagged},
+    protobuf::Fields,
+};
 
 type Vote = VoteOf<TypeConfig>;
 
@@ -54,11 +57,11 @@ pub(crate) struct Header {
     pub(crate) acknowledged: Option<u64>,
 }
 
-/// A request with a decoded header and an undecoded body.
+/// A request with a decoded header and undecoded entries.
 pub(crate) struct Sealed {
     /// Its receiver and sender.
     pub(crate) header: Header,
-    body: Option<SealedBody>,
+    body: Option<RequestBody>,
 }
 
 /// A request.
@@ -84,9 +87,12 @@ pub(crate) enum RaftResponse {
 impl Header {
     /// Encodes the header alone, for code that forwards it as opaque bytes.
     pub(crate) fn encode(self) -> Bytes {
+        self.message(None).encode_to_vec().into()
+    }
+
+    fn message(self, body: Option<RequestBody>) -> RequestMessage {
         let Self { cluster, to, name, from, leads, acknowledged } = self;
-        let message = RequestMessage { cluster, to, from, body: None, leads, acknowledged, name };
-        message.encode_to_vec().into()
+        RequestMessage { cluster, to, from, body, leads, acknowledged, name }
     }
 
     /// Decodes a header alone.
@@ -104,8 +110,8 @@ impl Sealed {
     /// # Errors
     /// Bytes that are not a request.
     pub(crate) fn decode(bytes: Bytes) -> Result<Self, String> {
-        let message = SealedMessage::decode(bytes).map_err(|error| error.to_string())?;
-        let SealedMessage { cluster, to, from, body, leads, acknowledged, name } = message;
+        let message = RequestMessage::decode(bytes).map_err(|error| error.to_string())?;
+        let RequestMessage { cluster, to, from, body, leads, acknowledged, name } = message;
         Ok(Self { header: Header { cluster, to, name, from, leads, acknowledged }, body })
     }
 
@@ -116,7 +122,7 @@ impl Sealed {
     pub(crate) fn open(self) -> Result<Request, String> {
         let invalid = |error: prost::DecodeError| error.to_string();
         Ok(match self.body.ok_or("a request without content")? {
-            SealedBody::Append(bytes) => {
+            RequestBody::Append(bytes) => {
                 let entries = Fields::of(&bytes).filter(|field| {
                     field.as_ref().map_or(true, |field| field.number == AppendMessage::ENTRIES)
                 });
@@ -128,20 +134,13 @@ impl Sealed {
                 }
                 Request::Append(read_append(AppendMessage::decode(bytes).map_err(invalid)?)?)
             }
-            SealedBody::Vote(bytes) => {
-                Request::Vote(read_vote_request(AskVoteMessage::decode(bytes).map_err(invalid)?)?)
-            }
-            SealedBody::PreVote(bytes) => Request::PreVote(read_vote_request(
-                AskVoteMessage::decode(bytes).map_err(invalid)?,
-            )?),
-            SealedBody::Transfer(bytes) => {
-                let message = TransferMessage::decode(bytes).map_err(invalid)?;
-                Request::Transfer(TransferLeaderRequest::new(
-                    read_vote(message.vote)?,
-                    message.to,
-                    message.last.map(read_id).transpose()?,
-                ))
-            }
+            RequestBody::Vote(message) => Request::Vote(read_vote_request(message)?),
+            RequestBody::PreVote(message) => Request::PreVote(read_vote_request(message)?),
+            RequestBody::Transfer(message) => Request::Transfer(TransferLeaderRequest::new(
+                read_vote(message.vote)?,
+                message.to,
+                message.last.map(read_id).transpose()?,
+            )),
         })
     }
 }
@@ -150,7 +149,15 @@ impl Request {
     /// The request as bytes.
     pub(crate) fn encode(self, header: Header) -> Bytes {
         let body = match self {
-            Self::Append(request) => RequestBody::Append(append_message(request)),
+            Self::Append(request) => {
+                // Written behind the header, so that the entries are copied only once.
+                let append = append_message(request);
+                let mut bytes = Vec::from(tagged(RAFT, &header.message(None)));
+                bytes.reserve_exact(append.encoded_len() + 11);
+                bytes.push(APPEND_KEY);
+                append.encode_length_delimited(&mut bytes).expect("a vector grows");
+                return bytes.into();
+            }
             Self::Vote(request) => RequestBody::Vote(vote_message(&request)),
             Self::PreVote(request) => RequestBody::PreVote(vote_message(&request)),
             Self::Transfer(request) => RequestBody::Transfer(TransferMessage {
@@ -159,10 +166,7 @@ impl Request {
                 last: request.last_log_id().map(write_id),
             }),
         };
-        let Header { cluster, to, name, from, leads, acknowledged } = header;
-        let body = Some(body);
-        let message = RequestMessage { cluster, to, from, body, leads, acknowledged, name };
-        crate::internode::kind::tagged(crate::internode::kind::RAFT, &message)
+        tagged(RAFT, &header.message(Some(body)))
     }
 }
 
@@ -322,6 +326,9 @@ fn read_id(IdMessage { term, index }: IdMessage) -> Result<LogId, String> {
     Ok(log_id(EntryId { term, index }))
 }
 
+/// The key of [`RequestBody::Append`]: field 4, with a length.
+const APPEND_KEY: u8 = 4 << 3 | 2;
+
 const APPENDED: u32 = 1;
 const APPENDED_PARTLY: u32 = 2;
 const APPEND_CONFLICT: u32 = 3;
@@ -345,41 +352,11 @@ struct RequestMessage {
     name: String,
 }
 
-/// A [`RequestMessage`] with an undecoded body.
-#[derive(Clone, PartialEq, prost::Message)]
-struct SealedMessage {
-    #[prost(string, tag = "1")]
-    cluster: String,
-    #[prost(fixed64, tag = "2")]
-    to: u64,
-    #[prost(fixed64, tag = "3")]
-    from: u64,
-    #[prost(oneof = "SealedBody", tags = "4, 5, 6, 7")]
-    body: Option<SealedBody>,
-    #[prost(bool, tag = "8")]
-    leads: bool,
-    #[prost(uint64, optional, tag = "9")]
-    acknowledged: Option<u64>,
-    #[prost(string, tag = "10")]
-    name: String,
-}
-
-#[derive(Clone, PartialEq, prost::Oneof)]
-enum SealedBody {
-    #[prost(bytes = "bytes", tag = "4")]
-    Append(Bytes),
-    #[prost(bytes = "bytes", tag = "5")]
-    Vote(Bytes),
-    #[prost(bytes = "bytes", tag = "6")]
-    PreVote(Bytes),
-    #[prost(bytes = "bytes", tag = "7")]
-    Transfer(Bytes),
-}
-
 #[derive(Clone, PartialEq, prost::Oneof)]
 enum RequestBody {
-    #[prost(message, tag = "4")]
-    Append(AppendMessage),
+    /// An [`AppendMessage`]. It stays encoded until its entries are counted.
+    #[prost(bytes = "bytes", tag = "4")]
+    Append(Bytes),
     #[prost(message, tag = "5")]
     Vote(AskVoteMessage),
     #[prost(message, tag = "6")]
@@ -509,9 +486,7 @@ mod tests {
     }
 
     fn open(body: RequestBody) -> Result<Request, String> {
-        let Header { cluster, to, name, from, leads, acknowledged } = header();
-        let body = Some(body);
-        let message = RequestMessage { cluster, to, from, body, leads, acknowledged, name };
+        let message = header().message(Some(body));
         let sealed =
             Sealed::decode(message.encode_to_vec().into()).expect("its header can be read");
         assert_eq!(sealed.header, header());
@@ -524,7 +499,8 @@ mod tests {
 
     fn append(previous: IdMessage, entries: Vec<EntryMessage>) -> Result<Request, String> {
         let (vote, previous) = (vote(1), Some(previous));
-        open(RequestBody::Append(AppendMessage { vote, previous, entries, commit: None }))
+        let append = AppendMessage { vote, previous, entries, commit: None };
+        open(RequestBody::Append(append.encode_to_vec().into()))
     }
 
     fn entry(index: u64) -> EntryMessage {
@@ -550,7 +526,11 @@ mod tests {
             let commit = Some(id(1, number));
             let (vote, entries) = (vote(1), vec![]);
             let told = AppendMessage { vote, previous: None, entries, commit };
-            assert_eq!(open(RequestBody::Append(told)).is_ok(), fits, "{number}");
+            assert_eq!(
+                open(RequestBody::Append(told.encode_to_vec().into())).is_ok(),
+                fits,
+                "{number}"
+            );
         }
         let last = IdMessage { term: 1, index: NUMBER_MAX };
         assert!(append(last, vec![entry(NUMBER_MAX + 1)]).is_err());

@@ -7,24 +7,15 @@ use rq_sqlite::{CancelFlag, Readers};
 
 use super::{query, read_error, running::Listing};
 use crate::{
-    Error, Read,
+    Error, Request,
     shapes::{Counting, Shapes},
 };
-
-/// How far a read has come on the async worker that received it.
-#[derive(Debug)]
-pub enum StartedRead<S> {
-    /// It is done.
-    Done(S),
-    /// It has to run on a thread that may block. Its sink is empty again.
-    Long(LongRead, S),
-}
 
 /// A read that has not run yet. Its level is established.
 #[derive(Debug)]
 pub struct LongRead {
     pub(super) readers: Readers,
-    pub(super) read: Read,
+    pub(super) read: Request,
     pub(super) deadline: Option<Instant>,
     pub(super) cancel: CancelFlag,
     pub(super) shapes: Arc<Shapes>,
@@ -35,20 +26,17 @@ pub struct LongRead {
 #[derive(Debug)]
 pub struct CancelOnDrop(CancelFlag);
 
-impl<S: ResultSink + Send + 'static> StartedRead<S> {
-    /// Runs the read to its end, if it is not done.
-    pub(crate) async fn finish(self) -> Result<S, Error> {
-        let (long, mut sink) = match self {
-            Self::Done(sink) => return Ok(sink),
-            Self::Long(long, sink) => (long, sink),
-        };
-        let _guard = long.cancel_on_drop();
-        let task = tokio::task::spawn_blocking(move || long.run(&mut sink).map(|()| sink));
+impl LongRead {
+    /// Runs the read on a thread that may block, and returns `sink`. Dropping the future cancels the read.
+    pub(crate) async fn finish<S>(self, mut sink: S) -> Result<S, Error>
+    where
+        S: ResultSink + Send + 'static,
+    {
+        let _guard = self.cancel_on_drop();
+        let task = tokio::task::spawn_blocking(move || self.run(&mut sink).map(|()| sink));
         task.await.map_err(|_| Error::ShuttingDown)?
     }
-}
 
-impl LongRead {
     /// Runs the statements and passes their results to `sink`. Blocks until the last one has ended.
     ///
     /// # Errors

@@ -17,6 +17,7 @@
 //! starts over on a blocking thread (`long`), bounded only by its own limits. Dropping the future cancels a
 //! running read.
 
+pub(crate) mod gather;
 pub(crate) mod long;
 pub(crate) mod rounds;
 pub(crate) mod running;
@@ -27,30 +28,24 @@ use std::{
 };
 
 use rq_sql::{
-    Column, End, ResultSink, SinkError, Statement, Value, ValueRef,
+    Outcome, ResultSink, Statement,
     classify::{Kind, kind},
 };
 use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
 use rq_storage::Execution;
 
 use crate::{
-    Error, Level, Read, Served,
+    Error, Level, Request, RequestKind, Served, TimedOutcome,
     copies::{Copies, CopyError, CopyForm, DatabaseCopy},
     identity::Cluster,
-    metrics::Metrics,
     options::Options,
     progress,
     raft::consensus::Consensus,
     read::{
-        long::{LongRead, StartedRead},
-        rounds::Rounds,
-        running::RunningReads,
-        stand_in::StandIn,
+        gather::Gather, long::LongRead, rounds::Rounds, running::RunningReads, stand_in::StandIn,
     },
-    request::refuse_disallowed,
     shapes::{Counting, Shapes},
     worker_permits::{PERMIT_STEPS, WorkerPermits},
-    write::{Writes, in_flight::Proposed},
 };
 
 /// How long a read without a timeout of its own waits for a round. rqlite waits as long for other nodes.
@@ -60,7 +55,7 @@ const NEW_LEADER_PATIENCE: Duration = Duration::from_secs(5);
 /// How often a read that waits for this node to catch up checks whether it still can.
 const LEFT_OUT_GLANCE: Duration = Duration::from_millis(250);
 
-/// Serves reads on this node. It hands mixed statements that write to [`Writes`].
+/// Serves reads on this node.
 pub(crate) struct Reads {
     /// Rounds that confirm leadership and return the index a linearizable read must see; see `Router::read_index`.
     pub(crate) confirmations: Rounds<u64>,
@@ -70,7 +65,6 @@ pub(crate) struct Reads {
     /// The reads that take long.
     pub(crate) running: Arc<RunningReads>,
 
-    pub(crate) writes: Arc<Writes>,
     pub(crate) readers: Readers,
     pub(crate) permits: Arc<WorkerPermits>,
     pub(crate) copies: Copies,
@@ -78,138 +72,33 @@ pub(crate) struct Reads {
     pub(crate) consensus: Consensus,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) progress: Arc<progress::Progress>,
-    pub(crate) metrics: Arc<Metrics>,
     pub(crate) options: Arc<Options>,
     pub(crate) execution: Execution,
 }
 
-/// The kind of a forwarded request.
-#[derive(Clone, Copy)]
-pub(crate) enum RequestKind {
-    Query,
-    Unified,
-}
-
-/// A request past the point where leadership matters: only its own statements can still fail.
-pub(crate) enum Begun {
-    /// A read whose level is established; the query has not run yet.
-    Reading(Read, Served),
-    /// It went through the log.
-    Written(Proposed, Level),
-}
-
 impl Reads {
-    /// Runs reads on this node, if their level allows it.
-    pub(crate) async fn query_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        refuse_disallowed(&read.statements)?;
-        self.progress.check_open()?;
-        self.metrics.queries.add(1);
-        if read.transaction {
-            self.metrics.query_transactions.add(1);
-        }
-        let served = self.establish(&read, read.linearizable_timeout).await?;
-        let sink = self.run(read, sink).await?;
-        Ok((sink, served))
-    }
-
-    /// Runs mixed statements (`/db/request`) on this node, without forwarding them.
-    pub(crate) async fn request_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        self.progress.check_open()?;
-        let begun = self.begin_request(read, ROUND_PATIENCE).await?;
-        let (progress, served) = self.finish_request(begun, sink).await?;
-        Ok((progress.finish().await?, served))
-    }
-
     /// See [`crate::Node::check`].
     pub(crate) async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
         let explained = match kind(sql) {
             Kind::Explain => sql.to_owned(),
             _ => format!("EXPLAIN {sql}"),
         };
-        let explained = Statement::new(explained);
-        let read = Read { statements: vec![explained], level: Level::None, ..Read::default() };
-        let sink = self.run(read, Collected::default()).await?;
-        Ok(sink.error.filter(|message| {
+        let read = Request::query(vec![Statement::new(explained)], Level::None);
+        let message =
+            self.collect(read).await?.into_iter().find_map(|result| match result.outcome {
+                Outcome::Error(error) => Some(error.message),
+                Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
+            });
+        Ok(message.filter(|message| {
             ["syntax error", "incomplete input", "unrecognized token"]
                 .iter()
                 .any(|reason| message.contains(reason))
         }))
     }
 
-    /// Does the part of a request that needs this node to lead. If it fails because this node does not lead, nothing
-    /// was done. For mixed statements a round may take `patience`; their `linearizable_timeout` only limits the wait
-    /// for the state machine.
-    pub(crate) async fn begin(
-        &self,
-        kind: RequestKind,
-        read: &Read,
-        patience: Duration,
-    ) -> Result<Begun, Error> {
-        match kind {
-            RequestKind::Unified => self.begin_request(read.clone(), patience).await,
-            RequestKind::Query => {
-                let served = self.establish(read, read.linearizable_timeout).await?;
-                Ok(Begun::Reading(read.clone(), served))
-            }
-        }
-    }
-
-    /// As [`Self::begin`], for mixed statements: if all of them read, they run on a reader; otherwise all go through
-    /// the log.
-    pub(crate) async fn begin_request(
-        &self,
-        read: Read,
-        patience: Duration,
-    ) -> Result<Begun, Error> {
-        refuse_disallowed(&read.statements)?;
-        self.count_request(&read);
-        let (read_only, mut read) = self.all_read(read).await?;
-        if read_only {
-            let served = self.establish(&read, patience).await?;
-            return Ok(Begun::Reading(read, served));
-        }
-        if let Some(index) = read.min_index {
-            // The request's own SELECTs see at least everything applied before it is proposed.
-            self.progress.wait_applied(index, read.linearizable_timeout).await?;
-        }
-        let level = std::mem::take(&mut read.level);
-        Ok(Begun::Written(self.writes.write_unified(read).await?, level))
-    }
-
-    /// Runs the query if it has not run yet, and passes the results to `sink`.
-    pub(crate) async fn finish_request<S: ResultSink>(
-        &self,
-        begun: Begun,
-        mut sink: S,
-    ) -> Result<(StartedRead<S>, Served), Error> {
-        match begun {
-            Begun::Reading(read, served) => Ok((self.start(read, sink).await?, served)),
-            Begun::Written(proposed, level) => {
-                for result in &proposed.outcome.results {
-                    result.outcome.replay(result.elapsed, &mut sink);
-                }
-                let served = Served { level, index: Some(proposed.index), served_by: None };
-                Ok((StartedRead::Done(sink), served))
-            }
-        }
-    }
-
-    pub(crate) fn count_request(&self, read: &Read) {
-        self.metrics.requests.add(1);
-        if read.transaction {
-            self.metrics.request_transactions.add(1);
-        }
-    }
-
     /// Whether every statement may run on a reader. SQLite decides this on a reader connection: on this worker if one
     /// is free, otherwise on a blocking thread that waits for one.
-    pub(crate) async fn all_read(&self, read: Read) -> Result<(bool, Read), Error> {
+    pub(crate) async fn all_read(&self, read: Request) -> Result<(bool, Request), Error> {
         if self.stand_in.is_some() {
             // Its connections refuse what writes.
             return Ok((true, read));
@@ -229,7 +118,7 @@ impl Reads {
         asked.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)
     }
 
-    fn deadline(&self, read: &Read) -> Option<Instant> {
+    fn deadline(&self, read: &Request) -> Option<Instant> {
         let own_limit = Some(self.options.limits.query_time_max).filter(|limit| !limit.is_zero());
         let limit = match (read.timeout, own_limit) {
             (Some(asked), Some(own)) => Some(asked.min(own)),
@@ -239,8 +128,12 @@ impl Reads {
     }
 
     /// Waits until a read on this node meets its consistency level. Finding the read index for a linearizable read may
-    /// take up to `patience`.
-    pub(crate) async fn establish(&self, read: &Read, patience: Duration) -> Result<Served, Error> {
+    /// take up to `patience`; for a query, up to its own `linearizable_timeout`.
+    pub(crate) async fn establish(
+        &self,
+        read: &Request,
+        patience: Duration,
+    ) -> Result<Served, Error> {
         self.progress.admit_read()?;
         if let Some(stand_in) = &self.stand_in {
             return Box::pin(stand_in.establish(read)).await;
@@ -300,7 +193,12 @@ impl Reads {
     }
 
     /// Waits until this node has applied everything up to the read index.
-    async fn catch_up(&self, read: &Read, patience: Duration) -> Result<(), Error> {
+    async fn catch_up(&self, read: &Request, patience: Duration) -> Result<(), Error> {
+        let patience = match read.kind {
+            RequestKind::Query if self.consensus.leads() => read.linearizable_timeout,
+            RequestKind::Query => read.linearizable_timeout.min(patience),
+            RequestKind::Execute | RequestKind::Unified => patience,
+        };
         // On the leader the client's timeout is meant for the state machine, so the round gets a minimum time of its
         // own: it takes about a heartbeat if there is a quorum.
         let least = if self.consensus.leads() {
@@ -344,7 +242,7 @@ impl Reads {
     }
 
     /// Refuses the read if this node does not lead and its last contact with the leader is too old.
-    fn check_freshness(&self, read: &Read) -> Result<(), Error> {
+    fn check_freshness(&self, read: &Request) -> Result<(), Error> {
         let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
             return Ok(());
         };
@@ -359,20 +257,21 @@ impl Reads {
         Err(Error::StaleRead)
     }
 
-    /// Runs the query on a reader connection to its end.
-    pub(crate) async fn run<S>(&self, read: Read, sink: S) -> Result<S, Error>
-    where
-        S: ResultSink + Send + 'static,
-    {
-        self.start(read, sink).await?.finish().await
+    /// Runs the query on a reader connection to its end, and returns its results.
+    pub(crate) async fn collect(&self, read: Request) -> Result<Vec<TimedOutcome>, Error> {
+        let mut gather = Gather::new(&self.options.limits);
+        if let Some(long) = self.start(read, &mut gather).await? {
+            gather = long.finish(gather).await?;
+        }
+        Ok(gather.outcomes)
     }
 
-    /// Runs the query on a reader connection, if it takes no longer than this worker may spend.
-    pub(crate) async fn start<S: ResultSink>(
+    /// Runs the query on a reader connection. Returns it if it takes longer than this worker may spend.
+    pub(crate) async fn start(
         &self,
-        read: Read,
-        mut sink: S,
-    ) -> Result<StartedRead<S>, Error> {
+        read: Request,
+        sink: &mut (dyn ResultSink + Send),
+    ) -> Result<Option<LongRead>, Error> {
         let deadline = self.deadline(&read);
         let cancel = CancelFlag::new();
         let inline = self.execution == Execution::Inline;
@@ -381,11 +280,11 @@ impl Reads {
         let stand_in = self.stand_in.as_ref().map(|it| it.readers()).transpose()?;
         let permit = if inline || stand_in.is_some() { None } else { self.permits.take().await };
         if inline || permit.is_some() {
-            let mut counting = Counting::new(&self.shapes, &read.statements, &mut sink);
+            let mut counting = Counting::new(&self.shapes, &read.statements, sink);
             match self.readers.query(&query(&read, deadline, &cancel, allowance), &mut counting) {
                 Ok(QueryEnd::Done) => {
                     counting.finish();
-                    return Ok(StartedRead::Done(sink));
+                    return Ok(None);
                 }
                 Ok(QueryEnd::Yielded) => sink.reset(),
                 Err(error) => return Err(read_error(error)),
@@ -394,12 +293,12 @@ impl Reads {
         let (readers, shapes) =
             (stand_in.unwrap_or(&self.readers).clone(), Arc::clone(&self.shapes));
         let _listing = self.running.add(&read, &cancel);
-        Ok(StartedRead::Long(LongRead { readers, read, deadline, cancel, shapes, _listing }, sink))
+        Ok(Some(LongRead { readers, read, deadline, cancel, shapes, _listing }))
     }
 
     /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
     /// already waited for one as long as allowed.
-    pub(crate) fn should_forward(&self, read: &Read, error: &Error) -> bool {
+    pub(crate) fn should_forward(&self, read: &Request, error: &Error) -> bool {
         let waited_for_leader =
             read.level == Level::Linearizable && self.consensus.leader().is_none();
         error.leader_is_elsewhere() && !waited_for_leader
@@ -449,7 +348,7 @@ impl Reads {
 
 /// Waits for a round, for as long as the read's timeout and `limit` allow. The round itself goes on for others.
 async fn in_time(
-    read: &Read,
+    read: &Request,
     limit: Duration,
     round: impl Future<Output = Result<u64, Error>>,
 ) -> Result<u64, Error> {
@@ -457,7 +356,11 @@ async fn in_time(
     tokio::time::timeout(patience, round).await.map_err(|_| Error::DeadlineExceeded)?
 }
 
-fn classify(readers: &Readers, read: &Read, deadline: Option<Instant>) -> Result<bool, QueryError> {
+fn classify(
+    readers: &Readers,
+    read: &Request,
+    deadline: Option<Instant>,
+) -> Result<bool, QueryError> {
     for statement in &read.statements {
         match readers.classify(statement, deadline)? {
             ReadOrWrite::Read => {}
@@ -468,7 +371,7 @@ fn classify(readers: &Readers, read: &Read, deadline: Option<Instant>) -> Result
 }
 
 fn query<'a>(
-    read: &'a Read,
+    read: &'a Request,
     deadline: Option<Instant>,
     cancel: &CancelFlag,
     step_allowance: Option<u64>,
@@ -490,31 +393,5 @@ fn read_error(error: QueryError) -> Error {
         | QueryError::TransactionOver
         | QueryError::Transaction(_)
         | QueryError::Local(_)) => Error::Request(error.to_string()),
-    }
-}
-
-/// Collects all values and the first error, for internal queries.
-#[derive(Debug, Default)]
-pub(crate) struct Collected {
-    pub(crate) values: Vec<Value>,
-    pub(crate) error: Option<String>,
-}
-
-impl ResultSink for Collected {
-    fn columns(&mut self, _columns: &[Column]) {}
-
-    fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
-        self.values.extend(row.iter().copied().map(ValueRef::to_owned));
-        Ok(())
-    }
-
-    fn end(&mut self, end: End, _elapsed: Duration) {
-        if let End::Error(error) = end {
-            self.error.get_or_insert(error.message);
-        }
-    }
-
-    fn reset(&mut self) {
-        *self = Self::default();
     }
 }

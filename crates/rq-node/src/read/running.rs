@@ -11,7 +11,7 @@ use std::{
 
 use rq_sqlite::CancelFlag;
 
-use crate::{Level, Read, threads::lock};
+use crate::{Level, Request, threads::lock};
 
 /// How much of each read's text is kept, in characters.
 const SQL_CHARACTERS: usize = 2000;
@@ -53,7 +53,7 @@ pub(super) struct Listing {
 
 impl RunningReads {
     /// Adds a read.
-    pub(super) fn add(self: &Arc<Self>, read: &Read, cancel: &CancelFlag) -> Listing {
+    pub(super) fn add(self: &Arc<Self>, read: &Request, cancel: &CancelFlag) -> Listing {
         let texts: Vec<_> = read.statements.iter().map(|one| one.sql.trim()).collect();
         let sql = texts.join("\n").chars().take(SQL_CHARACTERS).collect();
         let id = self.last.fetch_add(1, Ordering::Relaxed) + 1;

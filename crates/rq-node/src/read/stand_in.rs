@@ -7,7 +7,7 @@ use std::{sync::OnceLock, time::Instant};
 use rq_sqlite::Readers;
 use tokio::sync::watch;
 
-use crate::{Error, Level, Read, Served};
+use crate::{Error, Level, Request, Served};
 
 /// The database that stands in.
 #[derive(Default)]
@@ -30,7 +30,7 @@ impl StandIn {
     }
 
     /// Waits until it meets what a read asks for.
-    pub(crate) async fn establish(&self, read: &Read) -> Result<Served, Error> {
+    pub(crate) async fn establish(&self, read: &Request) -> Result<Served, Error> {
         if matches!(read.level, Level::Linearizable | Level::Strong) {
             return Err(Error::ReadOnly);
         }

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use rq_security::Credentials;
 
-use super::message::{Answer, Ask, Metadata, Request};
+use super::message::{Answer, Ask, Envelope, Metadata};
 use crate::{
-    Error,
+    Error, RequestKind,
     identity::Cluster,
     internode::{Call, CallError, Lane, Network},
 };
@@ -45,7 +45,7 @@ impl Client {
         let has_effect = ask.has_effect();
         let (lane, revocable) = (ask.lane(), ask.is_about_data());
         let (cluster, time_left) = (self.cluster.id(), Some(timeout));
-        let request = Request { cluster, credentials, time_left, ask }.encode();
+        let request = Envelope { cluster, credentials, time_left, ask }.encode();
         if request.len() > lane.request_bytes_max() {
             let (bytes, max) = (request.len() as u64, lane.request_bytes_max() as u64);
             return Err(Error::TooLarge { bytes, max });
@@ -111,11 +111,10 @@ pub(crate) fn unexpected(to: &str, answer: &Answer) -> Error {
 
 impl Ask {
     /// Whether it may change something: then losing its answer leaves the outcome unknown.
-    fn has_effect(&self) -> bool {
+    pub(crate) fn has_effect(&self) -> bool {
         match self {
-            Self::Execute(_)
-            | Self::Unified(_)
-            | Self::Join(_)
+            Self::Run(encoded) => encoded.kind != RequestKind::Query,
+            Self::Join(_)
             | Self::Found { .. }
             | Self::Replace { .. }
             | Self::Direct { .. }
@@ -123,7 +122,6 @@ impl Ask {
             | Self::StepDown(_)
             | Self::SetVote { .. } => true,
             Self::Metadata
-            | Self::Query(_)
             | Self::ReadIndex
             | Self::Notify(_)
             | Self::Archived(_)
@@ -135,7 +133,7 @@ impl Ask {
     /// Whether it reads or writes data. Nobody works on that for longer than somebody waits for it; what changes the
     /// cluster has time limits of its own.
     pub(crate) fn is_about_data(&self) -> bool {
-        matches!(self, Self::Execute(_) | Self::Query(_) | Self::Unified(_) | Self::ReadIndex)
+        matches!(self, Self::Run(_) | Self::ReadIndex)
     }
 
     fn lane(&self) -> Lane {

@@ -8,11 +8,11 @@ use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Statement, Valu
 use rq_sqlite::{Budget, Settings};
 
 use super::{
-    envelope::{Most, Sealed},
-    message::{Answer, Ask, Metadata, Newcomer, Request},
+    message::{Answer, Ask, Envelope, Metadata, Newcomer},
+    statements::{Encoded, Most},
 };
 use crate::{
-    Error, Level, Member, Read, TimedOutcome, Write,
+    Error, Level, Member, Request, RequestKind, TimedOutcome,
     command::step::{Part, Step},
     internode::fuzzing::Decoder,
 };
@@ -43,14 +43,15 @@ const MOST: Most = Most { statements: 1_000_000, parameters: 4_000_000 };
 
 /// What is done before the caller is known to be allowed to ask.
 fn outside(bytes: &Bytes) -> Result<Bytes, String> {
-    Sealed::decode(bytes.clone()).map(|_| bytes.clone())
+    Envelope::decode(bytes.clone()).map(|_| bytes.clone())
 }
 
 fn request(bytes: &Bytes) -> Result<Bytes, String> {
-    let Sealed { request, statements } = Sealed::decode(bytes.clone())?;
-    let Request { cluster, credentials, time_left, ask } = request;
-    let ask = statements.open(ask, MOST)?;
-    Ok(Request { cluster, credentials, time_left, ask }.encode().split_off(1))
+    let mut envelope = Envelope::decode(bytes.clone())?;
+    if let Ask::Run(encoded) = envelope.ask {
+        envelope.ask = Ask::Run(Encoded::new(&encoded.decode(MOST)?));
+    }
+    Ok(envelope.encode().split_off(1))
 }
 
 fn answer(bytes: &Bytes) -> Result<Bytes, String> {
@@ -84,7 +85,8 @@ fn newcomer() -> Newcomer {
 }
 
 fn requests() -> Vec<Bytes> {
-    let read = Read {
+    let read = Request {
+        kind: RequestKind::Query,
         statements: statements(),
         transaction: true,
         level: Level::Linearizable,
@@ -94,12 +96,12 @@ fn requests() -> Vec<Bytes> {
         timeout: Some(Duration::from_secs(3)),
         min_index: Some(4),
     };
-    let timeout = Some(Duration::from_secs(5));
+    let run = |kind| Ask::Run(Encoded::new(&Request { kind, ..read.clone() }));
     [
         Ask::Metadata,
-        Ask::Execute(Write { statements: statements(), transaction: true, timeout }),
-        Ask::Query(read.clone()),
-        Ask::Unified(read),
+        run(RequestKind::Execute),
+        run(RequestKind::Query),
+        run(RequestKind::Unified),
         Ask::ReadIndex,
         Ask::Join(newcomer()),
         Ask::Notify(newcomer()),
@@ -127,7 +129,7 @@ fn requests() -> Vec<Bytes> {
         let cluster = Some("0123456789abcdef".to_owned());
         let credentials = Credentials::new("user".to_owned(), "password".to_owned());
         let time_left = Some(Duration::from_secs(30));
-        Request { cluster, credentials, time_left, ask }.encode().split_off(1)
+        Envelope { cluster, credentials, time_left, ask }.encode().split_off(1)
     })
     .into()
 }

@@ -16,19 +16,20 @@ use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Value};
 use super::failure::ErrorMessage;
 pub(crate) use super::introduction::{Metadata, Newcomer};
 use super::introduction::{MetadataMessage, NewcomerMessage};
+use super::statements::Encoded;
 use crate::{
-    Error, Level, Read, TimedOutcome, Write,
+    Error, Level, RequestKind, TimedOutcome,
     apply::unlogged::Note,
     changes::excerpt::{Excerpt, Wanted},
     command::{
-        CellMessage, StatementMessage, ValueMessage,
+        CellMessage, ValueMessage,
         step::{Step, StepMessage},
     },
 };
 
-/// A request, and on whose behalf. How it is read again is `envelope`'s business.
+/// What a node asks, and on whose behalf.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Request {
+pub(crate) struct Envelope {
     /// The cluster the sender belongs to; `None` from a node that belongs to none yet.
     pub(crate) cluster: Option<String>,
     /// Who asks, as the client said it.
@@ -44,12 +45,8 @@ pub(crate) struct Request {
 pub(crate) enum Ask {
     /// Who are you, and how far are you?
     Metadata,
-    /// Run a write.
-    Execute(Write),
-    /// Run reads.
-    Query(Read),
-    /// Run a request of mixed statements.
-    Unified(Read),
+    /// Run statements.
+    Run(Encoded),
     /// Up to which index must I have applied to read now?
     ReadIndex,
     /// Take me as a member.
@@ -142,7 +139,7 @@ pub(crate) enum Answer {
     Failed(Error),
 }
 
-impl Request {
+impl Envelope {
     /// The request as bytes.
     pub(crate) fn encode(self) -> Bytes {
         let (username, password) = match &self.credentials {
@@ -151,9 +148,11 @@ impl Request {
         };
         let ask = match self.ask {
             Ask::Metadata => AskMessage::Metadata(Nothing {}),
-            Ask::Execute(write) => AskMessage::Execute(write.into()),
-            Ask::Query(read) => AskMessage::Query(read.into()),
-            Ask::Unified(read) => AskMessage::Unified(read.into()),
+            Ask::Run(Encoded { kind, bytes }) => match kind {
+                RequestKind::Execute => AskMessage::Execute(bytes),
+                RequestKind::Query => AskMessage::Query(bytes),
+                RequestKind::Unified => AskMessage::Unified(bytes),
+            },
             Ask::ReadIndex => AskMessage::ReadIndex(Nothing {}),
             Ask::Join(newcomer) => AskMessage::Join(newcomer.into()),
             Ask::Notify(newcomer) => AskMessage::Notify(newcomer.into()),
@@ -177,6 +176,45 @@ impl Request {
         let (cluster, time_left_ns) = (self.cluster, self.time_left.map(nanoseconds));
         let message = RequestMessage { cluster, username, password, ask: Some(ask), time_left_ns };
         crate::internode::kind::tagged(crate::internode::kind::SERVICE, &message)
+    }
+
+    /// Decodes a request, but not its statements.
+    ///
+    /// # Errors
+    /// Bytes that are no request.
+    pub(crate) fn decode(bytes: Bytes) -> Result<Self, String> {
+        let message = RequestMessage::decode(bytes).map_err(|error| error.to_string())?;
+        let RequestMessage { cluster, username, password, ask, time_left_ns } = message;
+        let run = |kind, bytes| Ask::Run(Encoded { kind, bytes });
+        let ask = match ask.ok_or("a request without content")? {
+            AskMessage::Metadata(Nothing {}) => Ask::Metadata,
+            AskMessage::Execute(bytes) => run(RequestKind::Execute, bytes),
+            AskMessage::Query(bytes) => run(RequestKind::Query, bytes),
+            AskMessage::Unified(bytes) => run(RequestKind::Unified, bytes),
+            AskMessage::ReadIndex(Nothing {}) => Ask::ReadIndex,
+            AskMessage::Join(newcomer) => Ask::Join(newcomer.into()),
+            AskMessage::Notify(newcomer) => Ask::Notify(newcomer.into()),
+            AskMessage::Found(FoundMessage { founder, cluster, name, raft_id }) => {
+                let founder = founder.ok_or("a founder is missing")?.into();
+                Ask::Found { founder, cluster, name, raft_id }
+            }
+            AskMessage::Replace(ReplaceMessage { step, unless_changed }) => {
+                let step = step.ok_or("a step is missing")?.try_into()?;
+                Ask::Replace { step, unless_changed }
+            }
+            AskMessage::Direct(DirectMessage { to, step, begun, holders }) => {
+                let step = step.ok_or("a step is missing")?.try_into()?;
+                Ask::Direct { to, step, note: Note { begun, holders } }
+            }
+            AskMessage::Archived(index) => Ask::Archived(index),
+            AskMessage::Changes(wanted) => Ask::Changes(wanted),
+            AskMessage::Repair(RepairMessage { raft_id, index }) => Ask::Repair { raft_id, index },
+            AskMessage::Remove(name) => Ask::Remove(name),
+            AskMessage::StepDown(TargetMessage { target }) => Ask::StepDown(target),
+            AskMessage::SetVote(VoteMessage { name, votes }) => Ask::SetVote { name, votes },
+        };
+        let credentials = Credentials::new(username, password);
+        Ok(Self { cluster, credentials, time_left: time_left_ns.map(Duration::from_nanos), ask })
     }
 }
 
@@ -250,12 +288,12 @@ struct RequestMessage {
 enum AskMessage {
     #[prost(message, tag = "4")]
     Metadata(Nothing),
-    #[prost(message, tag = "5")]
-    Execute(WriteMessage),
-    #[prost(message, tag = "6")]
-    Query(ReadMessage),
-    #[prost(message, tag = "7")]
-    Unified(ReadMessage),
+    #[prost(bytes = "bytes", tag = "5")]
+    Execute(Bytes),
+    #[prost(bytes = "bytes", tag = "6")]
+    Query(Bytes),
+    #[prost(bytes = "bytes", tag = "7")]
+    Unified(Bytes),
     #[prost(message, tag = "8")]
     ReadIndex(Nothing),
     #[prost(message, tag = "9")]
@@ -283,23 +321,23 @@ enum AskMessage {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct DirectMessage {
+struct DirectMessage {
     #[prost(fixed64, tag = "1")]
-    pub(super) to: u64,
+    to: u64,
     #[prost(message, optional, tag = "2")]
-    pub(super) step: Option<StepMessage>,
+    step: Option<StepMessage>,
     #[prost(uint64, tag = "3")]
-    pub(super) begun: u64,
+    begun: u64,
     #[prost(fixed64, repeated, tag = "4")]
-    pub(super) holders: Vec<u64>,
+    holders: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct RepairMessage {
+struct RepairMessage {
     #[prost(fixed64, tag = "1")]
-    pub(super) raft_id: u64,
+    raft_id: u64,
     #[prost(uint64, tag = "2")]
-    pub(super) index: u64,
+    index: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -334,37 +372,37 @@ enum AnswerBody {
 struct Nothing {}
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct FoundMessage {
+struct FoundMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) founder: Option<NewcomerMessage>,
+    founder: Option<NewcomerMessage>,
     #[prost(string, tag = "2")]
-    pub(super) cluster: String,
+    cluster: String,
     #[prost(string, tag = "3")]
-    pub(super) name: String,
+    name: String,
     #[prost(fixed64, tag = "4")]
-    pub(super) raft_id: u64,
+    raft_id: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct ReplaceMessage {
+struct ReplaceMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) step: Option<StepMessage>,
+    step: Option<StepMessage>,
     #[prost(uint64, optional, tag = "2")]
-    pub(super) unless_changed: Option<u64>,
+    unless_changed: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct TargetMessage {
+struct TargetMessage {
     #[prost(string, optional, tag = "1")]
-    pub(super) target: Option<String>,
+    target: Option<String>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct VoteMessage {
+struct VoteMessage {
     #[prost(string, tag = "1")]
-    pub(super) name: String,
+    name: String,
     #[prost(bool, tag = "2")]
-    pub(super) votes: bool,
+    votes: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -375,90 +413,8 @@ struct JoinedMessage {
     already: bool,
 }
 
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct WriteMessage {
-    #[prost(message, repeated, tag = "1")]
-    statements: Vec<StatementMessage>,
-    #[prost(bool, tag = "2")]
-    transaction: bool,
-    #[prost(uint64, optional, tag = "3")]
-    timeout_ns: Option<u64>,
-}
-
-impl From<Write> for WriteMessage {
-    fn from(write: Write) -> Self {
-        Self {
-            statements: write.statements.iter().map(Into::into).collect(),
-            transaction: write.transaction,
-            timeout_ns: write.timeout.map(nanoseconds),
-        }
-    }
-}
-
-impl From<WriteMessage> for Write {
-    fn from(message: WriteMessage) -> Self {
-        Self {
-            statements: message.statements.into_iter().map(Into::into).collect(),
-            transaction: message.transaction,
-            timeout: message.timeout_ns.map(Duration::from_nanos),
-        }
-    }
-}
-
-fn nanoseconds(duration: Duration) -> u64 {
+pub(super) fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct ReadMessage {
-    #[prost(message, repeated, tag = "1")]
-    statements: Vec<StatementMessage>,
-    #[prost(bool, tag = "2")]
-    transaction: bool,
-    #[prost(uint32, tag = "3")]
-    level: u32,
-    #[prost(uint64, tag = "4")]
-    linearizable_timeout_ns: u64,
-    #[prost(uint64, optional, tag = "5")]
-    timeout_ns: Option<u64>,
-    #[prost(uint64, optional, tag = "6")]
-    min_index: Option<u64>,
-    #[prost(uint64, optional, tag = "7")]
-    freshness_ns: Option<u64>,
-    #[prost(bool, tag = "8")]
-    freshness_strict: bool,
-}
-
-impl From<Read> for ReadMessage {
-    fn from(read: Read) -> Self {
-        Self {
-            statements: read.statements.iter().map(Into::into).collect(),
-            transaction: read.transaction,
-            level: write_level(read.level),
-            linearizable_timeout_ns: nanoseconds(read.linearizable_timeout),
-            timeout_ns: read.timeout.map(nanoseconds),
-            min_index: read.min_index,
-            freshness_ns: read.freshness.map(nanoseconds),
-            freshness_strict: read.freshness_strict,
-        }
-    }
-}
-
-impl TryFrom<ReadMessage> for Read {
-    type Error = String;
-
-    fn try_from(message: ReadMessage) -> Result<Self, String> {
-        Ok(Self {
-            statements: message.statements.into_iter().map(Into::into).collect(),
-            transaction: message.transaction,
-            level: read_level(message.level)?,
-            freshness: message.freshness_ns.map(Duration::from_nanos),
-            freshness_strict: message.freshness_strict,
-            linearizable_timeout: Duration::from_nanos(message.linearizable_timeout_ns),
-            timeout: message.timeout_ns.map(Duration::from_nanos),
-            min_index: message.min_index,
-        })
-    }
 }
 
 const LEVELS: [(Level, u32); 5] = [
@@ -469,11 +425,11 @@ const LEVELS: [(Level, u32); 5] = [
     (Level::Auto, 5),
 ];
 
-fn write_level(level: Level) -> u32 {
+pub(super) fn write_level(level: Level) -> u32 {
     LEVELS.iter().find(|(known, _)| *known == level).map_or(0, |(_, number)| *number)
 }
 
-fn read_level(number: u32) -> Result<Level, String> {
+pub(super) fn read_level(number: u32) -> Result<Level, String> {
     let known = LEVELS.iter().find(|(_, known)| *known == number);
     known.map(|(level, _)| *level).ok_or_else(|| format!("read level {number}"))
 }

@@ -3,10 +3,9 @@
 //! This folder defines the messages and sends them (`client`); `node::dispatch` answers them.
 
 pub(crate) mod client;
-pub(crate) mod envelope;
 mod failure;
 #[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
-pub(crate) mod gather;
 mod introduction;
 pub(crate) mod message;
+pub(crate) mod statements;

@@ -12,15 +12,15 @@ use super::{
     wait_ready, with_parameters, world::World, write,
 };
 use crate::{
-    EffectKnown, Environment, Error, Impairment, Level, Node, Read, Write, read::Collected,
+    EffectKnown, Environment, Error, Impairment, Level, Node, Request, testing::Collected,
 };
 
 const ENDLESS: &str = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c)
      SELECT count(*) FROM c";
 
-fn insert(key: i64) -> Write {
+fn insert(key: i64) -> Request {
     let statement = with_parameters("INSERT INTO t VALUES (?)", vec![Value::Integer(key)]);
-    Write { statements: vec![statement], transaction: false, timeout: None }
+    Request::execute(vec![statement])
 }
 
 /// Waits until something holds.
@@ -101,12 +101,12 @@ async fn a_read_waits_for_the_index_it_names() {
     let node = open(options(directory.path())).await;
     let index = done(&node, &["CREATE TABLE t (x)"]).await.index;
     let read =
-        Read { min_index: Some(index + 1), ..reading("SELECT count(*) FROM t", Level::None) };
+        Request { min_index: Some(index + 1), ..reading("SELECT count(*) FROM t", Level::None) };
     let (read, written) =
         tokio::join!(node.query_here(read, Collected::default()), node.execute_here(insert(1)));
     assert_eq!(written.unwrap().index, index + 1);
     assert_eq!(read.unwrap().0.values, [Value::Integer(1)]);
-    let never = Read {
+    let never = Request {
         min_index: Some(1 << 40),
         linearizable_timeout: Duration::from_millis(20),
         ..reading("SELECT 1", Level::None)
@@ -121,10 +121,10 @@ async fn mixed_statements_go_through_the_log_only_if_one_writes() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
-    let mixed = |statements: &[&str]| Read {
+    let mixed = |statements: &[&str]| Request {
         statements: write(statements).statements,
         linearizable_timeout: PATIENCE,
-        ..Read::default()
+        ..Request::default()
     };
     let reads = mixed(&["SELECT 1", "SELECT 2"]);
     let (found, served) = node.request_here(reads, Collected::default()).await.unwrap();
@@ -165,7 +165,7 @@ async fn a_read_ends_when_its_time_is_up_and_the_node_closes_over_running_ones()
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let limited =
-        Read { timeout: Some(Duration::from_millis(30)), ..reading(ENDLESS, Level::None) };
+        Request { timeout: Some(Duration::from_millis(30)), ..reading(ENDLESS, Level::None) };
     let (found, _) = node.query_here(limited, Collected::default()).await.unwrap();
     assert!(found.error.is_some() && found.values.is_empty());
     let endless = {
@@ -185,7 +185,7 @@ async fn a_write_whose_time_is_up_is_not_proposed() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let index = done(&node, &["CREATE TABLE t (x)"]).await.index;
-    let late = Write { timeout: Some(Duration::ZERO), ..insert(1) };
+    let late = Request { timeout: Some(Duration::ZERO), ..insert(1) };
     let error = node.execute_here(late).await.unwrap_err();
     assert_eq!(error, Error::DeadlineExceeded);
     assert_eq!(error.outcome(), EffectKnown::NotDone);

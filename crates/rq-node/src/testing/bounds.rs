@@ -17,7 +17,7 @@ use super::{
     PATIENCE, done, number, open, options, simulated, simulated_runtime, wait_ready,
     with_parameters, write,
 };
-use crate::{Node, Write};
+use crate::{Node, Request};
 
 /// A read that stands still at its first row until it is let go.
 struct Held {
@@ -131,7 +131,7 @@ async fn a_log_beyond_its_bytes_is_purged_whatever_the_other_thresholds_say() {
     while !purged && began.elapsed() < PATIENCE {
         let values = vec![Value::Blob((0..9000).map(|i: u32| i.to_le_bytes()[0] ^ 91).collect())];
         let statements = vec![with_parameters("INSERT INTO t VALUES (?)", values)];
-        node.execute_here(Write { statements, transaction: false, timeout: None }).await.unwrap();
+        node.execute_here(Request::execute(statements)).await.unwrap();
         purged = node.status().raft.first_log_index > 2;
     }
     assert!(purged, "the log has {} bytes", node.status().raft.log_bytes);

@@ -22,7 +22,9 @@ use super::{
     world::{Disks, World},
     write,
 };
-use crate::{Environment, Error, Formation, Level, Node, Options, Read, Route, Written};
+use crate::{
+    Environment, Error, Formation, Level, Node, Options, Request, Route, testing::Written,
+};
 
 /// A node and where its data lies.
 struct Member {
@@ -164,13 +166,13 @@ async fn simulated_node(
 }
 
 async fn count(node: &Node, level: Level) -> Result<i64, Error> {
-    let read = Read {
+    let read = Request {
         statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Read::default()
+        ..Request::default()
     };
-    let (collected, _) = node.query(read, crate::read::Collected::default(), &route()).await?;
+    let (collected, _) = node.query(read, crate::testing::Collected::default(), &route()).await?;
     assert_eq!(collected.error, None);
     match collected.values.as_slice() {
         [rq_sql::Value::Integer(count)] => Ok(*count),
@@ -423,12 +425,12 @@ async fn a_leader_without_a_quorum_is_none_to_anybody() {
     assert_eq!(leader.node.status().role, crate::Role::Follower);
     assert!(leader.node.last_contact().is_some(), "it knows how long it has been without");
     let impatient = Route { timeout: Duration::from_millis(100), ..route() };
-    let read = Read {
+    let read = Request {
         statements: vec![rq_sql::Statement::new("SELECT count(*) FROM t")],
         level: Level::Weak,
-        ..Read::default()
+        ..Request::default()
     };
-    let weak = leader.node.query(read, crate::read::Collected::default(), &impatient).await;
+    let weak = leader.node.query(read, crate::testing::Collected::default(), &impatient).await;
     assert_eq!(weak.err(), Some(Error::LeaderNotFound));
     assert_eq!(count(&leader.node, Level::None).await.unwrap(), 0, "its data can still be read");
     cluster.close().await;

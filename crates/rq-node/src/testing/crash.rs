@@ -29,7 +29,7 @@ use super::{
     world::{Disks, Event},
     write,
 };
-use crate::{Environment, Error, Level, Node, Options, Write, testing::seeded::Seeded};
+use crate::{Environment, Error, Level, Node, Options, Request, testing::seeded::Seeded};
 
 /// Lives of all runs together, if nothing else is asked for.
 const POINTS: u64 = 300;
@@ -394,7 +394,7 @@ impl Story {
     }
 
     /// A write that adds no keys.
-    async fn write(&self, node: &Node, write: Write) {
+    async fn write(&self, node: &Node, write: Request) {
         let end = tokio::time::timeout(PATIENCE, node.execute_here(write)).await;
         if let Err(error) = end.expect("a write ends") {
             self.explained(&error);

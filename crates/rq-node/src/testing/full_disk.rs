@@ -16,7 +16,9 @@ use super::{
     world::{Disks, Event, World},
     write,
 };
-use crate::{EffectKnown, Environment, Error, Impairment, Level, Node, Options, Write, Written};
+use crate::{
+    EffectKnown, Environment, Error, Impairment, Level, Node, Options, Request, testing::Written,
+};
 
 /// A node with threads on disks that can be filled.
 async fn on_small_disk() -> (TempDir, Arc<World>, Node) {
@@ -38,7 +40,7 @@ async fn on_small_disk_with(change: impl FnOnce(&mut Options)) -> (TempDir, Arc<
 }
 
 /// A write that cannot be compressed.
-fn large(key: i64) -> Write {
+fn large(key: i64) -> Request {
     let mut state = key.unsigned_abs() + 1;
     let body = (0..20_000).map(|_| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -46,7 +48,7 @@ fn large(key: i64) -> Write {
     });
     let values = vec![Value::Blob(body.collect())];
     let statements = vec![with_parameters("INSERT INTO t VALUES (?)", values)];
-    Write { statements, transaction: false, timeout: None }
+    Request::execute(statements)
 }
 
 fn send(node: &Node, key: i64) -> JoinHandle<Result<Written, Error>> {
@@ -161,7 +163,7 @@ async fn what_finds_no_room_in_the_backlog_is_refused_in_time() {
         })
         .await;
         world.hold_log(true);
-        let writes = (0..16).map(|key| node.execute_here(Write { timeout, ..large(key) }));
+        let writes = (0..16).map(|key| node.execute_here(Request { timeout, ..large(key) }));
         let freed = async {
             tokio::time::sleep(Duration::from_millis(600)).await;
             world.hold_log(false);

@@ -46,8 +46,10 @@ use rq_sqlite::Budget;
 use rq_storage::{LogOptions, Salts};
 
 use crate::{
-    Environment, Error, Level, Limits, Node, Options, Read, Served, Snapshots, Timing, Write,
-    Written, read::Collected, testing::seeded::Seeded,
+    Accepted, Environment, Error, Level, Limits, Node, Options, Request, RequestKind, Route,
+    Served, Snapshots, TimedOutcome, Timing,
+    read::{ROUND_PATIENCE, gather::Collected},
+    testing::seeded::Seeded,
 };
 
 /// When the simulated clock begins.
@@ -168,14 +170,14 @@ async fn wait_ready(node: &Node) {
 }
 
 /// A write of statements without parameters.
-fn write(statements: &[&str]) -> Write {
+fn write(statements: &[&str]) -> Request {
     let statements = statements.iter().copied().map(Statement::new).collect();
-    Write { statements, transaction: false, timeout: None }
+    Request::execute(statements)
 }
 
 /// The same, all or nothing.
-fn transaction(statements: &[&str]) -> Write {
-    Write { transaction: true, ..write(statements) }
+fn transaction(statements: &[&str]) -> Request {
+    Request { transaction: true, ..write(statements) }
 }
 
 /// A statement with positional parameters.
@@ -194,12 +196,12 @@ async fn done(node: &Node, statements: &[&str]) -> Written {
 }
 
 /// A read of one statement.
-fn reading(sql: &str, level: Level) -> Read {
-    Read {
+fn reading(sql: &str, level: Level) -> Request {
+    Request {
         statements: vec![Statement::new(sql)],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Read::default()
+        ..Request::default()
     }
 }
 
@@ -232,23 +234,72 @@ fn no_arrivals() -> Arc<crate::apply::arrivals::Arrivals> {
     Arc::new(crate::apply::arrivals::Arrivals::open(files, nowhere).unwrap())
 }
 
-/// Requests that are never forwarded.
+/// The results of a write, and its log entry.
+#[derive(Debug, PartialEq)]
+struct Written {
+    results: Vec<TimedOutcome>,
+    index: u64,
+    served_by: Option<String>,
+}
+
+async fn written(accepted: Accepted<'_>) -> Result<Written, Error> {
+    let (results, Served { index, served_by, .. }) = accepted.collect().await?;
+    Ok(Written { results, index: index.expect("a write has an entry"), served_by })
+}
+
+async fn read_into<S>(accepted: Accepted<'_>, mut sink: S) -> Result<(S, Served), Error>
+where
+    S: ResultSink + Send + 'static,
+{
+    let served = accepted.served.clone();
+    if let Some(long) = accepted.start(&mut sink).await? {
+        sink = long.finish(sink).await?;
+    }
+    Ok((sink, served))
+}
+
+fn mixed(request: Request) -> Request {
+    Request { kind: RequestKind::Unified, ..request }
+}
+
+/// Requests that run to their end. Those named `_here` are never forwarded.
 impl Node {
-    async fn execute_here(&self, write: Write) -> Result<Written, Error> {
-        self.inner().writes.execute_here(write).await
+    async fn execute(&self, write: Request, route: &Route) -> Result<Written, Error> {
+        written(self.run(write, route).await?).await
     }
 
-    async fn query_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    async fn execute_here(&self, write: Request) -> Result<Written, Error> {
+        written(self.inner().run_here(write, ROUND_PATIENCE).await?).await
+    }
+
+    async fn query<S>(&self, read: Request, sink: S, route: &Route) -> Result<(S, Served), Error>
     where
         S: ResultSink + Send + 'static,
     {
-        self.inner().reads.query_here(read, sink).await
+        read_into(self.run(read, route).await?, sink).await
     }
 
-    async fn request_here<S>(&self, read: Read, sink: S) -> Result<(S, Served), Error>
+    async fn query_here<S>(&self, read: Request, sink: S) -> Result<(S, Served), Error>
     where
         S: ResultSink + Send + 'static,
     {
-        self.inner().reads.request_here(read, sink).await
+        read_into(self.inner().run_here(read, ROUND_PATIENCE).await?, sink).await
+    }
+
+    async fn request(
+        &self,
+        request: Request,
+        sink: Collected,
+        route: &Route,
+    ) -> Result<(Collected, Served), Error> {
+        self.query(mixed(request), sink, route).await
+    }
+
+    async fn request_here(
+        &self,
+        request: Request,
+        sink: Collected,
+    ) -> Result<(Collected, Served), Error> {
+        self.query_here(mixed(request), sink).await
     }
 }

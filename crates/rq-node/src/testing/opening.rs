@@ -8,7 +8,7 @@ use tempfile::{TempDir, tempdir};
 use super::{
     PATIENCE, done, number, open, options, simulated, simulated_runtime, values, wait_ready,
 };
-use crate::{Environment, Level, Node, OpenError, Options, read::Collected};
+use crate::{Environment, Level, Node, OpenError, Options, testing::Collected};
 
 /// A data directory that was used: a table with as many rows as asked for, and closed.
 async fn used(rows: usize) -> TempDir {

@@ -17,7 +17,7 @@ use super::{
     crash::scratch_directory, number, options, simulated_runtime, wait_ready, workload::Workload,
     world::Disks,
 };
-use crate::{Error, Node, Write, Written};
+use crate::{Error, Node, Request, testing::Written};
 
 /// Everything of a run that must repeat.
 #[derive(Debug, PartialEq)]
@@ -102,7 +102,11 @@ async fn live(
     node.shutdown().await;
 }
 
-async fn execute(node: &Node, write: Write, answers: &mut Vec<Result<(Vec<Outcome>, u64), Error>>) {
+async fn execute(
+    node: &Node,
+    write: Request,
+    answers: &mut Vec<Result<(Vec<Outcome>, u64), Error>>,
+) {
     answers.push(comparable(node.execute_here(write).await));
 }
 

@@ -12,10 +12,10 @@ use super::{
     wait_ready, with_parameters, write,
 };
 use crate::{
-    CopyForm, EffectKnown, Error, Level, LoadProgress, Node, Read, Replacement, Route, Write,
-    Written,
+    CopyForm, EffectKnown, Error, Level, LoadProgress, Node, Replacement, Request, Route,
     command::step::{Part, Step},
-    read::Collected,
+    testing::Collected,
+    testing::Written,
 };
 
 /// Keeps the applier busy until it is dropped, as a statement that takes long would.
@@ -53,15 +53,15 @@ impl Drop for Busy {
 }
 
 /// A write of about a thousand bytes into `t (x, y)`.
-pub(super) fn padded(key: i64) -> Write {
+pub(super) fn padded(key: i64) -> Request {
     let values = vec![Value::Integer(key), Value::Blob(vec![0; 1000])];
     let statements = vec![with_parameters("INSERT INTO t VALUES (?, length(?))", values)];
-    Write { statements, transaction: false, timeout: None }
+    Request::execute(statements)
 }
 
-fn plain(key: i64) -> Write {
+fn plain(key: i64) -> Request {
     let statements = vec![with_parameters("INSERT INTO t VALUES (?)", vec![Value::Integer(key)])];
-    Write { statements, transaction: false, timeout: None }
+    Request::execute(statements)
 }
 
 /// On one thread whose time jumps when nothing else is left to do, so that the 30 s of a round pass.
@@ -72,7 +72,7 @@ async fn a_round_that_gets_no_answer_ends_for_everybody_who_waits_for_it() {
     done(&node, &["CREATE TABLE t (x)"]).await;
     let busy = Busy::keep(&node);
     tokio::time::pause();
-    let strong = |timeout| Read { timeout, ..reading("SELECT count(*) FROM t", Level::Strong) };
+    let strong = |timeout| Request { timeout, ..reading("SELECT count(*) FROM t", Level::Strong) };
     let ask = |read| node.query_here(read, Collected::default());
     let began = tokio::time::Instant::now();
     let hasty = ask(strong(Some(Duration::from_millis(50)))).await.map(|(found, _)| found.values);
@@ -161,7 +161,7 @@ async fn a_linearizable_read_ends_when_what_it_must_see_is_not_applied_in_time()
     until("it is committed", || node.inner().consensus.view().commit_index > index).await;
     let linearizable_timeout = Duration::from_millis(50);
     let read = reading("SELECT count(*) FROM t", Level::Linearizable);
-    let early = Read { linearizable_timeout, ..read.clone() };
+    let early = Request { linearizable_timeout, ..read.clone() };
     let end = node.query_here(early, Collected::default()).await.map(|(found, _)| found.values);
     assert_eq!(end, Err(Error::WaitTimeout { index: index + 1 }));
     drop(busy);

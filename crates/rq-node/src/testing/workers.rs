@@ -14,7 +14,7 @@ use tempfile::{TempDir, tempdir};
 use tokio::{runtime::Runtime, task::JoinHandle};
 
 use super::{PATIENCE, done, open, options, reading};
-use crate::{Error, Level, Node, Options, Read, Served, read::Collected, threads::lock};
+use crate::{Error, Level, Node, Options, Request, Served, testing::Collected, threads::lock};
 
 /// Where reads stand still until the gate is dropped.
 struct Gate {
@@ -139,14 +139,14 @@ fn mixed_requests_that_wait_for_a_connection_to_be_classified_leave_the_workers_
             let node = node.clone();
             let write = format!("INSERT INTO t VALUES ({})", 10 + key);
             let statements = vec![Statement::new(write), Statement::new("SELECT max(x) FROM t")];
-            let read = Read { statements, ..Read::default() };
+            let read = Request { statements, ..Request::default() };
             runtime.spawn(async move { node.request_here(read, Collected::default()).await })
         })
         .collect();
     let hasty = {
         let node = node.clone();
         let timeout = Some(Duration::from_millis(50));
-        let read = Read { timeout, ..reading("SELECT 1", Level::None) };
+        let read = Request { timeout, ..reading("SELECT 1", Level::None) };
         runtime.spawn(async move { node.request_here(read, Collected::default()).await })
     };
     let (hasty_end, ended) = mpsc::channel();

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use rq_sql::{Outcome, Statement, Value};
 
 use super::{transaction, with_parameters, write};
-use crate::{EffectKnown, Error, Write, Written, testing::seeded::Seeded};
+use crate::{EffectKnown, Error, Request, testing::Written, testing::seeded::Seeded};
 
 /// What a request must leave behind, and what is known about it.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) enum Fate {
 /// A request on its way.
 #[derive(Debug)]
 pub(super) struct Sent {
-    pub(super) write: Write,
+    pub(super) write: Request,
     /// The keys it adds.
     keys: Vec<i64>,
     /// Which of its statements fail; `None` if the answer has another shape.
@@ -69,7 +69,7 @@ impl Workload {
     }
 
     /// Makes the tables, if they are missing.
-    pub(super) fn tables() -> Write {
+    pub(super) fn tables() -> Request {
         transaction(&TABLES)
     }
 
@@ -100,7 +100,7 @@ impl Workload {
     }
 
     /// A request that is maintenance.
-    pub(super) fn maintenance(&self) -> Write {
+    pub(super) fn maintenance(&self) -> Request {
         let kinds = ["VACUUM", "VACUUM", "ANALYZE", "REINDEX", "PRAGMA optimize"];
         write(&[kinds[usize::try_from(self.below(5)).unwrap()]])
     }
@@ -169,7 +169,7 @@ impl Workload {
         one(with_parameters("INSERT INTO marks VALUES (?, ?)", values), vec![key])
     }
 
-    fn all_succeed(&mut self, form: fn(&[&str]) -> Write, count: usize) -> Sent {
+    fn all_succeed(&mut self, form: fn(&[&str]) -> Request, count: usize) -> Sent {
         let (statements, keys): (Vec<_>, Vec<_>) = (0..count).map(|_| self.insert()).unzip();
         let statements: Vec<&str> = statements.iter().map(String::as_str).collect();
         Sent { write: form(&statements), keys, fails: Some(vec![false; count]) }
@@ -230,7 +230,7 @@ impl Workload {
 }
 
 fn one(statement: Statement, keys: Vec<i64>) -> Sent {
-    let write = Write { statements: vec![statement], transaction: false, timeout: None };
+    let write = Request::execute(vec![statement]);
     Sent { write, keys, fails: Some(vec![false]) }
 }
 

@@ -24,7 +24,7 @@ use rq_sqlite::{Maintenance, OLDEST_RULES};
 use rq_storage::{Execution, Health, Log};
 
 use crate::{
-    Error, Write,
+    Error, Request,
     apply::unlogged::Note,
     engine::Engine,
     metrics::milliseconds,
@@ -269,13 +269,9 @@ async fn end_upgrade(upkeep: &Upkeep) -> bool {
     }
     let has_old_rules = upkeep.engine.readers.has_old_rules();
     if has_old_rules == Ok(true) {
-        let write = Write {
-            statements: vec![Statement::new("SELECT 1")],
-            transaction: false,
-            timeout: None,
-        };
+        let write = Request::execute(vec![Statement::new("SELECT 1")]);
         // The next look shows what has come of it.
-        drop(upkeep.writes.execute_here(write).await);
+        drop(upkeep.writes.propose(write).await);
     }
     has_old_rules == Ok(false)
 }

@@ -1,6 +1,6 @@
 //! Writes: from a client's request to a proposal, and its answer.
 //!
-//! A write is refused before anything is proposed if it asks for other files, if the node is stopping, or if there is
+//! A write is refused before anything is proposed if the node is stopping, or if there is
 //! too little disk space. A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
 //! maintenance. VACUUM cannot run in the transaction of an entry, so a request that has it among other statements
 //! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
@@ -28,13 +28,12 @@ use rq_sqlite::{Maintenance, Mode, Request, TimedOutcome};
 
 use self::parts::Part;
 use crate::{
-    Error, Read, Write, Written,
+    Error, RequestKind,
     identity::Cluster,
     metrics::Metrics,
     options::Options,
     progress::Progress,
     raft::consensus::Consensus,
-    request::refuse_disallowed,
     shapes::Shapes,
     write::{batcher::Batcher, in_flight::Proposed},
 };
@@ -54,33 +53,11 @@ pub(crate) struct Writes {
 }
 
 impl Writes {
-    /// Runs a write on this node, if it leads.
-    pub(crate) async fn execute_here(&self, write: Write) -> Result<Written, Error> {
-        self.progress.check_open()?;
-        let Write { statements, transaction, timeout } = write;
-        self.metrics.executions.add(1);
-        if transaction {
-            self.metrics.execute_transactions.add(1);
-        }
-        let request = Request { mode: Mode::Execute, transaction, statements };
-        let proposed = self.propose(request, timeout).await?;
-        Ok(Written { results: proposed.outcome.results, index: proposed.index, served_by: None })
-    }
-
-    /// Proposes a `/db/request` that writes.
-    pub(crate) async fn write_unified(&self, read: Read) -> Result<Proposed, Error> {
-        let Read { statements, transaction, timeout, .. } = read;
-        let request = Request { mode: Mode::Unified, transaction, statements };
-        self.propose(request, timeout).await
-    }
-
     /// Checks that this node may take the write, and proposes it as one entry or several.
-    async fn propose(
-        &self,
-        request: Request,
-        timeout: Option<Duration>,
-    ) -> Result<Proposed, Error> {
-        refuse_disallowed(&request.statements)?;
+    pub(crate) async fn propose(&self, request: crate::Request) -> Result<Proposed, Error> {
+        let crate::Request { kind, statements, transaction, timeout, .. } = request;
+        let mode = if kind == RequestKind::Execute { Mode::Execute } else { Mode::Unified };
+        let request = Request { mode, transaction, statements };
         self.options.check_own_database()?;
         self.progress.admit_write()?;
         if !self.consensus.leads() {

@@ -16,8 +16,7 @@ use crate::{
     raft::membership::Listed,
     service::{
         client::Client,
-        envelope::Sealed,
-        message::{Answer, Ask, Metadata},
+        message::{Answer, Ask, Envelope, Metadata},
     },
 };
 
@@ -219,10 +218,8 @@ impl Answerer for Introduction {
                 // Raft does not run yet; an empty answer counts as none.
                 Bytes::new()
             } else {
-                let answer = match Sealed::decode(request) {
-                    Ok(sealed) if sealed.request.ask == Ask::Metadata => {
-                        Answer::Metadata(self.0.clone())
-                    }
+                let answer = match Envelope::decode(request) {
+                    Ok(Envelope { ask: Ask::Metadata, .. }) => Answer::Metadata(self.0.clone()),
                     _ => Answer::Failed(Error::NotOpen),
                 };
                 answer.encode()

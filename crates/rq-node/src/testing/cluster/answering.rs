@@ -6,13 +6,16 @@ use rq_sql::{ErrorKind, Outcome};
 
 use super::*;
 use crate::{
-    EffectKnown, Write,
+    EffectKnown,
     internode::{
         Lane,
         kind::{RAFT, SERVICE},
     },
-    read::Collected,
-    service::message::{Answer, Ask, Request},
+    service::{
+        message::{Answer, Ask, Envelope},
+        statements::Encoded,
+    },
+    testing::Collected,
 };
 
 /// An address nobody has.
@@ -39,17 +42,17 @@ impl Cluster {
 
     async fn asked(&self, to: &Member, ask: Ask, time_left: Option<Duration>) -> Answer {
         let cluster = to.node.inner().cluster.id();
-        let request = Request { cluster, credentials: None, time_left, ask };
+        let request = Envelope { cluster, credentials: None, time_left, ask };
         Answer::decode(self.given(to, request.encode()).await).unwrap()
     }
 }
 
 async fn fresh(node: &Node, freshness: Duration) -> Result<(), Error> {
-    let read = Read {
+    let read = Request {
         statements: vec![rq_sql::Statement::new("SELECT 1")],
         level: Level::None,
         freshness: Some(freshness),
-        ..Read::default()
+        ..Request::default()
     };
     node.query(read, Collected::default(), &route()).await.map(drop)
 }
@@ -95,15 +98,16 @@ async fn work_for_another_node_ends_with_the_time_its_client_has() {
     let leader = cluster.leader().await;
     leader.node.execute_here(write(&["CREATE TABLE t (n INTEGER PRIMARY KEY)"])).await.unwrap();
     let soon = Some(Duration::from_millis(100));
-    let endless = Read {
+    let endless = Request {
         statements: vec![rq_sql::Statement::new(
             "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c",
         )],
-        ..Read::default()
+        ..Request::default()
     };
-    let answer = cluster.asked(leader, Ask::Query(endless.clone()), soon).await;
+    let answer = cluster.asked(leader, Ask::Run(Encoded::new(&endless)), soon).await;
     assert_eq!(answer, Answer::Failed(Error::DeadlineExceeded));
-    match cluster.asked(leader, Ask::Unified(endless), soon).await {
+    match cluster.asked(leader, Ask::Run(Encoded::new(&crate::testing::mixed(endless))), soon).await
+    {
         Answer::Results { results, .. } => {
             let [crate::TimedOutcome { outcome: Outcome::Error(error), .. }] = &results[..] else {
                 panic!("{results:?}")
@@ -116,8 +120,9 @@ async fn work_for_another_node_ends_with_the_time_its_client_has() {
     }
     cluster.board.isolate(&address(&leader.name), &cluster.addresses(), true);
     let statements = vec![rq_sql::Statement::new("INSERT INTO t VALUES (1)")];
-    let insert = Write { statements, transaction: false, timeout: None };
-    let Answer::Failed(error) = cluster.asked(leader, Ask::Execute(insert), soon).await else {
+    let insert = Request::execute(statements);
+    let Answer::Failed(error) = cluster.asked(leader, Ask::Run(Encoded::new(&insert)), soon).await
+    else {
         panic!("without a majority nothing is acknowledged")
     };
     assert_eq!(error.outcome(), EffectKnown::Unknown, "it was proposed: {error}");

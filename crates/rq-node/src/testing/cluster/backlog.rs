@@ -7,7 +7,7 @@ use super::{
     super::{PATIENCE, waiting::padded, write},
     Cluster, Formation, Level, Options, address, count, join, wait_ready,
 };
-use crate::{EffectKnown, Error, Written};
+use crate::{EffectKnown, Error, testing::Written};
 
 /// What may wait for the majority.
 const ROOM: u64 = 16 << 10;

@@ -9,16 +9,16 @@ use super::{
     super::{PATIENCE, wait_ready, with_parameters, write},
     Cluster, address, insert,
 };
-use crate::{Error, Level, Node, Read, Write, read::Collected};
+use crate::{Error, Level, Node, Request, testing::Collected};
 
-fn row(n: i64) -> Write {
+fn row(n: i64) -> Request {
     let statements = vec![with_parameters("INSERT INTO t (n) VALUES (?)", vec![Value::Integer(n)])];
-    Write { statements, transaction: false, timeout: None }
+    Request::execute(statements)
 }
 
 async fn rows(node: &Node) -> BTreeSet<i64> {
     let statements = vec![rq_sql::Statement::new("SELECT n FROM t")];
-    let read = Read { statements, level: Level::None, ..Read::default() };
+    let read = Request { statements, level: Level::None, ..Request::default() };
     let (found, _) = node.query_here(read, Collected::default()).await.unwrap();
     let number = |value| if let Value::Integer(n) = value { n } else { panic!("{value:?}") };
     found.values.into_iter().map(number).collect()
@@ -41,7 +41,7 @@ async fn every_write_ends_and_only_what_was_under_way_may_be_done_later() {
     let mark = || leader.inner().writes.batcher.change_mark();
     let (before, first) = (mark(), send(1));
     super::disks::until("it is proposed", || mark() != before).await;
-    let hasty = Write { timeout: Some(Duration::from_millis(20)), ..row(2) };
+    let hasty = Request { timeout: Some(Duration::from_millis(20)), ..row(2) };
     let end = leader.execute_here(hasty).await.err();
     // The latter if this machine is so slow that the lease is over.
     assert!(matches!(end, Some(Error::DeadlineExceeded | Error::LeaderNotFound)), "{end:?}");

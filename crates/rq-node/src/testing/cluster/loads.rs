@@ -21,7 +21,7 @@ use crate::{
     apply::unlogged::Note,
     command::step::{Part, Step},
     internode::{Answerer, Call, CallError, Network, kind::SERVICE},
-    service::{envelope::Sealed, message::Ask},
+    service::message::{Ask, Envelope},
 };
 
 /// Makes the database three pieces long.
@@ -261,7 +261,7 @@ struct Unlucky {
 impl Network for Unlucky {
     fn call(&self, mut call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
         let service = call.request.strip_prefix(&[SERVICE]).map(Bytes::copy_from_slice);
-        let Some(Ok(Sealed { mut request, .. })) = service.map(Sealed::decode) else {
+        let Some(Ok(mut request)) = service.map(Envelope::decode) else {
             return self.line.call(call);
         };
         let Ask::Replace { step, unless_changed } = &mut request.ask else {

@@ -12,7 +12,7 @@ use super::{
     Cluster, Member, address, count, insert, join, route,
 };
 use crate::{
-    Error, Formation, Level, Node, Read, Route, Served, raft::wire::Header, read::Collected,
+    Error, Formation, Level, Node, Request, Route, Served, raft::wire::Header, testing::Collected,
     transfer::announcement,
 };
 
@@ -39,13 +39,13 @@ fn follower(cluster: &Cluster) -> &Member {
     cluster.members.iter().find(|member| !member.node.is_leader()).unwrap()
 }
 
-async fn ask(node: &Node, read: Read, route: &Route) -> Result<(Vec<Value>, Served), Error> {
+async fn ask(node: &Node, read: Request, route: &Route) -> Result<(Vec<Value>, Served), Error> {
     let (found, served) = node.query(read, Collected::default(), route).await?;
     assert_eq!(found.error, None);
     Ok((found.values, served))
 }
 
-async fn request(node: &Node, read: Read) -> Result<(Vec<Value>, Served), Error> {
+async fn request(node: &Node, read: Request) -> Result<(Vec<Value>, Served), Error> {
     let (found, served) = node.request(read, Collected::default(), &route()).await?;
     assert_eq!(found.error, None);
     Ok((found.values, served))
@@ -96,12 +96,12 @@ async fn a_linearizable_read_waits_for_the_leader_no_longer_than_it_wants_to() {
     let to_leader = [(address(&asking.name), address(&leader.name))];
     cluster.board.cut_lines(&to_leader);
     let soon = Duration::from_millis(300);
-    let own = Read { linearizable_timeout: soon, ..reading(COUNT, Level::Linearizable) };
+    let own = Request { linearizable_timeout: soon, ..reading(COUNT, Level::Linearizable) };
     let hasty = Route { timeout: soon, ..route() };
     for (read, route) in [
         (own.clone(), route()),
         (reading(COUNT, Level::Linearizable), hasty.clone()),
-        (Read { timeout: Some(soon), ..reading(COUNT, Level::Linearizable) }, route()),
+        (Request { timeout: Some(soon), ..reading(COUNT, Level::Linearizable) }, route()),
     ] {
         let answer = ask(&asking.node, read, &route);
         let answer = tokio::time::timeout(Duration::from_secs(4), answer).await;
@@ -129,9 +129,9 @@ async fn a_write_that_did_not_reach_a_dead_leader_is_taken_by_the_next() {
     let patient = Route { timeout: Duration::from_secs(60), ..route() };
     let statement = write(&["INSERT INTO t VALUES (2)"]);
     let written = asking.node.execute(statement, &patient).await.unwrap();
-    let mixed = Read {
+    let mixed = Request {
         statements: vec![Statement::new("INSERT INTO t VALUES (3)"), Statement::new(COUNT)],
-        ..Read::default()
+        ..Request::default()
     };
     assert_eq!(request(&asking.node, mixed).await.unwrap().0, [Value::Integer(3)]);
     assert!(written.index > 0);
@@ -184,7 +184,7 @@ async fn a_request_is_passed_on_if_leadership_is_lost_before_it_is_proposed() {
     let mixed = {
         let node = leader.clone();
         let statements = vec![Statement::new("INSERT INTO t VALUES (2)"), Statement::new(COUNT)];
-        let read = Read { statements, ..Read::default() };
+        let read = Request { statements, ..Request::default() };
         tokio::spawn(async move { request(&node, read).await })
     };
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -204,8 +204,8 @@ async fn freshness_is_measured_by_contact_and_strictly_by_what_is_missing() {
     let lagging = follower(&cluster);
     let leader = cluster.leader().await;
     let bound = Duration::from_secs(1);
-    let fresh = Read { freshness: Some(bound), ..reading(COUNT, Level::None) };
-    let strict = Read { freshness_strict: true, ..fresh.clone() };
+    let fresh = Request { freshness: Some(bound), ..reading(COUNT, Level::None) };
+    let strict = Request { freshness_strict: true, ..fresh.clone() };
     let one = [Value::Integer(1)];
     // Longer than the bound without a write: nothing is missing, so nothing is old.
     tokio::time::sleep(bound * 2).await;
@@ -242,10 +242,10 @@ async fn freshness_is_measured_by_contact_and_strictly_by_what_is_missing() {
     assert_eq!(ask(&lagging.node, reading(COUNT, Level::None), &route()).await.unwrap().0, two);
     // All-read requests at `auto` are answered anywhere, without a look at the leader.
     let hasty = Some(Duration::from_nanos(1));
-    let auto = Read { freshness: hasty, ..reading(COUNT, Level::Auto) };
+    let auto = Request { freshness: hasty, ..reading(COUNT, Level::Auto) };
     let (values, served) = request(&lagging.node, auto).await.unwrap();
     assert_eq!((values.as_slice(), served.level), (two.as_slice(), Level::None));
-    let none = Read { freshness: hasty, ..reading(COUNT, Level::None) };
+    let none = Request { freshness: hasty, ..reading(COUNT, Level::None) };
     assert_eq!(request(&lagging.node, none).await.err(), Some(Error::StaleRead));
     cluster.close().await;
 }
@@ -268,7 +268,7 @@ async fn a_replica_answers_auto_itself_and_as_fresh_as_asked() {
     assert_eq!(served.level, Level::Weak);
     assert!(served.served_by.is_some(), "a voter asks the leader");
     let bound = Duration::from_secs(1);
-    let fresh = Read { freshness: Some(bound), ..auto.clone() };
+    let fresh = Request { freshness: Some(bound), ..auto.clone() };
     assert!(ask(&replica, fresh.clone(), &route()).await.is_ok());
     cluster.board.isolate(&address("r"), &cluster.addresses(), true);
     tokio::time::sleep(bound * 2).await;
@@ -284,7 +284,7 @@ async fn who_names_an_index_sees_it_wherever_it_asks() {
     let lagging = follower(&cluster);
     let busy = Busy::keep(&lagging.node);
     let index = insert(&leader.node, 2).await.unwrap().index;
-    let at = |min_index, wait| Read {
+    let at = |min_index, wait| Request {
         min_index: Some(min_index),
         linearizable_timeout: wait,
         ..reading(COUNT, Level::None)
@@ -301,7 +301,7 @@ async fn who_names_an_index_sees_it_wherever_it_asks() {
     drop(busy);
     assert_eq!(waiting.await.unwrap().unwrap().0, [Value::Integer(2)]);
     // With a write among them it goes through the leader, which has to have applied it before.
-    let mixed = |min_index| Read {
+    let mixed = |min_index| Request {
         statements: vec![Statement::new("INSERT INTO t VALUES (3)"), Statement::new(COUNT)],
         ..at(min_index, short)
     };

@@ -16,8 +16,8 @@ use super::{
     trace::Trace,
 };
 use crate::{
-    Error, Level, Node, Read, Route, Write, Written, read::Collected, testing::seeded::Seeded,
-    threads::lock,
+    Error, Level, Node, Request, Route, testing::Collected, testing::Written,
+    testing::seeded::Seeded, threads::lock,
 };
 
 /// The nodes clients may turn to, by name.
@@ -162,7 +162,7 @@ async fn write(ledger: &Shared, trace: &Trace, node: &Node, host: &Arc<Host>, ch
 pub(super) async fn execute(
     node: &Node,
     host: &Host,
-    write: Write,
+    write: Request,
     patience_ms: u64,
 ) -> Result<Written, Error> {
     let unknown = |why: &str| Error::OutcomeUnknown(why.to_owned());
@@ -191,11 +191,11 @@ pub(super) async fn read(
     level: Level,
 ) -> Option<BTreeMap<i64, i64>> {
     let must = lock(ledger).visible.clone();
-    let read = Read {
+    let read = Request {
         statements: vec![Statement::new("SELECT key, count(*) FROM marks GROUP BY key")],
         level,
         linearizable_timeout: Duration::from_secs(10),
-        ..Read::default()
+        ..Request::default()
     };
     let route = route(10_000);
     let asked = host.run(node.query(read, Collected::default(), &route));

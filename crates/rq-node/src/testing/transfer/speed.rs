@@ -104,7 +104,7 @@ async fn longest_read(target: &Party, watched: &AtomicBool) -> Duration {
         let read = move || {
             let statements = [rq_sql::Statement::new("SELECT count(*) FROM sqlite_schema")];
             let query = rq_sqlite::Query { statements: &statements, ..Default::default() };
-            readers.query(&query, &mut crate::read::Collected::default()).unwrap();
+            readers.query(&query, &mut crate::read::gather::Collected::default()).unwrap();
         };
         tokio::task::spawn_blocking(read).await.unwrap();
         longest = longest.max(began.elapsed());

@@ -1,4 +1,4 @@
-//! Collects results to send to another node, within the size limits of a result.
+//! Collects results in memory, within the size limits of a result.
 
 use std::time::Duration;
 
@@ -82,5 +82,31 @@ fn size(value: &Value) -> u64 {
     match value {
         Value::Text(bytes) | Value::Blob(bytes) => bytes.len() as u64 + 8,
         Value::Null | Value::Integer(_) | Value::Real(_) => 8,
+    }
+}
+
+/// Collects all values and the first error, for internal queries.
+#[derive(Debug, Default)]
+pub(crate) struct Collected {
+    pub(crate) values: Vec<Value>,
+    pub(crate) error: Option<String>,
+}
+
+impl ResultSink for Collected {
+    fn columns(&mut self, _columns: &[Column]) {}
+
+    fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
+        self.values.extend(row.iter().copied().map(ValueRef::to_owned));
+        Ok(())
+    }
+
+    fn end(&mut self, end: End, _elapsed: Duration) {
+        if let End::Error(error) = end {
+            self.error.get_or_insert(error.message);
+        }
+    }
+
+    fn reset(&mut self) {
+        *self = Self::default();
     }
 }

@@ -1,59 +1,18 @@
-//! `/db/execute`: writes, immediate or queued.
+//! `/db/execute?queue`: writes that wait in the queue.
 
 use rq_api::results::{Envelope, Options, Results};
-use rq_node::{Error, Write};
+use rq_node::Error;
 
 use crate::{
-    archived, error,
+    error,
     queue::{Failure, Ticket},
     respond::Reply,
-    results::{self, Done, Kind, Unit},
     service::Call,
     statements,
 };
 
-/// Runs the statements of the body as one write.
-pub(crate) async fn execute(call: &mut Call<'_>) -> Reply {
-    if call.params.queue {
-        return Box::pin(enqueue(call)).await;
-    }
-    let received = match statements::read(call, true).await {
-        Ok(received) => received,
-        Err(refusal) => return refusal,
-    };
-    let statements = received.statements;
-    let metrics = &call.service.metrics;
-    metrics.executions.increment();
-    metrics.execute_statements.add(statements.len() as u64);
-    let node = match call.service.node() {
-        Ok(node) => node,
-        Err(error) => return error::in_json(call, &error),
-    };
-    let mut results = results::encoder(call, Kind::Write);
-    if statements.is_empty() {
-        return results::reply(call, results, Done::nothing());
-    }
-    let unit = Unit::of(call.params.transaction, &statements);
-    let write = Write {
-        statements,
-        transaction: call.params.transaction,
-        timeout: call.params.db_timeout.positive(),
-    };
-    match node.execute(write, &call.route()).await {
-        Ok(written) => {
-            for result in &written.results {
-                result.outcome.replay(result.elapsed, &mut results);
-            }
-            let index = Some(written.index);
-            archived::wait(call, index, results::reply(call, results, Done::written(written, unit)))
-                .await
-        }
-        Err(error) => error::in_json(call, &error),
-    }
-}
-
 /// Puts the statements of the body into the queue, and waits for them if asked to.
-async fn enqueue(call: &mut Call<'_>) -> Reply {
+pub(crate) async fn enqueue(call: &mut Call<'_>) -> Reply {
     let service = call.service;
     let has_leader = service.slot.get().is_some_and(|node| node.leader().is_some());
     if !has_leader && !call.params.noleader {
