@@ -161,7 +161,7 @@ pub enum ParamsError {
 
 /// How long to wait for other nodes unless `timeout` says otherwise.
 pub const TIMEOUT: GoDuration = GoDuration::from_seconds(30);
-/// How long `/db/query` waits for the state machine unless `linearizable_timeout` says otherwise.
+/// How long a read waits for the state machine unless `linearizable_timeout` says otherwise.
 pub const LINEARIZABLE_TIMEOUT: GoDuration = GoDuration::from_seconds(10);
 
 impl Default for Params {

@@ -47,6 +47,10 @@ pub(crate) fn code(error: &Error) -> Code {
         Error::TooLarge { .. } => Code::BodyTooLarge,
         Error::Overloaded | Error::Loading => Code::Overloaded,
         Error::ShuttingDown => Code::ShuttingDown,
+        // rqlite's words for a read transaction whose time is over.
+        Error::Request(reason) if reason.starts_with("sql: transaction has already") => {
+            Code::QueryTimeout
+        }
         Error::Request(_) => Code::TransactionMisuse,
         Error::OutcomeUnknown(_) => Code::OutcomeUnknown,
         Error::Unauthorized(_) => Code::Unauthorized,

@@ -15,9 +15,6 @@ use crate::{
     statements,
 };
 
-/// How long a linearizable read of `/db/request` waits for the state machine; it has no parameter for that.
-const UNIFIED_LINEARIZABLE_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// Runs the statements of the body, or the one in the query string.
 pub(crate) async fn run(call: &mut Call<'_>, kind: RequestKind) -> Reply {
     let statements = match receive(call, kind).await {
@@ -87,10 +84,7 @@ fn request(call: &Call<'_>, kind: RequestKind, statements: Vec<Statement>) -> Re
         },
         freshness: params.freshness.positive(),
         freshness_strict: params.freshness_strict,
-        linearizable_timeout: match kind {
-            RequestKind::Query => params.linearizable_timeout.positive().unwrap_or(Duration::ZERO),
-            RequestKind::Execute | RequestKind::Unified => UNIFIED_LINEARIZABLE_TIMEOUT,
-        },
+        linearizable_timeout: params.linearizable_timeout.positive().unwrap_or(Duration::ZERO),
         timeout: params.db_timeout.positive(),
         min_index: params.min_index,
     }

@@ -235,6 +235,12 @@ fn may_be_refused(text: &str) -> bool {
     ["pragma", "tach", "vacuum"].iter().any(|word| mentions(text, word))
 }
 
+/// Whether the first statement of a text begins with one of these keywords, which must be lowercase.
+pub fn begins_with(text: &str, keywords: &[&str]) -> bool {
+    let first = tokens(text).find(|token| token.is_significant() && token.text != ";");
+    first.is_some_and(|first| keywords.iter().any(|keyword| first.is_word(keyword)))
+}
+
 /// Whether a text contains a word, ignoring case. `word` must be lowercase.
 pub fn mentions(text: &str, word: &str) -> bool {
     let (mut rest, word) = (text.as_bytes(), word.as_bytes());

@@ -36,6 +36,13 @@ pub fn statements(text: &str) -> Statements<'_> {
     Statements { text, position: 0 }
 }
 
+/// Whether a text holds more than one statement.
+pub fn has_several(text: &str) -> bool {
+    // Most texts show this without being split.
+    let text = text.trim_end_matches([';', ' ', '\n']);
+    text.contains(';') && statements(text).filter(|piece| !piece.is_empty).nth(1).is_some()
+}
+
 impl<'a> Iterator for Statements<'a> {
     type Item = Piece<'a>;
 

@@ -36,9 +36,9 @@ pub(super) fn of(request: &Request) -> Option<Vec<Part>> {
     for (string, statement) in request.statements.iter().enumerate() {
         // A string with parameters cannot be split: they are numbered across the whole string.
         if !statement.parameters.is_empty() || !mentions(&statement.sql, "vacuum") {
-            open.note(&statement.sql);
             for piece in statements(&statement.sql) {
-                note_setting(piece.text, &mut settings);
+                note_setting(piece.text, &open, &mut settings);
+                open.note(piece.text);
             }
             push(&mut parts, string, statement.clone());
             continue;
@@ -52,7 +52,7 @@ pub(super) fn of(request: &Request) -> Option<Vec<Part>> {
                 parts.push(Part { statements: vacuum, ..Part::default() });
                 parts.push(Part { settings: settings.clone(), ..Part::default() });
             } else {
-                note_setting(piece.text, &mut settings);
+                note_setting(piece.text, &open, &mut settings);
                 open.note(piece.text);
                 text.push_str(piece.text);
             }
@@ -95,9 +95,11 @@ fn names_temporary(sql: &str) -> bool {
     false
 }
 
-fn note_setting(sql: &str, settings: &mut Vec<Statement>) {
+fn note_setting(sql: &str, open: &Open, settings: &mut Vec<Statement>) {
     if let Kind::Pragma { name, has_argument: true, .. } = kind(sql)
         && ends_with_request(&name)
+        // As in SQLite, this one does nothing in a transaction.
+        && (open.0.is_empty() || !name.eq_ignore_ascii_case("foreign_keys"))
     {
         settings.push(Statement::new(sql));
     }
@@ -147,6 +149,7 @@ mod tests {
     #[test]
     fn settings_of_the_request_alone_are_made_again() {
         let sql = "PRAGMA user_version=5; PRAGMA recursive_triggers=1; PRAGMA Foreign_Keys=on; PRAGMA cache_size; \
+                   BEGIN; PRAGMA foreign_keys=off; COMMIT; \
                    VACUUM; SELECT 1";
         let statements = vec![Statement::new(sql)];
         let request = Request { mode: Mode::Execute, transaction: false, statements };

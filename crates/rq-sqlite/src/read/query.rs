@@ -18,7 +18,7 @@ use std::{
 
 use rq_sql::{
     End, ErrorKind, Origin, ResultSink, SinkError, SqlError, Statement, ValueRef,
-    classify::{Kind, kind, mentions},
+    classify::{Kind, begins_with, kind, mentions},
 };
 use rusqlite::ffi;
 
@@ -135,9 +135,9 @@ impl Readers {
         }
     }
 
-    /// Whether a statement string of `/db/request` is a read: SQLite considers its first statement read-only, or it is
-    /// an EXPLAIN. A string that does not compile counts as a write, and fails there. `PRAGMA optimize` counts as a
-    /// write, whatever SQLite says.
+    /// Whether a statement string of `/db/request` is a read: SQLite considers its first statement read-only, or it is an
+    /// EXPLAIN. Behind BEGIN, SAVEPOINT and PRAGMA the next statement counts too. A string that does not compile counts as
+    /// a write, and fails there. CREATE, DROP and `PRAGMA optimize` count as writes, whatever SQLite says.
     ///
     /// # Errors
     /// There is no connection (waits up to `deadline` for one).
@@ -146,9 +146,6 @@ impl Readers {
         statement: &Statement,
         deadline: Option<Instant>,
     ) -> Result<ReadOrWrite, QueryError> {
-        if matches!(kind(&statement.sql), Kind::PragmaOptimize { .. }) {
-            return Ok(ReadOrWrite::Write);
-        }
         let patience = deadline.map_or(Patience::Endless, Patience::Until);
         let loan = self.take(patience, None)?;
         let mut loan = loan.ok_or(QueryError::NoConnectionInTime)?;
@@ -244,11 +241,8 @@ impl Reader {
             // Discard an old reason: VACUUM leaves one behind.
             refusal();
             let mut compiled = self
-                .compile(text)
+                .compile_for_current_schema(text)
                 .map_err(|error| explain_refusal(self.control.explain(error), refusal()))?;
-            if compiled.statement.as_ref().is_some_and(Prepared::is_explain) {
-                compiled = self.explain_anew(text)?;
-            }
             text.advance(compiled.tail.max(1));
             match &mut compiled.statement {
                 Some(statement) => {
@@ -275,31 +269,50 @@ impl Reader {
         compiled
     }
 
-    /// Compiles an EXPLAIN against the newest schema: run alone, it never checks whether the schema changed.
-    fn explain_anew(&mut self, text: &mut SqlText<'_>) -> Result<Compiled, SqlError> {
+    /// As [`Self::compile`]. A connection learns of a new schema only when a statement reads the database. EXPLAIN and
+    /// many PRAGMAs never do, nor does a statement that fails to compile: they are compiled again after such a read.
+    fn compile_for_current_schema(
+        &mut self,
+        text: &mut SqlText<'_>,
+    ) -> Result<Compiled, SqliteError> {
+        match self.compile(text) {
+            Ok(compiled) if !begins_with(text.rest(), &["explain", "pragma"]) => {
+                return Ok(compiled);
+            }
+            Err(error) if error.primary() != ffi::SQLITE_ERROR || memory::has_refused() => {
+                return Err(error);
+            }
+            // It does not go back into the cache.
+            outdated => drop(outdated),
+        }
         let looked = self.look.step();
         self.look.reset();
-        looked
-            .and_then(|_| Compiled::new(&self.connection, text))
-            .map_err(|error| self.control.explain(error))
+        looked?;
+        self.compile(text)
     }
 
     fn classify(&mut self, sql: &str) -> ReadOrWrite {
         let mut text = SqlText::new(sql);
         while !text.is_at_end() {
+            // SQLite calls `DROP TRIGGER IF EXISTS` read-only if it knew no such trigger when it compiled it.
+            if begins_with(text.rest(), &["create", "drop"]) {
+                return ReadOrWrite::Write;
+            }
             let Ok(compiled) = self.compile(&mut text) else {
                 return ReadOrWrite::Write;
             };
+            let prepares = begins_with(text.rest(), &["begin", "savepoint", "pragma"]);
+            let is_optimize =
+                matches!(kind(&text.rest()[..compiled.tail]), Kind::PragmaOptimize { .. });
             text.advance(compiled.tail.max(1));
-            let reads = compiled
-                .statement
-                .as_ref()
-                .map(|statement| statement.is_read_only() || statement.is_explain());
+            let reads = |statement: &Prepared| statement.is_read_only() || statement.is_explain();
+            let reads = compiled.statement.as_ref().map(reads);
             self.statements.put(compiled);
-            match reads {
-                Some(true) => return ReadOrWrite::Read,
-                Some(false) => return ReadOrWrite::Write,
-                None => {}
+            if is_optimize || reads == Some(false) {
+                return ReadOrWrite::Write;
+            }
+            if reads.is_some() && !prepares {
+                break;
             }
         }
         ReadOrWrite::Read

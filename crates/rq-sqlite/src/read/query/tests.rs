@@ -56,6 +56,32 @@ fn a_cached_statement_sees_a_changed_table() {
 }
 
 #[test]
+fn every_kind_of_read_sees_a_new_schema_at_once() {
+    let migration =
+        "CREATE TABLE child (parent REFERENCES t); CREATE INDEX by_parent ON child (parent);
+        PRAGMA foreign_keys = 0; INSERT INTO child VALUES (7); ALTER TABLE narrow ADD COLUMN b;
+        DROP VIEW constant; CREATE VIEW constant AS SELECT 1 WHERE 1";
+    for sql in [
+        "PRAGMA foreign_key_check",
+        "PRAGMA foreign_key_check(child)",
+        "/* first */ ; PRAGMA foreign_key_list(child)",
+        "PRAGMA index_list(child)",
+        "PRAGMA index_info(by_parent)",
+        "SELECT * FROM pragma_index_list('child')",
+        "SELECT * FROM narrow UNION ALL SELECT 1, 2",
+        "SELECT * FROM constant",
+    ] {
+        let bare = library();
+        bare.write("CREATE TABLE narrow (a); CREATE VIEW constant AS SELECT 1 WHERE 0");
+        let readers = &bare.parts.readers;
+        read(readers, &["SELECT * FROM t", sql]);
+        readers.classify(&Statement::new(sql), None).unwrap();
+        bare.write(migration);
+        assert_eq!(values(&read(readers, &[sql])[0]).map(|rows| rows.len()), Ok(1), "{sql}");
+    }
+}
+
+#[test]
 fn all_statements_of_a_string_run_and_the_last_reports() {
     let bare = library();
     let one = |sql: &str| read(&bare.parts.readers, &[sql]).remove(0);
@@ -415,7 +441,12 @@ fn statements_are_classified_by_asking_sqlite() {
     let bare = library();
     let cases = [
         ("SELECT 1", ReadOrWrite::Read),
+        ("BEGIN; SELECT 1; COMMIT", ReadOrWrite::Read),
         ("  /* x */ ; SELECT 1; DELETE FROM t", ReadOrWrite::Read),
+        ("BEGIN; DELETE FROM t; COMMIT", ReadOrWrite::Write),
+        ("PRAGMA foreign_keys = 1; PRAGMA optimize;", ReadOrWrite::Write),
+        ("; DROP TRIGGER IF EXISTS missing", ReadOrWrite::Write),
+        ("CREATE INDEX IF NOT EXISTS by_name ON t (name)", ReadOrWrite::Write),
         ("EXPLAIN DELETE FROM t", ReadOrWrite::Read),
         ("", ReadOrWrite::Read),
         ("WITH x AS (SELECT 1) DELETE FROM t", ReadOrWrite::Write),
