@@ -5,6 +5,8 @@
 //! - A batch that failed and certainly had no effect is retried for as long as the failure may be temporary. If a batch
 //!   can never succeed, its requests are run one by one, so that only the faulty one fails. The same happens to a batch
 //!   that is one transaction and was undone by a statement.
+//! - No request suffers from another. One that may leave a transaction, a setting or a temporary table to those behind it
+//!   gets a batch of its own, and statements that found the budget of their batch used up are run again.
 //! - A batch whose outcome is unknown is never sent twice.
 
 use std::{
@@ -17,7 +19,11 @@ use std::{
 
 use rq_node::{EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
-use rq_sql::{ErrorKind, Outcome, SqlError, Statement};
+use rq_sql::{
+    ErrorKind, Outcome, SqlError, Statement,
+    classify::begins_with,
+    split::{self, has_several},
+};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch},
     time::{Instant, sleep, sleep_until},
@@ -62,7 +68,7 @@ pub(crate) struct Queue {
 /// The worker's end of the queue: gathers batches and runs them.
 pub(crate) struct Worker {
     receiver: mpsc::Receiver<Item>,
-    /// The request that ended a batch because another user sent it.
+    /// The request that ended a batch because it could not join it.
     held: Option<Item>,
     options: QueueOptions,
     slot: NodeSlot,
@@ -108,7 +114,31 @@ struct Item {
     waiter: Waiter,
     /// The caller; requests of different callers never share a write.
     credentials: Option<Credentials>,
+    /// Whether it may share a write with other requests.
+    shares: bool,
     _room: OwnedSemaphorePermit,
+}
+
+/// Whether a string only changes or reads rows, and so leaves nothing to the statements behind it.
+fn only_touches_rows(statement: &Statement) -> bool {
+    let does = |sql| begins_with(sql, &["insert", "update", "delete", "replace", "with", "select"]);
+    if !has_several(&statement.sql) {
+        return does(&statement.sql);
+    }
+    split::statements(&statement.sql).all(|piece| piece.is_empty || does(piece.text))
+}
+
+/// Where those statements begin that were not done because the batch had used up its budget. They are the last ones,
+/// so running them again keeps the order. Those of the first request had the whole budget.
+fn first_starved(batch: &[Item], results: &[TimedOutcome]) -> usize {
+    let is_starved = |result: &&TimedOutcome| {
+        matches!(result.outcome, Outcome::Error(SqlError { kind: ErrorKind::Budget, .. }))
+    };
+    let first = results.len() - results.iter().rev().take_while(is_starved).count();
+    // A string of several statements may be done in part.
+    let string = batch.iter().flat_map(|item| &item.statements).nth(first);
+    let first = first + usize::from(string.is_some_and(|string| has_several(&string.sql)));
+    first.max(batch.first().map_or(0, |item| item.statements.len()))
 }
 
 /// The client that waits for a request. If the worker ends without an answer, the client is told what is certain.
@@ -183,13 +213,14 @@ impl Queue {
         if *self.mode.borrow() == Mode::Closed {
             return Err(Error::ShuttingDown);
         }
+        let shares = statements.iter().all(only_touches_rows);
         let (done, done_seen) = oneshot::channel();
         // Number and position are assigned together, so that numbers ascend along the queue.
         let mut last = self.sequence.lock().unwrap_or_else(PoisonError::into_inner);
         *last += 1;
         let sequence = *last;
         let waiter = Waiter { done: Some(done), under_way: AtomicBool::new(false) };
-        place.send(Item { statements, bytes, sequence, waiter, credentials, _room: room });
+        place.send(Item { statements, bytes, sequence, waiter, credentials, shares, _room: room });
         Ok(Ticket { sequence, done: done_seen })
     }
 
@@ -238,6 +269,9 @@ impl Worker {
         let mut mode = self.mode.clone();
         let mut bytes = first.bytes;
         let mut batch = vec![first];
+        if !batch[0].shares {
+            return batch;
+        }
         while batch.len() < size && bytes < BATCH_BYTES {
             let next = tokio::select! {
                 biased;
@@ -249,7 +283,7 @@ impl Worker {
                 }
             };
             let Some(item) = next else { return batch };
-            if item.credentials != batch.first().and_then(|first| first.credentials.clone()) {
+            if !item.shares || item.credentials != batch[0].credentials {
                 self.held = Some(item);
                 return batch;
             }
@@ -267,12 +301,26 @@ impl Worker {
                 // One of them makes the whole batch fail.
                 for item in batch {
                     let result = self.run_items(std::slice::from_ref(&item)).await;
-                    self.settle(item, result);
+                    self.settle(item, result.map(drop));
                 }
             }
-            result => {
+            Err(error) => {
                 for item in batch {
-                    self.settle(item, result.clone());
+                    self.settle(item, Err(error.clone()));
+                }
+            }
+            Ok(mut tried) => {
+                for mut item in batch {
+                    let own = tried.min(item.statements.len());
+                    tried -= own;
+                    item.statements.drain(..own);
+                    let result = match self.run_items(std::slice::from_ref(&item)).await {
+                        Err(error) if own > 0 => {
+                            Err(Error::OutcomeUnknown(error.to_string()).into())
+                        }
+                        result => result.map(drop),
+                    };
+                    self.settle(item, result);
                 }
             }
         }
@@ -297,11 +345,12 @@ impl Worker {
         item.waiter.tell(result);
     }
 
-    /// Runs the statements of requests as one write, and retries as long as that may help.
-    async fn run_items(&mut self, items: &[Item]) -> Result<(), Failure> {
+    /// Runs the statements of requests as one write, and retries as long as that may help. Returns how many statements
+    /// had their turn; see [`first_starved`] for the others.
+    async fn run_items(&mut self, items: &[Item]) -> Result<usize, Failure> {
         let count: usize = items.iter().map(|item| item.statements.len()).sum();
         if count == 0 {
-            return Ok(());
+            return Ok(0);
         }
         let mut warned = false;
         loop {
@@ -323,9 +372,10 @@ impl Worker {
                         return Err(Failure::Statement(error));
                     }
                     self.metrics.queued_ok.increment();
-                    self.metrics.queued_statements_sent.add(count as u64);
-                    self.count_statement_failures(&written);
-                    return Ok(());
+                    let tried = first_starved(items, &written).min(written.len());
+                    self.metrics.queued_statements_sent.add(tried as u64);
+                    self.count_statement_failures(&written[..tried]);
+                    return Ok(count - (written.len() - tried));
                 }
                 Err(error) => error,
             };

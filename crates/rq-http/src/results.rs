@@ -9,7 +9,7 @@ use rq_api::{
 };
 
 use rq_node::{Level, RequestKind, Served};
-use rq_sql::Statement;
+use rq_sql::{Statement, split::has_several};
 
 use crate::{
     error,
@@ -46,15 +46,9 @@ pub(crate) enum Unit {
 impl Unit {
     /// The unit of a request that may write.
     pub(crate) fn of(transaction: bool, statements: &[Statement]) -> Self {
-        let has_several = |statement: &Statement| {
-            // Most texts show this without being split.
-            let text = statement.sql.trim_end_matches([';', ' ', '\n']);
-            text.contains(';')
-                && rq_sql::split::statements(text).filter(|piece| !piece.is_empty).nth(1).is_some()
-        };
         if transaction {
             Self::Whole
-        } else if statements.iter().any(has_several) {
+        } else if statements.iter().any(|statement| has_several(&statement.sql)) {
             Self::Statements
         } else {
             Self::Strings

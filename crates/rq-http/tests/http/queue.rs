@@ -209,3 +209,31 @@ fn requests_of_different_callers_never_share_a_write() {
     eventually("all are done", || fixture.counter("http", "queued_executions_num_stmts_tx") == 5);
     assert_eq!(fixture.counter("http", "queued_executions_ok"), 3);
 }
+
+#[test]
+fn no_queued_request_suffers_from_the_one_before_it() {
+    let rollbacks = ["\"INSERT OR ROLLBACK INTO t VALUES (0)\""; 17].join(",");
+    for before in [
+        r#""BEGIN""#,
+        r#""SELECT 1; SAVEPOINT s""#,
+        r#""CREATE TEMP TABLE t (a)""#,
+        r#""BEGIN", "INSERT INTO t VALUES (9)", "ATTACH 'x' AS y""#,
+        &rollbacks,
+    ] {
+        // A batch ends when it is full.
+        let fixture = Fixture::start(|options| {
+            (options.queue.timeout, options.queue.batch_size) = (Duration::from_secs(2), 3);
+        });
+        fixture.post("/db/execute", r#"["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (0)"]"#);
+        number(&fixture, "/db/execute?queue", &format!("[{before}]"));
+        number(
+            &fixture,
+            "/db/execute?queue",
+            r#"["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"]"#,
+        );
+        number(&fixture, "/db/execute?queue", r#"["INSERT INTO t VALUES (3)"]"#);
+        number(&fixture, "/db/execute?queue", r#"["INSERT INTO t VALUES (4)"]"#);
+        number(&fixture, "/db/execute?queue&wait", r#"["PRAGMA user_version = 1"]"#);
+        assert_eq!(rows(&fixture), "0,1,2,3,4", "{before}");
+    }
+}
