@@ -16,6 +16,7 @@ use crate::{
     },
     members::three,
     operator,
+    readme::block_with,
 };
 
 /// The data that a command prints, which must succeed. On errors there is text in it, and the test fails.
@@ -189,4 +190,41 @@ fn a_copy_has_the_form_that_was_asked_for() {
     assert_eq!([plain.0, delete.0], [[2, 2], [1, 1]]);
     assert!(plain.1 > 900_000 && delete.1 == plain.1, "{plain:?}, {delete:?}");
     assert!(vacuumed.1 < 50_000, "{vacuumed:?}");
+}
+
+#[test]
+fn the_manuals_commands_for_ssh_and_cron_run() {
+    let (node, home) =
+        (Node::builder().flags(["-node-id", "LEADER"]).start(), TempDir::new().unwrap());
+    node.execute(r#"["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]"#);
+    fs::write(home.path().join("expected.sql"), "SELECT count(*) = 1 FROM t").unwrap();
+    for folder in ["vault", "backups"] {
+        fs::create_dir(home.path().join(folder)).unwrap();
+    }
+    let programs =
+        [binaries::rqctl(), binaries::rqd()].map(|path| path.parent().unwrap().display());
+    let run = |script: &str| {
+        // The other machine is a folder.
+        let script = format!(
+            "set -e; PATH={}:{}:$PATH; ssh() ( cd \"$1\"; shift; sh -c \"$*\" ); {script}",
+            programs[0], programs[1]
+        );
+        let mut shell = Command::new("bash");
+        shell.args(["-c", &script]).current_dir(&home).env("HOME", home.path());
+        let output = shell.env("RQ_HOST", node.http_addr()).output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+    };
+    let ssh = block_with("backups", "bash", "ssh vault");
+    run(&ssh[..2].join("\n"));
+    node.execute(r#"["DELETE FROM t"]"#);
+    run(&ssh[2..].join("\n"));
+    assert_eq!(node.value("SELECT count(*) FROM t"), 1);
+    for job in block_with("backups", "crontab", "rqctl") {
+        let Some(start) = job.find("rqctl ") else { continue };
+        let here = |job: String, folder| job.replace(folder, " ./");
+        run(&[" /run/lock/", " /var/lib/node_exporter/"]
+            .into_iter()
+            .fold(job[start..].replace(" /backups/", " ./backups/"), here));
+    }
+    assert!(home.path().join("rq.prom").exists());
 }

@@ -343,9 +343,61 @@ fn the_password_of_an_endpoint_stays_out_of_the_log() {
     let url = format!("http://bob:a,b'pearl@{}/hook", rq_tests::free_addresses().0);
     let mut node = Node::builder().flags(["-cdc-config", &url]).start();
     node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
-    let status = node.get("/status").text().to_owned();
+    let status = ["/status", "/debug/vars"].map(|path| node.get(path).text().to_owned()).concat();
     assert_eq!(node.stop(), 0);
     let log = node.log();
     assert!(log.contains("-cdc-config http://[removed]@"), "{log}");
     assert!(!log.contains("pearl") && !status.contains("pearl"), "{log}{status}");
+}
+
+#[test]
+fn a_redirect_that_drops_the_message_is_no_delivery() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/old", listener.local_addr().unwrap());
+    let node = Node::builder().flags(["-cdc-config", &url]).start();
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    for (expected, status) in [("POST /old", 301), ("POST /old", 307), ("POST /new", 200)] {
+        let mut reader = BufReader::new(listener.accept().unwrap().0);
+        let mut request = Vec::new();
+        while !request.ends_with(b"}]}]}") {
+            assert!(reader.read_until(b'}', &mut request).unwrap() > 0, "no message: {request:?}");
+        }
+        assert!(request.starts_with(expected.as_bytes()), "{}", String::from_utf8_lossy(&request));
+        let head = "Location: /new\r\nContent-Length: 0\r\nConnection: close";
+        write!(reader.get_mut(), "HTTP/1.1 {status} X\r\n{head}\r\n\r\n").unwrap();
+    }
+}
+
+#[test]
+fn a_stream_shows_life_beside_writes_to_other_tables_and_ends_when_its_node_is_cut_off() {
+    let mut cluster = Cluster::builder(2).errors_expected().start();
+    cluster.node(0).execute(r#"["CREATE TABLE t (a)"]"#);
+    let mut lines = Lines::follow(cluster.node(0).http_addr(), "?tables=other", LINES);
+    assert_eq!(lines.next(), "");
+    thread::scope(|scope| {
+        let reading = scope.spawn(|| lines.0.read_line(&mut String::new()).unwrap());
+        while !reading.is_finished() {
+            cluster.node(0).execute(r#"["INSERT INTO t VALUES (1)"]"#);
+            thread::sleep(Duration::from_millis(300));
+        }
+        assert_eq!(reading.join().unwrap(), 1);
+    });
+    cluster.kill(1);
+    assert!(lines.0.lines().take(5).map(Result::unwrap).count() < 5, "the stream goes on");
+}
+
+#[test]
+fn a_stream_ends_when_its_user_is_removed() {
+    let folder = TempDir::new().unwrap();
+    let users = folder.path().join("users.json");
+    let allow = |perms| fs::write(&users, json!([{ "username": "*", "perms": perms }]).to_string());
+    allow(["all"].as_slice()).unwrap();
+    let node = Node::builder().flags(["-auth", users.to_str().unwrap()]).errors_expected().start();
+    let mut lines = Lines::follow(node.http_addr(), "", LINES);
+    allow(&["execute"]).unwrap();
+    wait("the file is not read", || node.get("/db/query?q=SELECT+1").status == 401);
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    let mut rest = String::new();
+    lines.0.read_to_string(&mut rest).unwrap();
+    assert_eq!(rest.trim(), "");
 }

@@ -421,3 +421,19 @@ fn a_commit_in_a_script_ends_savepoints_and_checks_foreign_keys() {
         assert_eq!(node.value("SELECT group_concat(p) FROM c"), "1", "{script}");
     }
 }
+
+#[test]
+fn who_may_load_may_send_a_text_to_any_node() {
+    let folder = TempDir::new().unwrap();
+    let users = folder.path().join("users.json");
+    fs::write(&users, r#"[{"username": "*", "perms": ["load", "join", "ready", "status"]}]"#)
+        .unwrap();
+    let cluster =
+        rq_tests::cluster::Cluster::builder(2).flags(["-auth", users.to_str().unwrap()]).start();
+    for member in 0..2 {
+        let node = cluster.node(member);
+        let loaded = node.post("/db/load", format!("CREATE TABLE t{member} (a);"));
+        assert_eq!((loaded.status, loaded.text().as_str()), (200, r#"{"results":[{}]}"#));
+        assert_eq!(node.post("/db/execute", r#"["DROP TABLE t0"]"#).status, 401);
+    }
+}

@@ -158,7 +158,7 @@ fn a_key_makes_one_cluster_and_follows_its_leader() {
     let store = Store::start();
     let address = store.address().to_string();
     let config = json!({ "address": address, "token": "${TOKEN}" }).to_string();
-    let flags = ["-disco-mode=consul-kv", "-disco-key=shop", "-disco-config", &config];
+    let flags = ["-disco-mode=consul-kv", "-disco-key=/shop/", "-disco-config", &config];
     store.set_down(true);
     let mut nodes = four(&flags, &[]);
     wait("nobody asks", || nodes.iter().all(|node| node.log().contains("No cluster leader")));
@@ -272,5 +272,37 @@ fn a_key_is_claimed_once_and_again_when_its_cluster_is_dead() {
             assert!(two.claim(&two.look().await.unwrap(), &c).await);
             assert_eq!(store.value(name)["nodes"], json!({ "c": "c:4002" }));
         });
+    }
+}
+
+#[test]
+fn the_manuals_commands_find_a_cluster() {
+    for line in crate::readme::block_with("clusters", "sh", "-disco-mode") {
+        let (dns, store, (http, raft)) = (Dns::start(), Store::start(), free_addresses());
+        dns.set_host("rq.example.com.", &["127.0.0.1"]);
+        dns.set_service("_rq._tcp.example.com.", &[("rq.example.com.", port(&raft))]);
+        // One node, whose name server and stores are those of this test.
+        let (resolver, store) = (dns.address(), store.address());
+        let line = line
+            .replace("-bootstrap-expect 3", "-bootstrap-expect 1")
+            .replace("4002", &port(&raft).to_string())
+            .replace(r#"{"name""#, &format!(r#"{{"resolver": "{resolver}", "name""#))
+            .replace("consul:8500", &store.to_string())
+            .replace(
+                r#""https://etcd1:2379", "https://etcd2:2379"]"#,
+                &format!(r#""{store}"], "username": "rq", "password": "$CONSUL_TOKEN""#),
+            );
+        let [before, config, after] = line.split('\'').collect::<Vec<_>>()[..] else {
+            panic!("{line}")
+        };
+        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+        let flags =
+            [&words(before)[2..], &[config.to_owned()], &words(&after.replace("/var/lib/rq", ""))]
+                .concat();
+        let node = Node::builder().addresses(&http, &raft).flags(flags);
+        let node = node.variable("CONSUL_TOKEN", PASSWORD).start();
+        node.execute(r#"["CREATE TABLE t(a)"]"#);
+        let shown = node.log() + &node.get("/debug/vars").text();
+        assert!(!shown.contains("CONSUL_TOKEN"), "a token in its place would show: {shown}");
     }
 }

@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::{layers::sqlite_source, members::wait};
+use crate::{layers::sqlite_source, members::wait, readme::block_with};
 
 /// A function and a collation.
 const SOURCE: &str = r#"
@@ -177,4 +177,21 @@ fn an_extension_works_after_a_boot_and_on_a_member_that_is_sent_the_database() {
     first.execute(r#"["INSERT INTO t VALUES (twice(2))"]"#);
     let read = "/db/query?level=none&q=SELECT%20twice(a)%20FROM%20t";
     wait("it does not follow", || second.get(read).text().contains("[[8]]"));
+}
+
+#[test]
+fn the_manuals_command_loads_an_extension() {
+    let folder = TempDir::new().unwrap();
+    build(folder.path(), SOURCE);
+    let line = block_with("sql", "sh", "-extensions-path").concat().replace("vec0.so", "twice.so");
+    let (http, raft) = rq_tests::free_addresses();
+    let mut command = Command::new(rq_tests::binaries::rqd());
+    command.args(["-http-addr", &http, "-raft-addr", &raft]).args(line.split(' ').skip(1));
+    command.current_dir(&folder);
+    let _node = rq_tests::Process::start_command(command);
+    let request = rq_tests::Request::get("/db/query?q=SELECT+twice(21)");
+    wait("the function is missing", || {
+        let answer = rq_tests::Connection::open(&http).and_then(|mut it| it.request(&request));
+        answer.is_ok_and(|answer| answer.text().contains("[[42]]"))
+    });
 }

@@ -12,7 +12,7 @@ use std::{
 
 use rq_tests::{
     Process,
-    binaries::{rqctl, rqd, rqsh, tests_root},
+    binaries::{rqctl, rqd, rqsh, tests_root, workspace_root},
 };
 use serde_json::Value;
 use tempfile::TempDir;
@@ -164,7 +164,22 @@ const READ: &str = "rqsh -c 'SELECT x FROM t' | tail -n 1";
 fn deb() {
     let (place, file) = release("deb", ".deb");
     let install = format!("dpkg --install /mnt/{}", file.file_name().unwrap().display());
-    installed_used_upgraded_removed(&place, &install, "dpkg --remove rq");
+    let machine = installed_used_upgraded_removed(&place, &install, "dpkg --remove rq");
+    // Once more as the manual has it, by root.
+    let page = fs::read_to_string(workspace_root().join("man/operation.md")).unwrap();
+    let block = |begin: &str| {
+        let start = page.find(begin).expect("the manual has it");
+        page[start..].split("```").next().unwrap().replace("amd64", PROCESSOR)
+    };
+    let root = r#"set -e; cd /mnt; sudo() { "$@"; }; sudoedit() { test -w "$1"; }"#;
+    machine.run(&format!("{root}; {}", block("sudo apt install")));
+    let folder = "/etc/systemd/system/rqd.service.d";
+    machine.run(&format!(
+        "mkdir -p /srv/backups {folder} && echo '{}' > {folder}/more.conf && echo 'RQD_FLAGS=\"-http-addr localhost:80\"' > /etc/default/rqd \
+         && systemctl daemon-reload && systemctl restart rqd",
+        block("[Service]")
+    ));
+    assert_eq!(machine.run(&format!("export RQ_HOST=localhost:80; {READ}")), "kept");
 }
 
 fn rpm() {
@@ -175,7 +190,7 @@ fn rpm() {
     installed_used_upgraded_removed(&place, &install, "rpm --erase rq");
 }
 
-fn installed_used_upgraded_removed(place: &TempDir, install: &str, remove: &str) {
+fn installed_used_upgraded_removed(place: &TempDir, install: &str, remove: &str) -> Machine {
     let machine = Machine::start("machine.sh", &[&place.path().join("packages")], &[]);
     machine.wait_for("systemctl is-system-running");
     machine.run(install);
@@ -203,6 +218,7 @@ fn installed_used_upgraded_removed(place: &TempDir, install: &str, remove: &str)
     machine.run(remove);
     assert_eq!(machine.run("systemctl is-active rqd || true"), "inactive");
     machine.run("test -f /var/lib/rq/db.sqlite");
+    machine
 }
 
 /// The files of an image, and a place for the data of a container.

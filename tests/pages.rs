@@ -60,6 +60,13 @@ fn links_lead_to_pages_and_headings() {
     for (name, text) in PAGES {
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
             let Some((page, heading)) = target.split_once(".md") else { continue };
+            if page.starts_with("runbook-") {
+                assert!(
+                    workspace_root().join("man").join(target).exists(),
+                    "{name} links to {target}"
+                );
+                continue;
+            }
             let found = PAGES.iter().find(|(known, _)| *known == page);
             let (_, text) = found.unwrap_or_else(|| panic!("{name} links to {target}"));
             let mut headings = text.lines().filter_map(|line| line.strip_prefix("##"));

@@ -10,7 +10,7 @@
 //!   session goes on when `/readyz` says so. The lines under it are lines of its log, in order, others between them.
 //! - In expected lines `[..]` stands for anything within the line, a line `...` for any lines.
 //! - `rqsh` and `rqctl` are the ones that Cargo builds.
-//! - Blocks of other kinds are not executed. An `sh` block of `README.md` holds the test command, one line that
+//! - Blocks of other kinds need surroundings of their own; the tests of their topic execute them. An `sh` block of `README.md` holds the test command, one line that
 //!   begins with `cargo test`. `.ci/run` reads that line and executes it.
 //!
 //! Documents are executed at the same time. So the ports that begin with 40 in a text begin with two other digits while it is
@@ -75,6 +75,13 @@ pub(crate) fn blocks(text: &str, kind: &str) -> Vec<Vec<String>> {
         }
     }
     blocks
+}
+
+/// The lines of the first code block of a page of the manual that holds `text`.
+pub(crate) fn block_with(page: &str, kind: &str, text: &str) -> Vec<String> {
+    let page = fs::read_to_string(workspace_root().join(format!("man/{page}.md"))).unwrap();
+    let found = blocks(&page, kind).into_iter().find(|lines| lines.concat().contains(text));
+    found.unwrap_or_else(|| panic!("no block of {kind} holds {text}"))
 }
 
 /// The commands of a text.

@@ -89,7 +89,9 @@ fn certificates_and_authority_are_replaced_while_nodes_run() {
     let (old, new) = (Authority::create(), Authority::create());
     old.issue("node", "node");
     new.issue("node", "node");
-    let mut cluster = Cluster::builder(3).forming(Forming::Expect).flags(flags(&old, true)).start();
+    // A node may look while a certificate is there without its key.
+    let cluster = Cluster::builder(3).forming(Forming::Expect).errors_expected();
+    let mut cluster = cluster.flags(flags(&old, true)).start();
     cluster.node(0).execute(r#"["CREATE TABLE t(x)"]"#);
     let read = |authority: &Authority, name: &str| fs::read(authority.file(name)).unwrap();
     let both = [read(&old, "ca.pem"), read(&new, "ca.pem")].concat();
@@ -115,4 +117,11 @@ fn certificates_and_authority_are_replaced_while_nodes_run() {
     }
     assert_eq!(cluster.node(0).value("SELECT count(*) FROM t"), 9);
     assert_one_cluster(&cluster, 3, 0);
+    // A mistake shows before a restart makes it an outage.
+    let warnings = || cluster.node(0).get("/status?key=mux.warnings").text().to_owned();
+    assert_eq!(warnings(), "[]");
+    fs::write(old.file("ca.pem"), read(&Authority::create(), "ca.pem")).unwrap();
+    crate::members::wait("nothing is said", || {
+        warnings().contains("will refuse this node's certificate")
+    });
 }

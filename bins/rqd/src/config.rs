@@ -204,7 +204,6 @@ impl Config {
         rules::certificates(cli)?;
         let addresses = rules::addresses(cli)?;
         rules::cluster_formation(cli, &addresses)?;
-        rules::change_capture(cli)?;
         rules::otlp(cli)?;
         rules::discovery(cli)?;
         Ok(Self {

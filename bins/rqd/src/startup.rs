@@ -94,6 +94,8 @@ pub(crate) fn run(invocation: &Invocation, config: Config) -> ExitCode {
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads((cores + THREADS_BEYOND_CORES).max(THREADS_LEAST))
+        // Streams of changes must not take the threads of reads and backups, for which 512 is the default.
+        .max_blocking_threads(512 + rq_http::FOLLOWERS_MAX)
         .enable_all()
         .build();
     let runtime = match runtime {
@@ -373,8 +375,12 @@ fn tell_start(invocation: &Invocation, config: &Config) {
         version::architecture(),
         version::operating_system()
     );
-    let words: Vec<_> = invocation.words.iter().map(|word| word.to_string_lossy()).collect();
-    tracing::info!("launch command: {}", rq_text::without_credentials(&words.join(" ")));
+    let words: Vec<_> = invocation
+        .words
+        .iter()
+        .map(|word| rq_text::argument_without_credentials(&word.to_string_lossy()))
+        .collect();
+    tracing::info!("launch command: {}", words.join(" "));
     for warning in &config.warnings {
         tracing::warn!("{warning}");
     }

@@ -21,6 +21,7 @@ pub mod statement;
 pub mod changes;
 pub mod results;
 
+pub mod bodies;
 pub mod nodes;
 pub mod ready;
 pub mod status;

@@ -420,7 +420,6 @@ fn strict_requests_get_codes() {
     let mut results = Results::new(options, Limits::default());
     results.end(failure(ErrorKind::ReadOnly, Origin::Read), Duration::ZERO);
     results.end(failure(ErrorKind::Sql, Origin::Write), Duration::ZERO);
-    assert_eq!(results.first_code(), Some(Code::ReadOnly));
     assert_eq!(
         text(results),
         r#"{"results":[{"rows":[],"error":"no \u003csuch\u003e table: t","code":"read_only"},{"error":"no \u003csuch\u003e table: t","code":"sql_error"}]}"#
@@ -448,10 +447,10 @@ fn infinity_is_null_with_a_code_or_fails_the_answer() {
                 vec![vec![Value::Real(real)], vec![Value::Real(-real)]],
             );
             results.end(failure(ErrorKind::Sql, Origin::Read), Duration::ZERO);
-            assert_eq!(results.first_code(), Some(Code::ValueNotRepresentable));
             match results.finish(&Envelope::default()) {
                 Ok(answer) => {
                     assert!(!fail_on_infinity);
+                    assert_eq!(answer.code, Some(Code::ValueNotRepresentable));
                     assert_eq!(
                         String::from_utf8(answer.body).unwrap(),
                         r#"{"results":[{"columns":["a"],"types":["real"],"values":[[null],[null]]},{"error":"no \u003csuch\u003e table: t"}]}"#

@@ -10,6 +10,7 @@ use std::{
 
 use reqwest::{Method, StatusCode, redirect};
 use rq_api::{
+    bodies::{MemberId, Reaped},
     nodes::{self, Contact, Node},
     params::{NodesVersion, Params},
     paths,
@@ -19,7 +20,6 @@ use rq_api::{
 };
 use rq_security::CertificateFacts;
 use rq_sql::Statement;
-use serde_json::{Value, json};
 
 use crate::{
     Effect, Error, Host, Miss, Options, Request, Response, TlsOptions, Upload,
@@ -258,18 +258,6 @@ impl Client {
         self.sql(paths::QUERY, Effect::Read, statements, params).await
     }
 
-    /// Runs reads and writes.
-    ///
-    /// # Errors
-    /// As [`Client::execute`].
-    pub async fn request(
-        &self,
-        statements: &[Statement],
-        params: &Params,
-    ) -> Result<Received, Error> {
-        self.sql(paths::REQUEST, Effect::Write, statements, params).await
-    }
-
     async fn sql(
         &self,
         path: &str,
@@ -347,7 +335,7 @@ impl Client {
     /// Transfers leadership to `node`, or to the best candidate, and waits until that is done.
     pub async fn transfer_leadership(&self, node: Option<&str>) -> Result<(), Error> {
         let path = target(paths::LEADER, &Params { wait: true, ..Params::default() });
-        let body = node.map(|node| json!({ "id": node }).to_string().into());
+        let body = node.map(|node| MemberId::json(node).into());
         let request = Request::post(path, body.unwrap_or_else(Upload::empty));
         // To the letter: servers compare it.
         let content_type = Some("application/json".to_owned());
@@ -356,7 +344,7 @@ impl Client {
 
     /// Removes a member from the cluster. An unknown name is not an error.
     pub async fn remove(&self, node: &str) -> Result<(), Error> {
-        let body = json!({ "id": node }).to_string().into();
+        let body = MemberId::json(node).into();
         let request = Request { method: Method::DELETE, ..Request::post(paths::REMOVE, body) };
         self.done(request).await.map(|_| ())
     }
@@ -364,7 +352,7 @@ impl Client {
     /// Makes a member a voter or a read replica. A new voter votes once it has caught up.
     pub async fn set_vote(&self, node: &str, votes: bool) -> Result<(), Error> {
         let path = if votes { paths::PROMOTE } else { paths::DEMOTE };
-        let body = json!({ "id": node }).to_string().into();
+        let body = MemberId::json(node).into();
         self.done(Request::post(path, body)).await.map(|_| ())
     }
 
@@ -374,13 +362,10 @@ impl Client {
         Ok(answer.status() != StatusCode::NO_CONTENT)
     }
 
-    /// Removes the old snapshots of a host. Gives their number, and that of the WALs that were checkpointed.
-    pub async fn reap(&self) -> Result<(u64, u64), Error> {
+    /// Removes the old snapshots of a host.
+    pub async fn reap(&self) -> Result<Reaped, Error> {
         let request = Request::post(paths::REAP, Upload::empty());
-        let (_, counts) =
-            self.decoded(request, |body| serde_json::from_slice::<Value>(body)).await?;
-        let count = |key: &str| counts[key].as_u64().unwrap_or_default();
-        Ok((count("snapshots_reaped"), count("wals_checkpointed")))
+        Ok(self.decoded(request, |body| serde_json::from_slice::<Reaped>(body)).await?.1)
     }
 
     /// Asks whether a host is ready. If one is, it is asked first from now on.

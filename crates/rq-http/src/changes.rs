@@ -2,12 +2,14 @@
 
 use std::{
     io::{self, Write as _},
-    time::Duration,
+    sync::Arc,
+    time::{Duration, Instant},
 };
 
 use http::{HeaderMap, StatusCode, header::ACCEPT};
-use rq_api::changes;
-use rq_node::{Follower, Recorded, Start};
+use rq_api::{bodies::LINES, changes};
+use rq_node::{Follower, Node, Recorded, Start};
+use rq_security::{Decision, Permission};
 use rq_sql::RowChange;
 
 use crate::{
@@ -16,8 +18,6 @@ use crate::{
     service::Call,
 };
 
-/// The content type of one JSON object a line.
-const LINES: &str = "application/x-ndjson";
 /// The content type of server-sent events.
 const EVENTS: &str = "text/event-stream";
 
@@ -26,6 +26,9 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(10);
 
 /// How long a client that is ahead of this node waits for it.
 const BEHIND_MAX: Duration = Duration::from_secs(5);
+
+/// The most streams of changes at once. Each takes one of the runtime's blocking threads.
+pub const FOLLOWERS_MAX: usize = 1024;
 
 /// Begins the stream.
 pub(crate) async fn follow(call: &Call<'_>) -> Reply {
@@ -45,13 +48,22 @@ pub(crate) async fn follow(call: &Call<'_>) -> Reply {
              Without \"since\" the stream begins now"
         ));
     }
+    let Ok(place) = Arc::clone(&call.service.followers).try_acquire_owned() else {
+        return error::overloaded(&format!(
+            "{FOLLOWERS_MAX} clients follow the changes of this node already: follow another node"
+        ));
+    };
     let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
     let are_events = accept.is_some_and(|accept| accept.contains(EVENTS));
     let (follower, tables) =
         (node.follow_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
     let silence_max = call.service.limits().request_time_max;
+    let (node, users, caller) =
+        (node.clone(), Arc::clone(call.service.users()), call.credentials());
+    let is_allowed = move || users.check(caller.as_ref(), Permission::Query) != Decision::Deny;
     let stream = outgoing::start("stream of changes", None, silence_max, move |outlet| {
-        tell(follower, &tables, are_events, outlet).map(|()| HeaderMap::new())
+        let _place = place;
+        tell(&node, is_allowed, follower, &tables, are_events, outlet).map(|()| HeaderMap::new())
     });
     let streamed = Streamed::new(stream);
     Reply {
@@ -69,8 +81,10 @@ fn since(call: &Call<'_>) -> Result<Option<u64>, String> {
     text.parse().map(Some).map_err(wrong)
 }
 
-/// Writes until the client hangs up or the node stops.
+/// Writes until the client hangs up or loses its permission, or the node stops or is cut off from its cluster.
 fn tell(
+    node: &Node,
+    is_allowed: impl Fn() -> bool,
     mut follower: Follower,
     tables: &[String],
     are_events: bool,
@@ -83,7 +97,8 @@ fn tell(
     let mut line = Vec::new();
     // The client learns at once that the stream has begun.
     let mut told = None;
-    loop {
+    let (mut sent, mut was_ready) = (Instant::now(), true);
+    while is_allowed() {
         line.clear();
         let index = match told {
             Some(Recorded::Entry { index, clock_ms, mut changes }) => {
@@ -99,26 +114,39 @@ fn tell(
             }
             None => None,
         };
+        let mut is_sent = true;
         match index {
-            Some(_) if line.is_empty() => {}
-            Some(index) if are_events => {
+            Some(index) if !line.is_empty() && are_events => {
                 write!(outlet, "id: {index}\ndata: ")?;
                 outlet.write_all(&line)?;
                 outlet.write_all(b"\n\n")?;
             }
-            Some(_) => {
+            Some(_) if !line.is_empty() => {
                 line.push(b'\n');
                 outlet.write_all(&line)?;
             }
-            None if are_events => outlet.write_all(b":\n\n")?,
-            None => outlet.write_all(b"\n")?,
+            // An entry of other tables, and no sign of life is due.
+            Some(_) if sent.elapsed() < SIGN_OF_LIFE => is_sent = false,
+            _ => {
+                // Twice in a row, because an election is no reason to end.
+                let is_ready = node.is_ready();
+                if !is_ready && !was_ready {
+                    return Ok(());
+                }
+                was_ready = is_ready;
+                outlet.write_all(if are_events { b":\n\n" } else { b"\n" })?;
+                outlet.flush()?;
+            }
+        }
+        if is_sent {
+            sent = Instant::now();
         }
         told = match follower.next(Duration::ZERO) {
             Ok(Some(next)) => Some(next),
             // Caught up: flush, then wait for more.
             Ok(None) => {
                 outlet.flush()?;
-                match follower.next(SIGN_OF_LIFE) {
+                match follower.next(SIGN_OF_LIFE.saturating_sub(sent.elapsed())) {
                     Ok(next) => next,
                     Err(_) => return Ok(()),
                 }
@@ -126,4 +154,5 @@ fn tell(
             Err(_) => return Ok(()),
         };
     }
+    Ok(())
 }

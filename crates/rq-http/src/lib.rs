@@ -70,6 +70,7 @@ mod process;
 mod scrape;
 mod traffic;
 
+pub use changes::FOLLOWERS_MAX;
 pub use limits::Limits;
 pub use options::{Build, Cluster, Options, QueueOptions};
 pub use process::{architecture, operating_system};

@@ -1,7 +1,8 @@
 //! `DELETE /remove`: takes a member out of the cluster, through the leader.
 
 use http::StatusCode;
-use serde_json::Value;
+use rq_api::bodies::MemberId;
+use serde_json::{Map, Value};
 
 use crate::{
     error,
@@ -35,11 +36,9 @@ pub(crate) async fn remove(call: &mut Call<'_>) -> Reply {
 /// The name in an object of exactly one key.
 pub(crate) fn name(body: &[u8]) -> Option<String> {
     let json = rq_text::without_mark(body);
-    let Ok(Value::Object(object)) = serde_json::from_slice(json) else { return None };
-    match object.get("id") {
-        Some(Value::String(name)) if object.len() == 1 => Some(name.clone()),
-        _ => None,
-    }
+    let object: Map<String, Value> = serde_json::from_slice(json).ok()?;
+    let object = (object.len() == 1).then_some(object)?;
+    serde_json::from_value(object.into()).ok().map(|MemberId { id }| id)
 }
 
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! `/db/running`: the reads that take long on this node, and ending one of them; `/db/statements`: how all statements did.
 
 use http::{Method, StatusCode};
-use rq_api::paths;
+use rq_api::{
+    bodies::{self, Running, RunningWrite, Statements},
+    paths,
+};
 use rq_node::{Impairment, RunningRead, StatementCounts};
 use rq_security::Permission;
-use serde_json::json;
 
 use crate::{
     authorize::authorize,
@@ -21,25 +23,21 @@ pub(crate) async fn running(call: &Call<'_>) -> Reply {
     };
     let number = call.head.uri.path().strip_prefix(paths::RUNNING).unwrap_or_default();
     if call.head.method != Method::DELETE {
-        let read = |read: &RunningRead| {
-            json!({
-                "id": read.id,
-                "seconds": read.time.as_secs_f64(),
-                "level": read.level.as_str(),
-                "sql": read.sql,
-            })
+        let read = |read: RunningRead| bodies::RunningRead {
+            id: read.id,
+            seconds: read.time.as_secs_f64(),
+            level: read.level.as_str().to_owned(),
+            sql: read.sql,
         };
-        let slow = |impairment: &Impairment| match impairment {
-            Impairment::SlowEntry { index, seconds } => {
-                Some(json!({ "index": index, "seconds": seconds }))
-            }
+        let slow = |impairment| match impairment {
+            Impairment::SlowEntry { index, seconds } => Some(RunningWrite { index, seconds }),
             _ => None,
         };
-        let list = json!({
-            "reads": node.running_reads().iter().map(read).collect::<Vec<_>>(),
-            "writes": node.status().impairments.iter().filter_map(slow).collect::<Vec<_>>(),
-        });
-        return Reply::json(rq_api::status::encode(&list, "", call.params.pretty));
+        let running = Running {
+            reads: node.running_reads().into_iter().map(read).collect(),
+            writes: node.status().impairments.into_iter().filter_map(slow).collect(),
+        };
+        return Reply::json(bodies::encode(&running, call.params.pretty));
     }
     if let Err(refusal) = permit_change(call).await {
         return refusal;
@@ -67,18 +65,16 @@ pub(crate) async fn statements(call: &Call<'_>) -> Reply {
         node.forget_statements();
         return Reply::empty(StatusCode::OK);
     }
-    let show = |counts: &StatementCounts| {
-        json!({
-            "sql": counts.sql,
-            "runs": counts.runs,
-            "errors": counts.errors,
-            "rows": counts.rows,
-            "total_seconds": counts.total.as_secs_f64(),
-            "longest_seconds": counts.longest.as_secs_f64(),
-        })
+    let show = |counts: StatementCounts| bodies::StatementCounts {
+        sql: counts.sql,
+        runs: counts.runs,
+        errors: counts.errors,
+        rows: counts.rows,
+        total_seconds: counts.total.as_secs_f64(),
+        longest_seconds: counts.longest.as_secs_f64(),
     };
-    let list = json!({ "statements": node.statements().iter().map(show).collect::<Vec<_>>() });
-    Reply::json(rq_api::status::encode(&list, "", call.params.pretty))
+    let statements = node.statements().into_iter().map(show).collect();
+    Reply::json(bodies::encode(&Statements { statements }, call.params.pretty))
 }
 
 /// Requires a further permission for changes, because they affect other clients.

@@ -78,6 +78,8 @@ pub(crate) struct Service {
     pub(crate) questions: AtomicUsize,
     /// HTTP/2 streams whose body has not come yet.
     pub(crate) streams_unread: AtomicUsize,
+    /// Places for streams of changes.
+    pub(crate) followers: Arc<tokio::sync::Semaphore>,
     pub(crate) body_bytes: AtomicU64,
     /// The memory of all answers.
     pub(crate) answers: Arc<Room>,

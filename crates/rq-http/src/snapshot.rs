@@ -1,6 +1,7 @@
 //! `/snapshot` and `/reap`: maintain this node's own files; never forwarded.
 
 use http::StatusCode;
+use rq_api::bodies::{self, Reaped};
 
 use crate::{error, respond::Reply, routes::JSON, service::Call};
 
@@ -27,10 +28,11 @@ pub(crate) async fn snapshot(call: &Call<'_>) -> Reply {
 pub(crate) fn reap(call: &Call<'_>) -> Reply {
     call.service.metrics.reaps.increment();
     match call.service.node() {
-        Ok(_node) => Reply {
-            content_type: Some(JSON),
-            ..Reply::json("{\"snapshots_reaped\":0,\"wals_checkpointed\":0}\n")
-        },
+        Ok(_node) => {
+            let mut line = bodies::encode(&Reaped::default(), false);
+            line.push(b'\n');
+            Reply { content_type: Some(JSON), ..Reply::json(line) }
+        }
         Err(error) => error::in_text(call, &error, ""),
     }
 }

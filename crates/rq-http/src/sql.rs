@@ -2,9 +2,9 @@
 //! useful part is SQLite's check of its syntax.
 
 use http::Method;
+use rq_api::bodies::{self, Analysis, Analyzed};
 use rq_node::Error;
 use rq_sql::Statement;
-use serde_json::{Map, Value, json};
 
 use crate::{error, respond::Reply, service::Call, statements};
 
@@ -34,21 +34,12 @@ pub(crate) async fn sql(call: &mut Call<'_>) -> Reply {
 async fn analyze(call: &Call<'_>, statements: &[Statement]) -> Result<Vec<u8>, Error> {
     let node = call.service.node()?;
     let mut results = Vec::with_capacity(statements.len());
-    for statement in statements {
-        if statement.sql.is_empty() {
-            // The parser's error for a text that ends before a statement begins.
-            results.push(json!({ "original": "", "error": "EOF" }));
-            continue;
-        }
-        results.push(match node.check(&statement.sql).await? {
-            None => json!({ "original": statement.sql, "rewritten": statement.sql }),
-            Some(message) => json!({ "original": statement.sql, "error": message }),
-        });
+    for Statement { sql, .. } in statements {
+        // rqlite's error for a text that ends before a statement begins.
+        let error = if sql.is_empty() { Some("EOF".to_owned()) } else { node.check(sql).await? };
+        let rewritten = error.is_none().then(|| sql.clone());
+        results.push(Analyzed { original: sql.clone(), rewritten, error });
     }
-    let mut body = Map::new();
-    body.insert("results".to_owned(), Value::Array(results));
-    if call.params.timings {
-        body.insert("time".to_owned(), json!(call.began.elapsed().as_secs_f64()));
-    }
-    Ok(rq_api::status::encode(&Value::Object(body), "", call.params.pretty))
+    let time = call.params.timings.then(|| call.began.elapsed().as_secs_f64());
+    Ok(bodies::encode(&Analysis { results, time }, call.params.pretty))
 }

@@ -140,7 +140,10 @@ fn warnings(service: &Service) -> Vec<String> {
             "anybody who can reach this address can read and change the database: no -auth file is set".to_owned(),
         ]
     } else {
-        Vec::new()
+        let warning = |user| {
+            format!("user {user:?} of the -auth file has no password: anybody can use that name")
+        };
+        service.options.users.without_password().into_iter().map(warning).collect()
     }
 }
 
@@ -197,7 +200,17 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
         other.insert("tls".to_owned(), json!("disabled"));
     }
     let tls = cluster.tls.as_deref().map(files);
-    shown::Mux { tls, secret: cluster.secret, warnings: internode_warnings(cluster), other }
+    let mut warnings = internode_warnings(cluster);
+    let refusal =
+        cluster.network.as_ref().and_then(|it| it.refusal_by_peers(&status.member.raft_addr));
+    // Without other members nobody verifies it.
+    warnings.extend(refusal.filter(|_| status.members.len() > 1).map(|reason| {
+        format!(
+            "nodes with the same -node-ca-cert will refuse this node's certificate when they connect again, so restart none before \
+             it is mended: {reason}"
+        )
+    }));
+    shown::Mux { tls, secret: cluster.secret, warnings, other }
 }
 
 /// Warnings about the internode port that an operator may have overlooked.

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, fmt, fs, io, time::Duration};
 
 use regex::Regex;
-use reqwest::{Certificate, Client, ClientBuilder, Identity, Url};
+use reqwest::{
+    Certificate, Client, ClientBuilder, Identity, StatusCode, Url,
+    redirect::{self, Action, Attempt},
+};
 use rq_text::duration::GoDuration;
 use serde::{Deserialize, Deserializer, de};
 
@@ -220,6 +223,16 @@ fn endpoint(text: &str) -> Result<Endpoint, ConfigError> {
     }
 }
 
+/// Follows only redirects that repeat the POST. After the others a GET without the message would count as its delivery.
+fn follow_with_body(attempt: Attempt<'_>) -> Action {
+    match attempt.status() {
+        StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT => {
+            redirect::Policy::default().redirect(attempt)
+        }
+        _ => attempt.stop(),
+    }
+}
+
 impl Tls {
     /// Prepares a client.
     pub(crate) fn client(
@@ -232,6 +245,7 @@ impl Tls {
         let mut builder = Client::builder()
             .user_agent(concat!("rq/", env!("CARGO_PKG_VERSION")))
             .no_proxy()
+            .redirect(redirect::Policy::custom(follow_with_body))
             .timeout(answer_time_max)
             .tls_danger_accept_invalid_certs(self.insecure_skip_verify);
         let authorities = self.authorities()?;

@@ -68,6 +68,8 @@ struct Table {
     /// that they take as long.
     decoy: Option<Secret>,
     users: HashMap<String, User>,
+    /// The users whose password is empty or missing.
+    without_password: Vec<String>,
 }
 
 struct User {
@@ -103,6 +105,12 @@ impl Users {
         let watch = Watch::new(vec![path.clone()], interval);
         let table = RwLock::new(Arc::new(load(&path, &verifier)?));
         Ok(Self { source: Some(Source { path, watch, verifier, table }) })
+    }
+
+    /// The users whose password is empty or missing, `*` aside.
+    pub fn without_password(&self) -> Vec<String> {
+        let Some(source) = &self.source else { return Vec::new() };
+        source.table.read().unwrap_or_else(PoisonError::into_inner).without_password.clone()
     }
 
     /// Reads a user's password from the file, for a node that presents it to others as its own.
@@ -227,6 +235,8 @@ fn load(path: &Path, verifier: &Verifier) -> Result<Table, Error> {
         })?;
         if entry.username == EVERYBODY {
             table.everybody = entry.permissions;
+        } else if entry.password.is_empty() {
+            table.without_password.push(entry.username.to_owned());
         }
         let user = User { secret, permissions: entry.permissions };
         table.users.insert(entry.username.to_owned(), user);
@@ -241,7 +251,13 @@ fn objects(path: &Path) -> Result<Vec<Map<String, Value>>, Error> {
     let bad = |reason: String| Error::BadUsers { path: path.to_owned(), reason };
     let bytes = read(path)?;
     let text = rq_text::decode(&bytes).map_err(|error| bad(error.to_string()))?;
-    serde_json::from_str(text).map_err(|error| bad(error.to_string()))
+    serde_json::from_str(text).map_err(|error| {
+        // The library's message would show the value, which may be a password.
+        let (line, column) = (error.line(), error.column());
+        let wrong =
+            format!("it must be an array of objects, and is none at line {line} column {column}");
+        bad(if error.is_data() { wrong } else { error.to_string() })
+    })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {

@@ -237,7 +237,8 @@ impl Checkpointer {
     }
 
     /// See [`WalSize::bytes`].
-    pub fn wal_bytes(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) fn wal_bytes(&self) -> u64 {
         self.wal_size().bytes()
     }
 

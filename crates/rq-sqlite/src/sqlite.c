@@ -40,6 +40,18 @@ int rq_is_shadow_table(sqlite3 *db, const char *table){
   return found!=0 && (found->tabFlags & TF_Shadow)!=0;
 }
 
+/* Whether a DELETE without WHERE may empty this table of the main database at once: it is no view, is not virtual, and
+** has no trigger for deleted rows. */
+int rq_may_be_emptied(sqlite3 *db, const char *table){
+  Table *found = sqlite3FindTable(db, table, "main");
+  Trigger *trigger;
+  if( found==0 || !IsOrdinaryTable(found) ) return 0;
+  for(trigger=found->pTrigger; trigger!=0; trigger=trigger->pNext){
+    if( trigger->op==TK_DELETE ) return 0;
+  }
+  return 1;
+}
+
 /* Whether a DELETE empties its table at once, without visiting the rows. */
 int rq_empties_table(sqlite3_stmt *statement){
   Vdbe *program = (Vdbe*)statement;

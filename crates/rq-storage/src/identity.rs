@@ -208,13 +208,6 @@ impl DataDirectory {
         self.root.join("scratch")
     }
 
-    /// Returns the bytes that may still be written to the directory's disk.
-    pub fn free_space(&self) -> Result<u64, Error> {
-        self.files
-            .free_space(&self.root)
-            .map_err(|error| Error::io("ask for the free space of", &self.root, error))
-    }
-
     fn empty_scratch(&self) -> Result<(), Error> {
         let scratch = self.scratch();
         if create_directory(&*self.files, &scratch)? {

@@ -23,3 +23,14 @@ pub fn without_credentials(text: &str) -> String {
     clean.push_str(rest);
     clean
 }
+
+/// A word of a command line without secrets: those in URLs, and JSON that holds a token, a password or a key.
+pub fn argument_without_credentials(word: &str) -> String {
+    let lower = word.to_ascii_lowercase();
+    let has_secret =
+        ["\"token\"", "\"password\"", "\"key_pem\""].iter().any(|key| lower.contains(key));
+    match word.split_once('{') {
+        Some((flag, _)) if has_secret => format!("{flag}{REMOVED}"),
+        _ => without_credentials(word),
+    }
+}

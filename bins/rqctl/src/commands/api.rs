@@ -74,7 +74,7 @@ async fn show_filtered(
     show: impl Fn(&[u8]) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let kind = answer.headers().get("content-type");
-    if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/x-ndjson")) {
+    if !kind.is_some_and(|kind| kind.as_bytes().starts_with(rq_api::bodies::LINES.as_bytes())) {
         return filter.run(&answer.bytes().await?, show);
     }
     let mut rest = Vec::new();

@@ -89,7 +89,8 @@ fn leader_of(cluster: &Cluster) -> Result<String, Failure> {
 
 /// What [`hand_over`] sends.
 fn request(target: Option<&str>) -> String {
-    let target = target.map_or_else(String::new, |name| format!(" {}", json!({ "id": name })));
+    let target = target
+        .map_or_else(String::new, |name| format!(" {}", rq_api::bodies::MemberId::json(name)));
     format!("POST {}?wait{target}", paths::LEADER)
 }
 

@@ -138,7 +138,7 @@ async fn remove(
         return Err(Failure::new(Exit::Refused, message));
     }
     let mut requests = leader::requests_to_leave(member);
-    requests.push(format!("DELETE {} {}", paths::REMOVE, json!({ "id": name })));
+    requests.push(format!("DELETE {} {}", paths::REMOVE, rq_api::bodies::MemberId::json(name)));
     if !context.agree(&format!("This {change}"), Some(&danger(before, after, name)), &requests)? {
         return Ok(());
     }

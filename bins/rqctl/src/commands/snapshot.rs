@@ -41,8 +41,9 @@ pub(super) async fn reap(context: &Context, node: Option<&str>) -> Result<(), Fa
     if !context.agree(&change, None, &[format!("POST {}", paths::REAP)])? {
         return Ok(());
     }
-    let (snapshots, logs) = client.reap().await?;
+    let reaped @ rq_api::bodies::Reaped { snapshots_reaped: snapshots, wals_checkpointed: logs } =
+        client.reap().await?;
     let text = format!("snapshots reaped: {snapshots}, WALs checkpointed: {logs}");
-    let data = json!({ "snapshots_reaped": snapshots, "wals_checkpointed": logs });
+    let data = json!(reaped);
     context.done(&text, node.unwrap_or_default(), data)
 }

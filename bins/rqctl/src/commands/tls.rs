@@ -38,11 +38,15 @@ struct Shown {
 pub(super) async fn show(context: &Context, min_days: u32) -> Result<(), Failure> {
     let client = context.client()?;
     let mut hosts: Vec<(String, Result<Host, String>)> = Vec::new();
-    match Cluster::list(&client).await {
-        Ok(cluster) => hosts.extend(cluster.members.iter().map(|member| {
-            let host = member.client(&client).map(|client| client.hosts()[0].clone());
-            (member.node.id.clone(), host.map_err(|failure| failure.message))
-        })),
+    let mut internode = Vec::new();
+    match Cluster::survey(&client).await {
+        Ok(cluster) => {
+            hosts.extend(cluster.members.iter().map(|member| {
+                let host = member.client(&client).map(|client| client.hosts()[0].clone());
+                (member.node.id.clone(), host.map_err(|failure| failure.message))
+            }));
+            internode = internode_ends(&cluster);
+        }
         Err(failure) if failure.exit == Exit::Unauthorized => return Err(failure),
         Err(failure) => {
             context.say(&format!("the members are not known: {}", failure.message));
@@ -52,8 +56,37 @@ pub(super) async fn show(context: &Context, min_days: u32) -> Result<(), Failure
     let shown = hosts.into_iter().map(|(node, host)| look(&client, node, host));
     let shown = join_all(shown).await;
     let now = Timestamp::now().as_second();
-    context.print(&report(&shown, now))?;
+    let mut report = report(&shown, now);
+    for (node, until) in &internode {
+        report.text.push_str(&format!(
+            "the certificate of node {node} for other nodes is good until {until}\n"
+        ));
+    }
+    context.print(&report)?;
+    if let Some(ending) = internode.iter().find_map(|end| internode_ending(end, now, min_days)) {
+        return Err(Failure::new(Exit::Invalid, format!("{ending}; {RENEWAL}")));
+    }
+    if first_to_end(&shown).is_none() && !internode.is_empty() {
+        return Ok(());
+    }
     judge(&shown, now, min_days)
+}
+
+/// When the members' certificates for other nodes end. This client never sees them, so their status has to say it.
+fn internode_ends(cluster: &Cluster) -> Vec<(String, Timestamp)> {
+    let ends = cluster.members.iter().filter_map(|member| {
+        Some((member.node.id.clone(), member.state.as_ref().ok()?.internode_until?))
+    });
+    ends.collect()
+}
+
+fn internode_ending(
+    (node, until): &(String, Timestamp),
+    now: i64,
+    min_days: u32,
+) -> Option<String> {
+    let when = when(days_until(until.as_second(), now), min_days)?;
+    Some(format!("the certificate of node {node} for other nodes {when}: {until}"))
 }
 
 /// Gives the certificates of members that end soon, for `status`.
@@ -66,12 +99,8 @@ pub(super) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem>
     let shown = join_all(shown).await.into_iter().flatten();
     let now = Timestamp::now().as_second();
     let ending = shown.filter_map(|shown| ending(std::slice::from_ref(&shown), now, EXPIRY_DAYS));
-    // This client never sees the internode certificate, so take its expiry from the status.
-    let internode = cluster.members.iter().filter_map(|member| {
-        let until = member.state.as_ref().ok()?.internode_until?;
-        let when = when(days_until(until.as_second(), now), EXPIRY_DAYS)?;
-        Some(format!("the certificate of node {} for other nodes {when}: {until}", member.node.id))
-    });
+    let internode = internode_ends(cluster);
+    let internode = internode.iter().filter_map(|end| internode_ending(end, now, EXPIRY_DAYS));
     ending.chain(internode).map(|what| Problem::new(what, RENEWAL)).collect()
 }
 

@@ -77,7 +77,7 @@ pub(super) async fn demote(context: &Context, client: &Client, name: &str) -> Re
 /// The request that promotes or demotes a member.
 fn request(name: &str, votes: bool) -> String {
     let path = if votes { paths::PROMOTE } else { paths::DEMOTE };
-    format!("POST {path} {}", json!({ "id": name }))
+    format!("POST {path} {}", rq_api::bodies::MemberId::json(name))
 }
 
 /// Changes it, waits until the cluster has, and says so.

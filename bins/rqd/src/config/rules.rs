@@ -131,14 +131,6 @@ pub(crate) fn cluster_formation(cli: &Cli, addresses: &Addresses) -> Result<(), 
     Ok(())
 }
 
-/// Changes are captured where votes are cast.
-pub(crate) fn change_capture(cli: &Cli) -> Result<(), Problem> {
-    if !cli.services.cdc_config.is_empty() && cli.cluster.raft_non_voter.0 {
-        return Err(Problem::fatal("CDC cannot be enabled on non-voting nodes"));
-    }
-    Ok(())
-}
-
 /// Rejects contradictory OTLP flags.
 pub(crate) fn otlp(cli: &Cli) -> Result<(), Problem> {
     let flags = &cli.otlp;

@@ -185,7 +185,6 @@ fn cluster_flags_must_not_contradict_each_other() {
             &["-join=a:1", "-disco-mode=dns"],
             "disco mode cannot be used when also explicitly joining a cluster",
         ),
-        (&["-cdc-config=f", "-raft-non-voter"], "CDC cannot be enabled on non-voting nodes"),
         (
             &["-disco-mode=consul-kv", "-bootstrap-expect=3"],
             "bootstrapping not applicable when using consul-kv",
@@ -260,10 +259,9 @@ fn rafts_timeouts_keep_their_relations() {
 #[test]
 fn of_several_problems_the_first_in_rqliteds_order_is_told() {
     // Each row adds a problem that is looked for earlier than those before it.
-    let steps: [(&str, &str); 11] = [
+    let steps: [(&str, &str); 10] = [
         ("-disco-mode=zookeeper", "disco mode must be one of"),
         ("-otlp-insecure", "OTLP options require"),
-        ("-cdc-config=f", "CDC cannot be enabled"),
         ("-bootstrap-expect=3", "bootstrapping only applicable"),
         ("-raft-adv-addr=localhost:4001", "advertised HTTP and Raft addresses must differ"),
         ("-http-adv-addr=x", "HTTP advertised HTTP address not valid"),
@@ -275,7 +273,7 @@ fn of_several_problems_the_first_in_rqliteds_order_is_told() {
     ];
     let mut words = Vec::new();
     for (word, expected) in steps {
-        if word.starts_with("-cdc") {
+        if word.starts_with("-bootstrap") {
             words.push("-raft-non-voter");
         }
         words.push(word);

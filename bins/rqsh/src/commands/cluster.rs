@@ -167,7 +167,8 @@ fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
 pub(super) fn reap(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     arguments.at_most(0)?;
     let counts = document(shell, paths::REAP, Request::post(paths::REAP, Upload::empty()))?;
-    let [snapshots, logs] = ["snapshots_reaped", "wals_checkpointed"].map(|key| &counts[key]);
+    let rq_api::bodies::Reaped { snapshots_reaped: snapshots, wals_checkpointed: logs } =
+        serde_json::from_value(counts).unwrap_or_default();
     print(format!("snapshots reaped: {snapshots}, WALs checkpointed: {logs}\n").as_bytes())
 }
 

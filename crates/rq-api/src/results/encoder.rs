@@ -165,11 +165,6 @@ impl Results {
         Self { share: Some(Share::new(room)), ..self }
     }
 
-    /// The code of the first result so far that failed, or that held an infinite number.
-    pub fn first_code(&self) -> Option<Code> {
-        self.code
-    }
-
     /// Whether there is no result yet.
     pub fn is_empty(&self) -> bool {
         self.taken == 0 && self.out.len() == OPENING.len()

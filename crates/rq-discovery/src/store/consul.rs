@@ -79,7 +79,11 @@ impl Consul {
             return Err(ConfigError::Value("\"address\" of \"tls_config\" must be a name"));
         }
         match url.path_segments_mut() {
-            Ok(mut path) => drop(path.clear().extend(["v1", "kv"]).extend(key.split('/'))),
+            Ok(mut path) => drop(
+                path.clear()
+                    .extend(["v1", "kv"])
+                    .extend(key.split('/').filter(|part| !part.is_empty())),
+            ),
             Err(()) => return Err(wrong),
         }
         for (name, value) in
@@ -127,7 +131,11 @@ impl Consul {
             // Read each time: tokens are replaced.
             let path = &self.token_file;
             let failed = |source| Error::TokenFile { path: path.clone(), source };
-            fs::read_to_string(path).map_err(failed)?.trim().clone_into(&mut token);
+            fs::read_to_string(path)
+                .map_err(failed)?
+                .trim_start_matches('\u{feff}')
+                .trim()
+                .clone_into(&mut token);
         }
         if token.is_empty() { Ok(request) } else { Ok(request.header("X-Consul-Token", token)) }
     }

@@ -50,9 +50,11 @@ impl Etcd {
         if endpoints.is_empty() {
             endpoints.push(ENDPOINT.to_owned());
         }
+        // As in etcd's own client, certificates ask for TLS.
+        let scheme = if tls_config == TlsKeys::default() { "http" } else { "https" };
         let urls = endpoints.iter().map(|endpoint| {
             let has_scheme = endpoint.contains("://");
-            let text = if has_scheme { endpoint.clone() } else { format!("http://{endpoint}") };
+            let text = if has_scheme { endpoint.clone() } else { format!("{scheme}://{endpoint}") };
             let url = Url::parse(&text).ok();
             url.filter(|url| ["http", "https"].contains(&url.scheme()) && url.has_host())
         });

@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 const REFUSAL_SHOWN: usize = 200;
 
 /// `tls_config`.
-#[derive(Clone, Default, Deserialize)]
+#[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub(super) struct TlsKeys {
     /// The name in the certificate of the store, if it is not that in its address.

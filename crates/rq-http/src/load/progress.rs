@@ -7,8 +7,8 @@ use std::{
 };
 
 use http::{HeaderMap, StatusCode, header::ACCEPT};
+use rq_api::bodies::{LINES, LoadStage};
 use rq_node::{Error, LoadProgress, Node, Replacement, ReplacementError};
-use serde_json::json;
 use tokio::{runtime::Handle, time::timeout};
 
 use crate::{
@@ -17,8 +17,6 @@ use crate::{
     service::Call,
 };
 
-/// The content type of such lines, which a client names in `Accept`.
-const LINES: &str = "application/x-ndjson";
 /// The time between two lines.
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -43,8 +41,9 @@ pub(super) fn replace(call: &Call<'_>, node: &Node, replacement: Replacement) ->
     });
     let silence_max = call.service.limits().request_time_max;
     let stream = outgoing::start("load", None, silence_max, move |outlet| {
-        let mut say = |line: &serde_json::Value| {
-            writeln!(outlet, "{line}")?;
+        let mut say = |line: &LoadStage| {
+            serde_json::to_writer(&mut *outlet, line)?;
+            writeln!(outlet)?;
             outlet.flush()
         };
         let runtime = Handle::current();
@@ -53,21 +52,22 @@ pub(super) fn replace(call: &Call<'_>, node: &Node, replacement: Replacement) ->
                 Ok(ended) => break ended.map_err(io::Error::other)?,
                 Err(_) => {
                     let line = match seen.bytes() {
-                        None => json!({ "stage": "checking" }),
-                        Some((sent, of)) => json!({ "stage": "sending", "bytes": sent, "of": of }),
+                        None => LoadStage::Checking,
+                        Some((bytes, of)) => LoadStage::Sending { bytes, of },
                     };
                     say(&line).inspect_err(|_| load.abort())?;
                 }
             }
         };
         say(&match ended {
-            Ok(index) => json!({ "stage": "done", "index": index }),
+            Ok(index) => LoadStage::Done { index },
             Err(ReplacementError::Node(error @ Error::OutcomeUnknown(_))) => {
-                json!({ "stage": "failed", "error": error.to_string(), "outcome": "unknown" })
+                LoadStage::Failed { error: error.to_string(), outcome: Some("unknown".to_owned()) }
             }
-            Err(error) => {
-                json!({ "stage": "failed", "error": format!("the database was not replaced: {error}") })
-            }
+            Err(error) => LoadStage::Failed {
+                error: format!("the database was not replaced: {error}"),
+                outcome: None,
+            },
         })?;
         Ok(HeaderMap::new())
     });

@@ -144,10 +144,15 @@ impl Changes {
     /// Notes that the database was replaced by one with all entries up to `index`.
     pub(crate) fn replaced(&self, index: u64) {
         let state = &mut *lock(&self.state);
-        if state.recorded.take().is_some() {
-            self.begin(state, index, "the database was replaced as a whole");
-            self.publish(state, index);
+        if state.recorded.take().is_none() && state.followers == 0 {
+            return;
         }
+        if state.store.as_ref().is_none_or(Store::is_empty) {
+            // The beginning of the records would not be a gap for who follows from now on.
+            self.begin(state, index.saturating_sub(1), "changes were not recorded");
+        }
+        self.begin(state, index, "the database was replaced as a whole");
+        self.publish(state, index);
     }
 
     /// Ends all followers.
@@ -537,6 +542,16 @@ mod tests {
             let expected = if applied == 1 { vec![2] } else { vec![2, -5, 6] };
             assert_eq!(read(&mut follower), expected);
         }
+    }
+
+    #[test]
+    fn a_replacement_is_a_gap_also_before_the_first_record() {
+        let directory = TempDir::new().unwrap();
+        let changes = open(&directory, 3);
+        let mut follower = changes.follow(Start::Now, 3);
+        changes.replaced(150);
+        apply(&changes, 151);
+        assert_eq!(read(&mut follower), [-150, 151]);
     }
 
     #[test]

@@ -155,7 +155,13 @@ impl Node {
         }
         if let Some(need) = need(&ask) {
             for permission in need.permissions {
-                inner.permit(credentials.as_ref(), *permission, need.name).await?;
+                match inner.permit(credentials.as_ref(), *permission, need.name).await {
+                    // A short SQL text that is loaded arrives as a write.
+                    Err(Error::Unauthorized(_)) if need.permissions == [Permission::Execute] => {
+                        inner.permit(credentials.as_ref(), Permission::Load, need.name).await?;
+                    }
+                    permitted => permitted?,
+                }
             }
         }
         let Some(time) = time_left.filter(|_| ask.is_about_data()) else {

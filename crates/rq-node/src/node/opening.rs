@@ -25,7 +25,7 @@ use crate::{
         self,
         repair::{Awaited, Installers},
     },
-    cluster::{address, formation::Formation, leader_watch, membership, recovery, silence},
+    cluster::{address, leader_watch, membership, recovery, silence},
     copies::Copies,
     engine::Engine,
     environment::Environment,
@@ -44,8 +44,6 @@ use crate::{
     upkeep::{disk_watch, housekeeping},
 };
 
-/// How long opening waits for a leader, so that the node is usually ready when it returns.
-const FIRST_LEADER_PATIENCE: Duration = Duration::from_secs(2);
 /// How long closing waits for each of these: Raft, the statement being applied, and a checkpoint.
 /// Whatever takes longer is abandoned. This is as safe as a killed process: nothing acknowledged is lost.
 const CLOSING_PATIENCE: Duration = Duration::from_millis(300);
@@ -80,19 +78,6 @@ impl Node {
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, answers, receiver))));
         Ok(Self { inner })
-    }
-
-    /// Opens a node that is a cluster of its own, and waits a moment for it to lead.
-    ///
-    /// # Errors
-    /// As [`Node::open`].
-    pub async fn open_alone(options: Options, environment: Environment) -> Result<Self, OpenError> {
-        let node = Self::open(options, environment).await?;
-        node.form(&Formation::Alone).await.map_err(OpenError::Raft)?;
-        // A node that may lead does so within milliseconds; one that does not is opened nevertheless.
-        let led = node.inner.membership.leader_known();
-        drop(tokio::time::timeout(FIRST_LEADER_PATIENCE, led).await);
-        Ok(node)
     }
 
     /// Refuses new work, finishes work in progress, and closes everything. May be called twice.

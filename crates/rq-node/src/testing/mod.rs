@@ -262,6 +262,21 @@ fn mixed(request: Request) -> Request {
     Request { kind: RequestKind::Unified, ..request }
 }
 
+impl Node {
+    /// Opens a node that is a cluster of its own, and waits a moment for it to lead.
+    async fn open_alone(
+        options: Options,
+        environment: Environment,
+    ) -> Result<Self, crate::OpenError> {
+        let node = Self::open(options, environment).await?;
+        node.form(&crate::Formation::Alone).await.map_err(crate::OpenError::Raft)?;
+        // A node that may lead does so within milliseconds; one that does not is opened nevertheless.
+        let led = node.inner().membership.leader_known();
+        drop(tokio::time::timeout(Duration::from_secs(2), led).await);
+        Ok(node)
+    }
+}
+
 /// Requests that run to their end. Those named `_here` are never forwarded.
 impl Node {
     async fn execute(&self, write: Request, route: &Route) -> Result<Written, Error> {

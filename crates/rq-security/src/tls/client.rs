@@ -17,13 +17,13 @@ use rustls::{
     ClientConfig,
     client::{Resumption, danger::ServerCertVerifier},
     crypto::{CryptoProvider, ring},
-    pki_types::ServerName,
+    pki_types::{CertificateDer, ServerName, UnixTime},
     sign::SingleCertAndKey,
     time_provider::{DefaultTimeProvider, TimeProvider},
 };
 
 use super::{
-    Pair, TlsCounts,
+    Pair,
     reload::{self, Reloads},
     verify::{AcceptAny, RefuseAll},
 };
@@ -133,15 +133,34 @@ impl ClientTls {
     pub fn handshake(&self, host: &str) -> Result<(Arc<ClientConfig>, ServerName<'static>), Error> {
         let name = self.options.servers.name_of(host)?;
         self.fetched.fetch_add(1, Ordering::Relaxed);
-        self.refresh_pair();
-        self.refresh_authority();
+        self.refresh();
         let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
         Ok((Arc::clone(&current.config), name))
     }
 
+    /// Takes changed files into use; touches the disk at most every second.
+    pub fn refresh(&self) {
+        self.refresh_pair();
+        self.refresh_authority();
+    }
+
+    /// Why this client would refuse a server at `host` that shows this certificate, if it would.
+    pub(super) fn refusal(
+        &self,
+        leaf: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        host: &str,
+        now: UnixTime,
+    ) -> Option<rustls::Error> {
+        let name = self.options.servers.name_of(host).ok()?;
+        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
+        current.verifier.verify_server_cert(leaf, chain, &name, &[], now).err()
+    }
+
     /// Gives what happened to the files so far.
-    pub fn counts(&self) -> TlsCounts {
-        TlsCounts {
+    #[cfg(test)]
+    pub(crate) fn counts(&self) -> super::TlsCounts {
+        super::TlsCounts {
             fetched: self.fetched.load(Ordering::Relaxed),
             reloaded: self.reloads.reloaded(),
             failed: self.reloads.failed(),

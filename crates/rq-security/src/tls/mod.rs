@@ -160,9 +160,24 @@ impl ServerTls {
     /// one. To be asked for each accepted connection; touches the disk at most every second.
     pub fn handshake_config(&self) -> Arc<ServerConfig> {
         self.fetched.fetch_add(1, Ordering::Relaxed);
+        self.refresh();
+        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner).config)
+    }
+
+    /// Takes changed files into use; touches the disk at most every second.
+    pub fn refresh(&self) {
         self.refresh_pair();
         self.refresh_authority();
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner).config)
+    }
+
+    /// Why a node with the same settings would refuse this node's certificate, if it would. It would dial `host`.
+    pub fn refusal_by_peers(&self, client: &ClientTls, host: &str) -> Option<String> {
+        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
+        let (own, chain) = current.pair.certified_key.cert.split_first()?;
+        let now = self.time.current_time()?;
+        let as_client =
+            current.verifier.as_ref().and_then(|it| it.verify_client_cert(own, chain, now).err());
+        as_client.or_else(|| client.refusal(own, chain, host, now)).map(|error| explain(&error))
     }
 
     /// Gives the end of the current certificate's life in seconds since 1970; `None` if the

@@ -13,7 +13,7 @@ use std::{
 };
 
 use rustls::{
-    RootCertStore,
+    CertificateError, RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier},
     crypto::CryptoProvider,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
@@ -99,7 +99,7 @@ impl Reloads {
     }
 }
 
-/// The same as [`load_pair`] for a pair that replaces another: an expired one is an error.
+/// The same as [`load_pair`] for a pair that replaces another: one that has expired or is not valid yet is an error.
 pub(crate) fn load_living_pair(
     certificate: &Path,
     key: &Path,
@@ -107,11 +107,16 @@ pub(crate) fn load_living_pair(
     time: &dyn TimeProvider,
 ) -> Result<Pair, Error> {
     let pair = load_pair(certificate, key, provider)?;
-    if pair.has_expired(time) {
-        let reason = "it has expired".to_owned();
-        return Err(Error::BadCertificate { path: certificate.to_owned(), reason });
-    }
-    Ok(pair)
+    let checked =
+        time.current_time().map(|now| leaf::check_time(&pair.certified_key.cert[0], now.as_secs()));
+    let reason = match checked {
+        Some(Err(CertificateError::Expired)) => "it has expired",
+        Some(Err(CertificateError::NotValidYet)) => {
+            "it is not valid yet, and is taken into use when it is"
+        }
+        _ => return Ok(pair),
+    };
+    Err(Error::BadCertificate { path: certificate.to_owned(), reason: reason.to_owned() })
 }
 
 /// Builds the verifier of server certificates. It trusts those that the CA file lists or that its CAs signed; without a

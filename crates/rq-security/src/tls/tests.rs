@@ -498,3 +498,17 @@ UtoxTZ82LSxybs9pXgP97s67EMJ9fMg+HNORFyvhBQHtq1kHEeNgYU/9CZg17gLi\n\
 jK8BrG2l+1aFQVBRZLafGc7Kg3uNPgWRop1Eu1FbNAIc4Z7UGUxvcCkDkXtruccm\n\
 dg==\n\
 -----END PRIVATE KEY-----\n";
+
+#[test]
+fn a_certificate_that_is_not_valid_yet_leaves_the_old_pair() {
+    let ca = authority("ca");
+    let old = issue(&ca, &["old"], 2031);
+    let files = Files::new(&old);
+    let tls = files.open(ClientCertificates::NotAsked).unwrap();
+    let (key, mut early) = (KeyPair::generate().unwrap(), CertificateParams::default());
+    early.not_before = date_time_ymd(2040, 1, 1);
+    files.write("cert.pem", &early.self_signed(&key).unwrap().pem());
+    files.write("key.pem", &key.serialize_pem());
+    assert_eq!(Client::new(&ca).connect(&tls).unwrap().certificate, der(&old));
+    assert_eq!(tls.counts().failed, 1);
+}

@@ -272,3 +272,14 @@ fn a_broken_or_missing_new_file_leaves_the_old_users() {
     fs::write(&fixture.path, "[]").unwrap();
     assert!(!fixture.allows("a:p", Permission::Query), "a good file counts again");
 }
+
+#[test]
+fn mistakes_in_the_file_are_named_without_a_password() {
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("users.json");
+    fs::write(&path, r#"["ops:pearl"]"#).unwrap();
+    let error = Users::open(&path).err().expect("it is refused").to_string();
+    assert!(error.contains("array of objects") && !error.contains("pearl"), "{error}");
+    fs::write(&path, r#"[{"username": "ops", "passwd": "x"}, {"username": "*"}]"#).unwrap();
+    assert_eq!(Users::open(&path).unwrap().without_password(), ["ops"]);
+}

@@ -74,6 +74,7 @@ unsafe extern "C" {
     fn rq_rowid_name(database: *mut ffi::sqlite3, table: *const c_char) -> *const c_char;
     fn rq_table_name(database: *mut ffi::sqlite3, table: *const c_char) -> *const c_char;
     fn rq_is_shadow_table(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
+    fn rq_may_be_emptied(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
     fn rq_inserts_zeros(database: *mut ffi::sqlite3) -> c_int;
 }
 
@@ -441,6 +442,10 @@ unsafe extern "C" fn begins(
     if let Some(name) = step.and_then(emptied).and_then(|name| CString::new(name).ok()) {
         let (database, mut recorded) = (hook.database.load(Ordering::Relaxed), hook.recorded());
         // SAFETY: a statement is running on the connection, on this thread.
+        if unsafe { rq_may_be_emptied(database, name.as_ptr()) } == 0 {
+            return 0;
+        }
+        // SAFETY: as above.
         let table = unsafe { recorded.describe(database, &name) }.table;
         let error = Some(EMPTIED.to_owned());
         let (kind, before, after) = (ChangeKind::Delete, Vec::new(), Vec::new());

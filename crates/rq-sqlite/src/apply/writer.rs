@@ -153,6 +153,7 @@ impl Writer {
     }
 
     /// The last entry applied.
+    #[cfg(feature = "testing")]
     pub fn applied(&self) -> Option<EntryId> {
         self.applied
     }

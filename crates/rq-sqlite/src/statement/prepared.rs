@@ -292,7 +292,7 @@ impl Prepared {
     /// Whether it is a DELETE that empties its table at once, without visiting the rows.
     pub(crate) fn empties_table(&self) -> bool {
         // SAFETY: the statement is alive.
-        unsafe { rq_empties_table(self.raw()) != 0 }
+        !self.is_explain() && unsafe { rq_empties_table(self.raw()) != 0 }
     }
 
     /// Whether a failed run keeps what it did before it failed, as `OR FAIL` and `RAISE(FAIL)` want it. Only before

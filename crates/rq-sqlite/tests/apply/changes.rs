@@ -246,3 +246,20 @@ fn an_entry_with_too_many_changes_says_so() {
     let told = changes(&[TABLE], vec![execute(&[many])]);
     assert_eq!(told, ["the entry changed more rows than are recorded for one entry"]);
 }
+
+#[test]
+fn rows_that_stay_are_not_told_as_deleted() {
+    let explained = ["EXPLAIN DELETE FROM t", "EXPLAIN QUERY PLAN DELETE FROM t"];
+    assert_eq!(changes(&[TABLE, ROWS], vec![execute(&explained)]), [""; 0]);
+    for protected in [
+        "CREATE TABLE kept AS SELECT 1; CREATE TRIGGER k BEFORE DELETE ON kept BEGIN SELECT RAISE(IGNORE); END",
+        "CREATE VIEW kept AS SELECT 1; CREATE TRIGGER k INSTEAD OF DELETE ON kept BEGIN SELECT 1; END",
+    ] {
+        let trigger = "CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM kept; END";
+        let told = changes(
+            &[TABLE, protected, trigger],
+            vec![execute(&["INSERT INTO t (id) VALUES (1)"])],
+        );
+        assert_eq!(told, ["Insert t(id,name,price) 0>1 [] [1,NULL,NULL]"], "{protected}");
+    }
+}

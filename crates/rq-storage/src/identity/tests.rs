@@ -216,7 +216,6 @@ fn scratch_is_emptied_and_everything_else_left() {
     let directory = open(root.path(), None).unwrap();
     assert_eq!(fs::read_dir(directory.scratch()).unwrap().count(), 0);
     assert!(root.path().join("foreign").exists());
-    assert!(directory.free_space().unwrap() > 0);
 }
 
 #[test]

@@ -61,11 +61,6 @@ impl Fixture {
     pub(crate) fn open_node_with_floor(&self, free_bytes_min: u64) -> Node {
         let node = self.runtime.block_on(node::open(self.directory.path(), free_bytes_min));
         assert!(self.slot.fill(node.clone()));
-        let until = Instant::now() + PATIENCE;
-        while !node.is_ready() || node.leader().is_none() {
-            assert!(Instant::now() < until, "the node does not become ready");
-            std::thread::sleep(Duration::from_millis(5));
-        }
         node
     }
 

@@ -54,5 +54,13 @@ pub(crate) async fn open(directory: &Path, free_bytes_min: u64) -> Node {
         check_interval: Duration::ZERO,
         serves_archive: false,
     };
-    Node::open_alone(options, Environment::real()).await.expect("the node opens")
+    let node = Node::open(options, Environment::real()).await.expect("the node opens");
+    node.form(&rq_node::Formation::Alone).await.expect("it founds its cluster");
+    let ready = async {
+        while !node.is_ready() || !node.is_leader() {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), ready).await.expect("it leads");
+    node
 }

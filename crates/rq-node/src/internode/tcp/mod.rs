@@ -160,6 +160,13 @@ impl TcpNetwork {
         self.local_addr
     }
 
+    /// Why nodes with the same settings would refuse this node's certificate when they dial `address`, if they would.
+    pub fn refusal_by_peers(&self, address: &str) -> Option<String> {
+        let TcpTls { server, client } = self.shared.options.tls.as_ref()?;
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        server.refusal_by_peers(client, host.trim_matches(['[', ']']))
+    }
+
     /// Gives everything counted, under the names of `/debug/vars`: the maps `mux` and `cluster`.
     pub fn counters(&self) -> CounterMaps {
         let fetched = self.shared.options.tls.as_ref().map_or(0, |tls| tls.server.counts().fetched);

@@ -25,6 +25,20 @@ pub struct TcpTls {
     pub client: Arc<ClientTls>,
 }
 
+impl TcpOptions {
+    /// Takes changed files into use.
+    pub(super) fn refresh(&self) {
+        if let Some(TcpTls { server, client }) = &self.tls {
+            server.refresh();
+            client.refresh();
+        }
+        // Asking for the keys reads a changed file.
+        if let Some(secret) = &self.secret {
+            secret.keys();
+        }
+    }
+}
+
 impl Default for TcpOptions {
     fn default() -> Self {
         Self { tls: None, secret: None, connect_timeout: Duration::from_secs(30) }

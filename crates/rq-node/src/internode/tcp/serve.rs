@@ -41,6 +41,9 @@ use super::{
 };
 use crate::internode::{IS_STARTING, Lane};
 
+/// How often the files of certificates and of the secret are asked whether they have changed.
+const FILES_INTERVAL: std::time::Duration = std::time::Duration::from_millis(500);
+
 /// Room for answers beyond the calls a connection may have: pongs.
 const PONGS_MAX: usize = 8;
 
@@ -89,8 +92,16 @@ pub(crate) async fn accept(
 ) {
     let mut connections = JoinSet::new();
     let newcomers = Arc::new(Mutex::new(Newcomers::default()));
+    // Connections last long, so handshakes alone would notice new files too late: at the next restart of a node.
+    let mut looks = tokio::time::interval(FILES_INTERVAL);
+    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let has_files = shared.options.tls.is_some() || shared.options.secret.is_some();
     loop {
         let accepted = tokio::select! {
+            _ = looks.tick(), if has_files => {
+                shared.options.refresh();
+                continue;
+            }
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
             _ = stop.wait_for(|is_stopping| *is_stopping) => break,

@@ -345,6 +345,14 @@ async fn a_new_secret_is_rolled_out_node_by_node_without_a_gap() {
     sleep(NOTICED).await;
     assert!(try_call(&first_node, &late).await.is_err(), "two changes ago");
     assert_eq!(try_call(&second_node, &late).await, Ok(()), "one change ago");
+    // Changes count although no handshake happens between them.
+    second.write("known", "the new secret of all");
+    for secret in ["the fourth secret of all", "the fifth secret of all"] {
+        second.write("secret", secret);
+        sleep(NOTICED * 2).await;
+    }
+    let retired = with_secret(TcpOptions::default(), &second, "known");
+    assert!(try_call(&second_node, &retired).await.is_err());
 }
 
 #[tokio::test]

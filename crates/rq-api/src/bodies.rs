@@ -1,0 +1,142 @@
+//! The small JSON bodies of requests and answers.
+
+use serde::{Deserialize, Serialize};
+
+/// The content type of one JSON object a line.
+pub const LINES: &str = "application/x-ndjson";
+
+/// Encodes a body, indented if `pretty`.
+pub fn encode(body: &impl Serialize, pretty: bool) -> Vec<u8> {
+    let value = serde_json::to_value(body).expect("all keys are strings");
+    crate::status::encode(&value, "", pretty)
+}
+
+/// Names a member, for `/remove`, `/promote`, `/demote` and `/leader`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberId {
+    /// Its name.
+    pub id: String,
+}
+
+impl MemberId {
+    /// The body that names this member.
+    pub fn json(id: &str) -> String {
+        serde_json::to_string(&Self { id: id.to_owned() }).expect("a string can be written")
+    }
+}
+
+/// The answer of `/reap`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Reaped {
+    /// How many old snapshots were removed.
+    pub snapshots_reaped: u64,
+    /// How many of their WALs were checkpointed.
+    pub wals_checkpointed: u64,
+}
+
+/// The answer of `/db/running`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Running {
+    /// The reads that take long.
+    pub reads: Vec<RunningRead>,
+    /// The log entry that takes long to apply, if there is one.
+    pub writes: Vec<RunningWrite>,
+}
+
+/// A read that takes long.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunningRead {
+    /// The number by which it is cancelled.
+    pub id: u64,
+    /// How long it has run.
+    pub seconds: f64,
+    /// Its read level.
+    pub level: String,
+    /// The beginning of its text.
+    pub sql: String,
+}
+
+/// A log entry that takes long to apply.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunningWrite {
+    /// Its index.
+    pub index: u64,
+    /// How long it has run.
+    pub seconds: u64,
+}
+
+/// The answer of `/db/statements`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Statements {
+    /// Those first that took most time.
+    pub statements: Vec<StatementCounts>,
+}
+
+/// How the statements did that differ only in their values.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StatementCounts {
+    /// Their text without values.
+    pub sql: String,
+    /// How often one ran.
+    pub runs: u64,
+    /// How often one failed.
+    pub errors: u64,
+    /// The rows that they returned or changed.
+    pub rows: u64,
+    /// The time of all runs.
+    pub total_seconds: f64,
+    /// The time of the longest run.
+    pub longest_seconds: f64,
+}
+
+/// The answer of `/db/sql`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Analysis {
+    /// One for each statement string.
+    pub results: Vec<Analyzed>,
+    /// Seconds that the request took, with `timings`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<f64>,
+}
+
+/// What would be run for a statement string.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Analyzed {
+    /// The string as it was sent.
+    pub original: String,
+    /// What would be run, unless there is an error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rewritten: Option<String>,
+    /// What is wrong with its syntax.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// A line in which `/db/load` reports its progress.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "stage", rename_all = "lowercase")]
+pub enum LoadStage {
+    /// The file is being checked.
+    Checking,
+    /// It is on its way to the members.
+    Sending {
+        /// The bytes that are sent.
+        bytes: u64,
+        /// All bytes.
+        of: u64,
+    },
+    /// It has replaced the database.
+    Done {
+        /// The log entry that did it.
+        index: u64,
+    },
+    /// The load has failed.
+    Failed {
+        /// Why.
+        error: String,
+        /// `unknown` if the database may have been replaced all the same.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        outcome: Option<String>,
+    },
+}
