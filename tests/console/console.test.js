@@ -120,6 +120,20 @@ describe("tables", () => {
     assert.deepEqual((await rows(page, "Rows of notes"))[0], ["250"]);
   });
 
+  test("the order follows the column's collation", async () => {
+    await execute(
+      "DROP TABLE notes",
+      "CREATE TABLE notes (text COLLATE NOCASE)",
+      "INSERT INTO notes VALUES ('Bob'), ('adam')",
+    );
+    const { page } = await open(browser, `${address}#tables/notes`);
+    await page.getByRole("button", { name: "text" }).click();
+    await page
+      .getByRole("region", { name: "Rows of notes" })
+      .locator("tbody tr:first-child", { hasText: "adam" })
+      .waitFor();
+  });
+
   test("a long value is cut off, and the editor has all of it", async () => {
     await execute("UPDATE notes SET text = hex(zeroblob(100000)) WHERE text = 1");
     const { page } = await open(browser, `${address}#tables/notes`);
@@ -152,10 +166,29 @@ describe("the editor", () => {
   test("does all or nothing", async () => {
     const { page } = await open(browser, `${address}#sql`);
     await page.getByLabel("All or nothing").check();
-    await run(page, "DELETE FROM users; nonsense");
+    await run(page, "DELETE FROM users; nonsense; SELECT 1");
     await page.getByText("syntax error").waitFor();
+    await page.getByText(/Nothing was changed.*1 statement was not run/).waitFor();
     await run(page, "SELECT count(*) FROM users");
     assert.deepEqual(await rows(page, "Result"), [["2"]]);
+  });
+
+  test("runs a write once, and does not claim to have stopped it", async () => {
+    const { page } = await open(browser, `${address}#sql`);
+    await page.getByLabel("Statements").fill("INSERT INTO notes VALUES ('once')");
+    await page.getByRole("button", { name: "Run" }).dblclick({ delay: 100 });
+    await page.getByText("1 row changed").waitFor();
+    await run(page, "SELECT count(*), -1e999 FROM notes WHERE text = 'once'");
+    assert.deepEqual(await rows(page, "Result"), [["1", "-9e999"]]);
+    let sent = 0;
+    await page.route(/db\/request/, () => {
+      sent += 1;
+    });
+    await Promise.all([page.waitForRequest(/db\/request/), page.keyboard.press("Control+Enter")]);
+    await page.keyboard.press("Control+Enter");
+    await page.getByRole("button", { name: "Stop" }).click();
+    await page.getByText("a write may still be done").waitFor();
+    assert.ok(sent <= 1);
   });
 
   test("binds parameters without changing them", async () => {
@@ -230,7 +263,7 @@ describe("the editor", () => {
     await page.getByLabel("Statements").fill(`${count}) SELECT count(*) FROM n`);
     await page.getByRole("button", { name: "Run" }).click();
     await page.getByRole("button", { name: "Stop" }).click();
-    await page.getByText("Stopped.").waitFor();
+    await page.getByText("Stopped waiting.").waitFor();
   });
 });
 
@@ -245,6 +278,15 @@ describe("the cluster", () => {
       assert.match(lag, /^(none|\d+ entries)$/);
     }
     await page.getByText(/GB free|MB free/).waitFor();
+  });
+
+  test("is drawn anew while a button has the focus, which it keeps", async () => {
+    const { page } = await open(browser, `${address}#cluster`);
+    const button = page.getByRole("button", { name: "Make replica" }).last();
+    await button.focus();
+    const old = await button.elementHandle();
+    await old?.waitForElementState("hidden");
+    assert.ok(await button.evaluate((now) => now === document.activeElement));
   });
 
   test("makes a voter a replica and a voter again, after a question", async () => {
@@ -262,6 +304,14 @@ describe("the cluster", () => {
 });
 
 describe("backup and restore", () => {
+  test("a table that is not there is refused", async () => {
+    const { page } = await open(browser, `${address}#backup`);
+    await page.locator("#backup-form-of").selectOption("fmt=sql");
+    await page.locator("#backup-tables").fill("users, Notes");
+    await page.getByRole("button", { name: "Download" }).click();
+    await page.getByText("There is no table Notes").waitFor();
+  });
+
   test("a backup is downloaded, and restored once the word is typed", async () => {
     const { page, faults } = await open(browser, `${address}#backup`);
     const [download] = await Promise.all([

@@ -4,6 +4,7 @@ import { call, explain, Failure, HEADERS } from "./api.js";
 import { bytes } from "./cluster.js";
 import { ask } from "./dialogs.js";
 import { byId } from "./dom.js";
+import { rows } from "./tables.js";
 
 /** What must be typed before the database is replaced. */
 const WORD = "replace";
@@ -51,11 +52,20 @@ async function mayUse(path, method) {
   });
 }
 
+/** Refuses names that are no tables: the node would leave them out without a word. Who may not read cannot be told. */
+async function checkTables() {
+  const names = tables.value.split(",").map((name) => name.trim());
+  const known = await rows("SELECT name FROM sqlite_schema").catch(() => undefined);
+  const unknown = names.find((name) => name !== "" && known?.values.every(([table]) => table !== name));
+  if (unknown !== undefined) throw new Error(`There is no table ${unknown}. Capital letters count.`);
+}
+
 /** Has the browser download a backup like any other file. */
 async function backup() {
   backupSaid.textContent = "The node copies its database. The browser then shows the download.";
   try {
     await mayUse("db/backup", "POST");
+    if (form.value === "fmt=sql") await checkTables();
   } catch (error) {
     backupSaid.textContent = String(/** @type {Error} */ (error).message);
     return;

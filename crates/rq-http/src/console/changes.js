@@ -98,11 +98,17 @@ function showLine({ index, gap, error, commit_timestamp, events = [] }) {
  */
 function change({ op, table, new_row_id, old_row_id, before = {}, after = {}, error }) {
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
-  const text = (/** @type {Value | undefined} */ value) =>
-    value === null ? "NULL" : asText(value ?? "").slice(0, 200);
+  const row = asText(new_row_id ?? old_row_id ?? null);
+  const text = (/** @type {Value | undefined} */ value) => {
+    const whole = value === null ? "NULL" : asText(value ?? "");
+    return whole.length > 200 ? `${whole.slice(0, 200)}…` : whole;
+  };
   const parts = names.flatMap((name) => {
     const [old, now] = [before[name], after[name]].map(text);
-    if (op === "UPDATE" && old === now) return [];
+    if (op === "UPDATE" && JSON.stringify(before[name]) === JSON.stringify(after[name])) {
+      // Without a row id only the other columns say which row it is.
+      return row === "" ? [make("span", { className: "field" }, make("b", {}, name), ` ${now}`)] : [];
+    }
     const value = make("span", {});
     if (op !== "INSERT") value.append(make("del", {}, old));
     if (op === "UPDATE") value.append(" → ");
@@ -110,7 +116,6 @@ function change({ op, table, new_row_id, old_row_id, before = {}, after = {}, er
     return [make("span", { className: "field" }, make("b", {}, name), " ", value)];
   });
   if (error !== undefined) parts.push(make("span", { className: "warning" }, error));
-  const row = asText(new_row_id ?? old_row_id ?? null);
   return [
     make("span", { className: `badge ${op.toLowerCase()}` }, op),
     make("strong", {}, `${table} ${row}`),

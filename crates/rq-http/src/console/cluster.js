@@ -38,15 +38,35 @@ export async function show() {
       read("status"),
       read("nodes?ver=2&nonvoters&raft_index&timeout=2s"),
     ]);
-    // Whoever is about to press a button there keeps it.
-    if (!members.contains(document.activeElement)) members.replaceChildren(table(nodes), ...nodes.flatMap(warning));
+    // A button that is being pressed must stay until it is released.
+    if (!members.matches(":active")) draw(nodes);
     node.replaceChildren(...own(status));
     trouble.replaceChildren();
   } catch (error) {
     trouble.replaceChildren(problem(error));
   }
+  lookAgain();
+}
+
+/** Shows the cluster after a pause, or as soon as the page is visible after that. */
+function lookAgain() {
   hide();
-  next = setTimeout(() => (document.hidden ? hide() : show()), PAUSE);
+  next = setTimeout(() => (document.hidden ? lookAgain() : show()), PAUSE);
+}
+
+/**
+ * Replaces the table of members. What had the focus keeps it.
+ * @param {Member[]} nodes
+ */
+function draw(nodes) {
+  const name = (/** @type {Element} */ part) =>
+    part.role ?? `${part.closest("tr")?.firstElementChild?.textContent} ${part.textContent}`;
+  const { activeElement } = document;
+  const focused = activeElement !== null && members.contains(activeElement) ? name(activeElement) : undefined;
+  members.replaceChildren(table(nodes), ...nodes.flatMap(warning));
+  for (const part of members.querySelectorAll("a, button, [role=region]")) {
+    if (part instanceof HTMLElement && name(part) === focused) part.focus({ preventScroll: true });
+  }
 }
 
 /** Stops looking. */

@@ -40,11 +40,15 @@ export function start() {
   text.addEventListener("keydown", (event) => {
     if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
-    run("");
+    if (!event.repeat) run("");
   });
   byId("editor", HTMLFormElement).addEventListener("submit", (event) => {
     event.preventDefault();
     run("");
+  });
+  byId("run", HTMLButtonElement).addEventListener("click", (event) => {
+    // A write may be done before the second click of a double click.
+    if (event.detail > 1) event.preventDefault();
   });
   byId("plan", HTMLButtonElement).addEventListener("click", () => run("EXPLAIN QUERY PLAN "));
   byId("forget", HTMLButtonElement).addEventListener("click", () => {
@@ -72,7 +76,8 @@ async function run(before) {
   const selected = text.value.slice(text.selectionStart, text.selectionEnd);
   const source = selected.trim() === "" ? text.value : selected;
   const statements = split(source);
-  if (statements.length === 0) return;
+  if (statements.length === 0 || !stop.disabled) return;
+  const isOneTransaction = transaction.checked;
   const abort = new AbortController();
   stop.onclick = () => abort.abort();
   stop.disabled = false;
@@ -84,9 +89,18 @@ async function run(before) {
     );
     const isPlan = before !== "";
     results.replaceChildren(...found.map((result, at) => (isPlan ? plan : outcome)(statements[at] ?? "", result)));
+    // A result that is too large to be sent undoes nothing.
+    const failure = found.at(-1)?.error;
+    if (isOneTransaction && !isPlan && failure !== undefined && !failure.startsWith("result too large")) {
+      const left = statements.length - found.length;
+      const rest = left === 0 ? "" : ` ${plural(left, "statement was", "statements were")} not run.`;
+      results.prepend(problem(`Nothing was changed: what the statements below did is undone.${rest}`));
+    }
     keep(text.value);
   } catch (error) {
-    results.replaceChildren(problem(error));
+    const stopped =
+      "Stopped waiting. A read is cancelled, but a write may still be done: look before you run it again.";
+    results.replaceChildren(problem(abort.signal.aborted ? stopped : error));
   } finally {
     stop.disabled = true;
   }

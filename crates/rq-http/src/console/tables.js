@@ -105,7 +105,8 @@ async function showTable(table) {
       columns,
       rows: async (/** @type {number} */ offset) => (await rows(statement + offset)).values,
       sort: (/** @type {string} */ column) => {
-        const rising = ` ORDER BY ${quoted(column)}`;
+        // The bare name would mean the shortened value, which has no collation.
+        const rising = ` ORDER BY ${quoted(table)}.${quoted(column)}`;
         order = order === rising ? `${rising} DESC` : rising;
         fill();
       },

@@ -3,7 +3,7 @@
 /**
  * A value as the node answers with `exact`. A number that JavaScript would change stays as it is written; a BLOB is an
  * array of bytes.
- * @typedef {null | string | number | boolean | RawJSON | number[]} Value
+ * @typedef {null | string | number | boolean | RawJSON | number[] | {infinity: number}} Value
  */
 
 /**
@@ -42,7 +42,10 @@ export function isNumber(value) {
 export function asText(value) {
   if (value === null) return "";
   if (Array.isArray(value)) return `x'${value.map((byte) => byte.toString(16).padStart(2, "0")).join("")}'`;
-  return JSON.isRawJSON(value) ? value.rawJSON : String(value);
+  if (JSON.isRawJSON(value)) return value.rawJSON;
+  // As SQLite writes it in a dump, and reads it again.
+  if (typeof value === "object") return value.infinity < 0 ? "-9e999" : "9e999";
+  return String(value);
 }
 
 /**
