@@ -340,7 +340,7 @@ fn changes_may_go_to_standard_output() {
 
 #[test]
 fn the_password_of_an_endpoint_stays_out_of_the_log() {
-    let url = format!("http://bob:a,b'pearl@{}/hook", rq_tests::free_addresses().0);
+    let url = format!("http://bob:a,b'pearl@{}/hook?a=1&token=pearl", rq_tests::free_addresses().0);
     let mut node = Node::builder().flags(["-cdc-config", &url]).start();
     node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
     let status = ["/status", "/debug/vars"].map(|path| node.get(path).text().to_owned()).concat();

@@ -114,6 +114,8 @@ fn tell(
             }
             None => None,
         };
+        // An entry shows that the node hears from its leader.
+        was_ready |= index.is_some();
         let mut is_sent = true;
         match index {
             Some(index) if !line.is_empty() && are_events => {

@@ -5,8 +5,8 @@
 //! - A batch that failed and certainly had no effect is retried for as long as the failure may be temporary. If a batch
 //!   can never succeed, its requests are run one by one, so that only the faulty one fails. The same happens to a batch
 //!   that is one transaction and was undone by a statement.
-//! - No request suffers from another. One that may leave a transaction, a setting or a temporary table to those behind it
-//!   gets a batch of its own, and statements that found the budget of their batch used up are run again.
+//! - Only requests of plain statements ([`is_plain`]) share a batch, and with it the budget of one request. Statements
+//!   at its end that found the budget used up are run again.
 //! - A batch whose outcome is unknown is never sent twice.
 
 use std::{
@@ -19,11 +19,7 @@ use std::{
 
 use rq_node::{EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
-use rq_sql::{
-    ErrorKind, Outcome, SqlError, Statement,
-    classify::begins_with,
-    split::{self, has_several},
-};
+use rq_sql::{ErrorKind, Outcome, SqlError, Statement, classify::begins_with, split::has_several};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch},
     time::{Instant, sleep, sleep_until},
@@ -114,30 +110,25 @@ struct Item {
     waiter: Waiter,
     /// The caller; requests of different callers never share a write.
     credentials: Option<Credentials>,
-    /// Whether it may share a write with other requests.
-    shares: bool,
+    /// Whether all its statements are plain, so that it may share a write with other requests.
+    is_plain: bool,
     _room: OwnedSemaphorePermit,
 }
 
-/// Whether a string only changes or reads rows, and so leaves nothing to the statements behind it.
-fn only_touches_rows(statement: &Statement) -> bool {
-    let does = |sql| begins_with(sql, &["insert", "update", "delete", "replace", "with", "select"]);
-    if !has_several(&statement.sql) {
-        return does(&statement.sql);
-    }
-    split::statements(&statement.sql).all(|piece| piece.is_empty || does(piece.text))
+/// Whether a string is one statement that changes or reads rows. It leaves no transaction or setting to the statements
+/// behind it, and if it exceeds a budget, nothing of it is done.
+fn is_plain(statement: &Statement) -> bool {
+    let keywords = ["insert", "update", "delete", "replace", "with", "select"];
+    begins_with(&statement.sql, &keywords) && !has_several(&statement.sql)
 }
 
-/// Where those statements begin that were not done because the batch had used up its budget. They are the last ones,
-/// so running them again keeps the order. Those of the first request had the whole budget.
+/// Where the statements at the end of a batch begin that were not done because it had used up its budget. Running them
+/// again keeps the order. Those of the first request do not count: they had the whole budget.
 fn first_starved(batch: &[Item], results: &[TimedOutcome]) -> usize {
     let is_starved = |result: &&TimedOutcome| {
         matches!(result.outcome, Outcome::Error(SqlError { kind: ErrorKind::Budget, .. }))
     };
     let first = results.len() - results.iter().rev().take_while(is_starved).count();
-    // A string of several statements may be done in part.
-    let string = batch.iter().flat_map(|item| &item.statements).nth(first);
-    let first = first + usize::from(string.is_some_and(|string| has_several(&string.sql)));
     first.max(batch.first().map_or(0, |item| item.statements.len()))
 }
 
@@ -213,14 +204,22 @@ impl Queue {
         if *self.mode.borrow() == Mode::Closed {
             return Err(Error::ShuttingDown);
         }
-        let shares = statements.iter().all(only_touches_rows);
+        let is_plain = statements.iter().all(is_plain);
         let (done, done_seen) = oneshot::channel();
         // Number and position are assigned together, so that numbers ascend along the queue.
         let mut last = self.sequence.lock().unwrap_or_else(PoisonError::into_inner);
         *last += 1;
         let sequence = *last;
         let waiter = Waiter { done: Some(done), under_way: AtomicBool::new(false) };
-        place.send(Item { statements, bytes, sequence, waiter, credentials, shares, _room: room });
+        place.send(Item {
+            statements,
+            bytes,
+            sequence,
+            waiter,
+            credentials,
+            is_plain,
+            _room: room,
+        });
         Ok(Ticket { sequence, done: done_seen })
     }
 
@@ -269,7 +268,7 @@ impl Worker {
         let mut mode = self.mode.clone();
         let mut bytes = first.bytes;
         let mut batch = vec![first];
-        if !batch[0].shares {
+        if !batch[0].is_plain {
             return batch;
         }
         while batch.len() < size && bytes < BATCH_BYTES {
@@ -283,7 +282,7 @@ impl Worker {
                 }
             };
             let Some(item) = next else { return batch };
-            if !item.shares || item.credentials != batch[0].credentials {
+            if !item.is_plain || item.credentials != batch[0].credentials {
                 self.held = Some(item);
                 return batch;
             }

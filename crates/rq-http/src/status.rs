@@ -127,7 +127,10 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
     shown::Http {
         auth: if options.users.is_restricted() { "enabled" } else { "disabled" }.to_owned(),
         tls: tls(service),
-        warnings: warnings(service),
+        warnings: warnings(service)
+            .into_iter()
+            .chain(service.options.tls.as_deref().and_then(reload_warning))
+            .collect(),
         other,
     }
 }
@@ -145,6 +148,13 @@ fn warnings(service: &Service) -> Vec<String> {
         };
         service.options.users.without_password().into_iter().map(warning).collect()
     }
+}
+
+fn reload_warning(tls: &ServerTls) -> Option<String> {
+    let reason = tls.reload_failure()?;
+    Some(format!(
+        "new files of a certificate are not in use; mend them before the next restart: {reason}"
+    ))
 }
 
 fn tls(service: &Service) -> shown::Tls {
@@ -201,6 +211,7 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
     }
     let tls = cluster.tls.as_deref().map(files);
     let mut warnings = internode_warnings(cluster);
+    warnings.extend(cluster.tls.as_deref().and_then(reload_warning));
     let refusal =
         cluster.network.as_ref().and_then(|it| it.refusal_by_peers(&status.member.raft_addr));
     // Without other members nobody verifies it.

@@ -6,7 +6,7 @@ use rq_sql::{Statement, classify};
 
 use crate::Error;
 
-/// Statements to run, and how. The fields for reading do not apply to [`RequestKind::Execute`].
+/// Statements to run, and how. [`RequestKind::Execute`] uses only `statements`, `transaction` and `timeout`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Request {
     /// Whether the statements write, read, or may do both.

@@ -197,7 +197,7 @@ impl Config {
                 let mut shown = url.clone();
                 let hidden = url.password().map(|_| "xxxxx");
                 match shown.set_password(hidden) {
-                    Ok(()) => shown.to_string(),
+                    Ok(()) => rq_text::without_secret_parameters(shown.as_str()),
                     Err(()) => "a URL without a host".to_owned(),
                 }
             }

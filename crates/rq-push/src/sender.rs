@@ -203,7 +203,7 @@ async fn while_wanted<T>(work: impl Future<Output = T>, is_wanted: impl Fn() -> 
 
 /// The error with its causes, which say what happened.
 pub(crate) fn told(error: &reqwest::Error) -> String {
-    let mut text = error.to_string();
+    let mut text = rq_text::without_credentials(&error.to_string());
     let mut cause = std::error::Error::source(error);
     while let Some(error) = cause {
         text.push_str(": ");

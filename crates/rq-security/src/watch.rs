@@ -57,6 +57,11 @@ impl Watch {
         Self { paths, interval, state }
     }
 
+    /// Why the files as they are now cannot be used, if the last look found that.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner).failure.clone()
+    }
+
     /// Looks at the files if it is time, and calls `load` if they changed or if the last load
     /// failed. Loads never overlap; a caller that comes during one goes on with what is there.
     pub(crate) fn refresh<E: Display>(&self, load: impl FnOnce() -> Result<(), E>) -> Refresh<E> {

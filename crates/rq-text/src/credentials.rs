@@ -3,7 +3,7 @@
 /// What stands in the place of a secret.
 pub const REMOVED: &str = "[removed]";
 
-/// Takes user and password out of each URL.
+/// Takes user and password out of each URL, and the values of parameters whose names suggest a secret.
 pub fn without_credentials(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut rest = text;
@@ -21,6 +21,28 @@ pub fn without_credentials(text: &str) -> String {
         };
     }
     clean.push_str(rest);
+    if clean.contains("://") { without_secret_parameters(&clean) } else { clean }
+}
+
+/// Takes the values out of those parameters of a URL whose names suggest a secret.
+pub fn without_secret_parameters(text: &str) -> String {
+    let mut parts = text.split_inclusive(['?', '&']);
+    let mut clean = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end =
+            part.find(|c: char| c.is_whitespace() || "&#\"<>)".contains(c)).unwrap_or(part.len());
+        let is_secret = |name: &str| {
+            let name = name.to_ascii_lowercase();
+            ["token", "secret", "password", "key", "sig", "signature"]
+                .iter()
+                .any(|it| name.ends_with(it))
+                && name != "key"
+        };
+        match part[..end].split_once('=') {
+            Some((name, _)) if is_secret(name) => clean.extend([name, "=", REMOVED, &part[end..]]),
+            _ => clean.push_str(part),
+        }
+    }
     clean
 }
 

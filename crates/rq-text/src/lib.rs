@@ -7,7 +7,9 @@ mod expand;
 
 use std::fmt;
 
-pub use credentials::{REMOVED, argument_without_credentials, without_credentials};
+pub use credentials::{
+    REMOVED, argument_without_credentials, without_credentials, without_secret_parameters,
+};
 pub use expand::expand;
 
 /// Why bytes are no text. Displays as what is wrong, where, and what to do.

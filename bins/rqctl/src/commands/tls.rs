@@ -59,7 +59,7 @@ pub(super) async fn show(context: &Context, min_days: u32) -> Result<(), Failure
     let mut report = report(&shown, now);
     for (node, until) in &internode {
         report.text.push_str(&format!(
-            "the certificate of node {node} for other nodes is good until {until}\n"
+            "the certificate of node {node} for other nodes expires at {until}\n"
         ));
     }
     context.print(&report)?;

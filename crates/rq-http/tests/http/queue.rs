@@ -220,9 +220,9 @@ fn no_queued_request_suffers_from_the_one_before_it() {
         r#""BEGIN", "INSERT INTO t VALUES (9)", "ATTACH 'x' AS y""#,
         &rollbacks,
     ] {
-        // A batch ends when it is full.
+        // No batch ends by time.
         let fixture = Fixture::start(|options| {
-            (options.queue.timeout, options.queue.batch_size) = (Duration::from_secs(2), 3);
+            options.queue.timeout = Duration::from_secs(600);
         });
         fixture.post("/db/execute", r#"["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (0)"]"#);
         number(&fixture, "/db/execute?queue", &format!("[{before}]"));
@@ -231,9 +231,13 @@ fn no_queued_request_suffers_from_the_one_before_it() {
             "/db/execute?queue",
             r#"["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"]"#,
         );
-        number(&fixture, "/db/execute?queue", r#"["INSERT INTO t VALUES (3)"]"#);
-        number(&fixture, "/db/execute?queue", r#"["INSERT INTO t VALUES (4)"]"#);
+        number(
+            &fixture,
+            "/db/execute?queue",
+            r#"["INSERT INTO t VALUES (3); INSERT INTO t VALUES (4)"]"#,
+        );
+        number(&fixture, "/db/execute?queue", r#"["INSERT INTO t VALUES (5)"]"#);
         number(&fixture, "/db/execute?queue&wait", r#"["PRAGMA user_version = 1"]"#);
-        assert_eq!(rows(&fixture), "0,1,2,3,4", "{before}");
+        assert_eq!(rows(&fixture), "0,1,2,3,4,5", "{before}");
     }
 }

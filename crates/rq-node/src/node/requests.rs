@@ -32,7 +32,7 @@ enum Stage<'a> {
 }
 
 impl Accepted<'_> {
-    /// Passes the results to `sink`. If a read takes long, leaves `sink` empty and returns the read for a thread that may
+    /// Passes the results to `sink`: those of a write are there, a read runs now. If a read takes long, leaves `sink` empty and returns the read for a thread that may
     /// block.
     ///
     /// # Errors
@@ -72,7 +72,8 @@ impl fmt::Debug for Accepted<'_> {
 }
 
 impl Inner {
-    /// Accepts a read that this node can serve without forwarding it. Returns any other request.
+    /// Accepts a read that this node can serve without forwarding it. Hands any other request back, unchecked: it goes
+    /// to the leader, where [`Self::run_here`] takes it, even if that is this node.
     async fn try_read(
         &self,
         mut request: Request,

@@ -24,11 +24,11 @@ use rq_sql::{
     Outcome, Statement,
     classify::{Kind, Target, kind},
 };
-use rq_sqlite::{Maintenance, Mode, Request, TimedOutcome};
+use rq_sqlite::{Maintenance, Mode, Request as EntryRequest, TimedOutcome};
 
 use self::parts::Part;
 use crate::{
-    Error, RequestKind,
+    Error, Request, RequestKind,
     identity::Cluster,
     metrics::Metrics,
     options::Options,
@@ -54,10 +54,10 @@ pub(crate) struct Writes {
 
 impl Writes {
     /// Checks that this node may take the write, and proposes it as one entry or several.
-    pub(crate) async fn propose(&self, request: crate::Request) -> Result<Proposed, Error> {
-        let crate::Request { kind, statements, transaction, timeout, .. } = request;
+    pub(crate) async fn propose(&self, request: Request) -> Result<Proposed, Error> {
+        let Request { kind, statements, transaction, timeout, .. } = request;
         let mode = if kind == RequestKind::Execute { Mode::Execute } else { Mode::Unified };
-        let request = Request { mode, transaction, statements };
+        let request = EntryRequest { mode, transaction, statements };
         self.options.check_own_database()?;
         self.progress.admit_write()?;
         if !self.consensus.leads() {
@@ -86,7 +86,7 @@ impl Writes {
 
     async fn propose_one(
         &self,
-        request: Request,
+        request: EntryRequest,
         timeout: Option<Duration>,
     ) -> Result<Proposed, Error> {
         let proposed = match maintenance(&request) {
@@ -103,7 +103,7 @@ impl Writes {
     /// last piece that ran; after an error its remaining pieces are skipped.
     async fn propose_parts(
         &self,
-        request: &Request,
+        request: &EntryRequest,
         parts: Vec<Part>,
         timeout: Option<Duration>,
     ) -> Result<Proposed, Error> {
@@ -121,7 +121,7 @@ impl Writes {
             }
             let settings = part.settings.len();
             let statements = part.settings.into_iter().chain(statements).collect();
-            let part = Request { statements, ..*request };
+            let part = EntryRequest { statements, ..*request };
             let proposed = match self.propose_one(part, timeout).await {
                 // The parts before it are committed, so the request as a whole is neither done nor undone.
                 Err(error) if last.is_some() => {
@@ -143,7 +143,7 @@ impl Writes {
 }
 
 /// The maintenance command a request consists of; `None` if it holds anything else.
-fn maintenance(request: &Request) -> Option<Maintenance> {
+fn maintenance(request: &EntryRequest) -> Option<Maintenance> {
     let [statement] = request.statements.as_slice() else { return None };
     if request.transaction || !statement.parameters.is_empty() {
         return None;

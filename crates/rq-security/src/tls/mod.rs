@@ -170,6 +170,11 @@ impl ServerTls {
         self.refresh_authority();
     }
 
+    /// Why changed files were not taken into use, if that is so.
+    pub fn reload_failure(&self) -> Option<String> {
+        self.pair_watch.failure().or_else(|| self.authority_watch.failure())
+    }
+
     /// Why a node with the same settings would refuse this node's certificate, if it would. It would dial `host`.
     pub fn refusal_by_peers(&self, client: &ClientTls, host: &str) -> Option<String> {
         let current = self.current.read().unwrap_or_else(PoisonError::into_inner);

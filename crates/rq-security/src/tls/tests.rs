@@ -221,8 +221,10 @@ fn while_a_pair_does_not_match_the_old_one_is_served() {
         assert_eq!(client.connect(&tls).unwrap().certificate, der(&old));
     }
     assert_eq!(tls.counts().failed, 1, "reported once");
+    assert!(tls.reload_failure().is_some());
     files.write("key.pem", &new.key);
     assert_eq!(client.connect(&tls).unwrap().certificate, der(&new));
+    assert_eq!(tls.reload_failure(), None);
     assert_eq!(tls.counts(), TlsCounts { fetched: 4, reloaded: 1, failed: 1 });
 }
 

@@ -136,7 +136,7 @@ impl Readers {
     }
 
     /// Whether a statement string of `/db/request` is a read: SQLite considers its first statement read-only, or it is an
-    /// EXPLAIN. Behind BEGIN, SAVEPOINT and PRAGMA the next statement counts too. A string that does not compile counts as
+    /// EXPLAIN. If it begins with BEGIN, SAVEPOINT or PRAGMA, all statements count. A string that does not compile counts as
     /// a write, and fails there. CREATE, DROP and `PRAGMA optimize` count as writes, whatever SQLite says.
     ///
     /// # Errors
@@ -293,6 +293,7 @@ impl Reader {
 
     fn classify(&mut self, sql: &str) -> ReadOrWrite {
         let mut text = SqlText::new(sql);
+        let mut is_script = false;
         while !text.is_at_end() {
             // SQLite calls `DROP TRIGGER IF EXISTS` read-only if it knew no such trigger when it compiled it.
             if begins_with(text.rest(), &["create", "drop"]) {
@@ -301,7 +302,7 @@ impl Reader {
             let Ok(compiled) = self.compile(&mut text) else {
                 return ReadOrWrite::Write;
             };
-            let prepares = begins_with(text.rest(), &["begin", "savepoint", "pragma"]);
+            is_script |= begins_with(text.rest(), &["begin", "savepoint", "pragma"]);
             let is_optimize =
                 matches!(kind(&text.rest()[..compiled.tail]), Kind::PragmaOptimize { .. });
             text.advance(compiled.tail.max(1));
@@ -311,7 +312,7 @@ impl Reader {
             if is_optimize || reads == Some(false) {
                 return ReadOrWrite::Write;
             }
-            if reads.is_some() && !prepares {
+            if reads.is_some() && !is_script {
                 break;
             }
         }

@@ -443,7 +443,7 @@ fn statements_are_classified_by_asking_sqlite() {
         ("SELECT 1", ReadOrWrite::Read),
         ("BEGIN; SELECT 1; COMMIT", ReadOrWrite::Read),
         ("  /* x */ ; SELECT 1; DELETE FROM t", ReadOrWrite::Read),
-        ("BEGIN; DELETE FROM t; COMMIT", ReadOrWrite::Write),
+        ("BEGIN; SELECT 1; DELETE FROM t; COMMIT", ReadOrWrite::Write),
         ("PRAGMA foreign_keys = 1; PRAGMA optimize;", ReadOrWrite::Write),
         ("; DROP TRIGGER IF EXISTS missing", ReadOrWrite::Write),
         ("CREATE INDEX IF NOT EXISTS by_name ON t (name)", ReadOrWrite::Write),
