@@ -437,3 +437,14 @@ fn who_may_load_may_send_a_text_to_any_node() {
         assert_eq!(node.post("/db/execute", r#"["DROP TABLE t0"]"#).status, 401);
     }
 }
+
+#[test]
+fn a_schema_as_sqlite3_prints_it_loads_with_its_search_index() {
+    let node = Node::start();
+    let schema = "CREATE VIRTUAL TABLE w USING fts5(a)\n/* w(a) */;
+        CREATE TABLE IF NOT EXISTS 'w_data'(id INTEGER PRIMARY KEY, block BLOB);";
+    let answer = node.post("/db/load", schema);
+    assert!(answer.status == 200 && !answer.text().contains("error"), "{answer:?}");
+    node.execute(r#"["INSERT INTO w VALUES ('word')"]"#);
+    assert_eq!(node.value("SELECT count(*) FROM w('word')"), 1);
+}

@@ -290,7 +290,10 @@ fn large_write() {
         "{} {text}",
         answer.status
     );
-    rows.insert(&node, 1000);
+    // With a savepoint, a text runs on a copy.
+    let answer = node.post("/db/load", format!("SAVEPOINT s; {large}; RELEASE s;"));
+    assert!(answer.status == 507 && answer.text().contains("disk became full"), "{answer:?}");
+    rows.until_accepted(&node);
     rows.check(&node);
     node.kill();
     node.restart();

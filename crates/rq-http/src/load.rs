@@ -236,9 +236,9 @@ fn is_form(call: &Call<'_>) -> bool {
 /// Tells a file that cannot be used from a node that has no room for it or fails.
 fn code_of(error: &ReplacementError) -> Code {
     match error {
-        ReplacementError::Copy(CopyError::NoRoom { .. }) | ReplacementError::NoRoom { .. } => {
-            Code::DiskFull
-        }
+        ReplacementError::Script(rq_node::ScriptError::DiskFull(_))
+        | ReplacementError::Copy(CopyError::NoRoom { .. })
+        | ReplacementError::NoRoom { .. } => Code::DiskFull,
         ReplacementError::InUse { .. } => Code::StoreNotReady,
         ReplacementError::Read(error) | ReplacementError::Adopt(AdoptError::Io(error))
             if error.kind() == io::ErrorKind::StorageFull =>

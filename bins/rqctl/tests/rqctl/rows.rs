@@ -296,6 +296,9 @@ fn a_missing_table_is_shown_and_made_when_that_is_wanted() {
         .unwrap();
     let ended = run(&home, &["load", "q.csv", "--table", "q", "--host", &node.address]);
     assert!(ended.stderr.contains(r#"("id" INTEGER, "amount" REAL)"#), "{ended:?}");
+    fs::write(home.path().join("q.csv"), "id,amount\n1,2.5\n2,123456789012345678\n").unwrap();
+    let ended = run(&home, &["load", "q.csv", "--table", "q", "--host", &node.address]);
+    assert!(ended.stderr.contains(r#""amount" NUMERIC)"#), "{ended:?}");
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
     let (mut is_open, mut stands_alone, mut last) = (false, false, Kind::Empty);
-    let mut defers = false;
+    let (mut defers, mut has_index) = (false, false);
     for piece in statements(text) {
         let kind = kind(piece.text);
         let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
@@ -45,6 +45,10 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         let ends_deferring = sets("defer_foreign_keys") || last == Kind::Commit && !piece.is_empty;
         stands_alone |= defers && ends_deferring;
         defers |= sets("defer_foreign_keys");
+        // So `.schema` of sqlite3 lists the tables of a search index. A write may not name them.
+        stands_alone |=
+            has_index && piece.text.trim_start().starts_with("CREATE TABLE IF NOT EXISTS '");
+        has_index |= piece.text.trim_start().starts_with("CREATE VIRTUAL TABLE");
         let is_blank = match kind {
             Kind::Begin if !is_open => true,
             Kind::Commit if is_open => true,

@@ -53,6 +53,11 @@ pub enum ScriptError {
         /// How it begins.
         excerpt: String,
     },
+    /// The copy has filled the disk.
+    #[error(
+        "the disk became full at line {0}: the text runs on a copy of the database, which needs room beside it"
+    )]
+    DiskFull(usize),
     /// It has begun a transaction and not ended it.
     #[error("the text ends within a transaction: its COMMIT is missing")]
     Unfinished,
@@ -162,6 +167,9 @@ fn run(connection: &Connection, piece: &Piece<'_>, place: &mut Place) -> Result<
         && let Err(error) = connection.execute_batch(piece.text)
     {
         let message = match error {
+            _ if error.sqlite_error_code() == Some(rusqlite::ErrorCode::DiskFull) => {
+                return Err(ScriptError::DiskFull(place.lines + 1));
+            }
             rusqlite::Error::SqliteFailure(_, Some(message)) => message,
             rusqlite::Error::SqlInputError { msg, .. } => msg,
             other => other.to_string(),

@@ -117,6 +117,8 @@ struct Found {
     values: usize,
     addresses: usize,
     has_integer: bool,
+    /// The most digits of a whole number.
+    integer_digits: usize,
     /// Whether a value has a fraction, with a point and with a comma as the decimal separator.
     has_fraction: [bool; 2],
     /// The first number that is one with a point alone, with a comma alone, with either.
@@ -129,7 +131,11 @@ impl Found {
     fn note(&mut self, value: &Value, line: usize, is_typed: bool) {
         match value {
             Value::Null => {}
-            Value::Integer(_) => self.has_integer = true,
+            Value::Integer(integer) => {
+                self.has_integer = true;
+                self.integer_digits =
+                    self.integer_digits.max(integer.unsigned_abs().to_string().len());
+            }
             Value::Real(_) => self.has_fraction = [true; 2],
             Value::Blob(_) => self.has_text = true,
             Value::Text(_) if is_typed => self.has_text = true,
@@ -152,6 +158,7 @@ impl Found {
         self.has_text |= is_code;
         if !digits.is_empty() && digits.iter().all(u8::is_ascii_digit) {
             self.has_integer = true;
+            self.integer_digits = self.integer_digits.max(digits.len());
             return;
         }
         let text = String::from_utf8_lossy(text);
@@ -182,7 +189,8 @@ impl Found {
         if self.has_text || is_foreign || !self.has_integer && self.has_fraction == [false; 2] {
             "TEXT"
         } else if self.has_fraction[usize::from(mark == Mark::Comma)] {
-            "REAL"
+            // A REAL holds 15 digits, and would round longer whole numbers.
+            if self.integer_digits > 15 { "NUMERIC" } else { "REAL" }
         } else {
             "INTEGER"
         }
