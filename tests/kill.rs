@@ -125,3 +125,20 @@ fn check(node: &Node, ledger: &Ledger, round: u64) {
         assert_eq!(*count, 1, "round {round}: row {row:?} is there more than once");
     }
 }
+
+#[test]
+fn a_node_whose_wal_is_removed_saves_it_and_stops() {
+    let mut node = Node::builder().errors_expected().start();
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    for _ in 0..3 {
+        node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    }
+    // Only the WAL has these rows afterwards.
+    assert_eq!(node.post("/snapshot?trailing_logs=1", "").status, 200);
+    std::fs::remove_file(node.directory().join("db.sqlite-wal")).unwrap();
+    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+    assert!(node.log().contains("what it held is saved"), "{}", node.log());
+    node.restart();
+    assert_eq!(node.value("SELECT count(*) FROM t"), 4);
+    assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+}

@@ -143,3 +143,21 @@ fn without_a_quorum_a_node_lives_and_gives_what_it_has() {
     let copy = rusqlite::Connection::open(copy).unwrap();
     assert_eq!(copy.query_row("SELECT a FROM t", (), |row| row.get(0)), Ok(7));
 }
+
+#[test]
+fn no_node_is_drained_while_another_applies_nothing() {
+    let nodes = three(&[]);
+    let stalled = nodes
+        .iter()
+        .position(|node| node.get("/status?key=store.raft.state").text() == r#""Follower""#);
+    let stalled = stalled.unwrap();
+    let lock = rusqlite::Connection::open(nodes[stalled].directory().join("db.sqlite")).unwrap();
+    lock.execute_batch("BEGIN IMMEDIATE").unwrap();
+    nodes[0].execute(r#"["CREATE TABLE stalls (a)"]"#);
+    wait("it goes on", || {
+        nodes[stalled].get("/status?key=store.impairments").text().contains("could not be applied")
+    });
+    let other = nodes[(stalled + 1) % 3].get("/status?key=store.node_id").json();
+    let (code, _, stderr) = rqctl(&nodes, &["node", "drain", other.as_str().unwrap(), "--yes"]);
+    assert!(code != 0 && stderr.contains("only 1 of 3 voters do their work"), "{stderr}");
+}

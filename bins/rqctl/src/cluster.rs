@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
     nodes::{Contact, Node},
-    status::{LOG_WAITS, Status, WRITES_REFUSED, WRITES_WAIT},
+    status::{LOG_WAITS, NOT_APPLIED, Status, WRITES_REFUSED, WRITES_WAIT},
 };
 use rq_client::{Client, Host};
 use rq_terminal::failure::{Exit, Failure};
@@ -205,10 +205,11 @@ impl Cluster {
 
     /// Whether a voter answers and appears to work. Without a leader no node is ready, so readiness is ignored then.
     fn is_of_use(&self, member: &Member) -> bool {
-        let is_fit = member
-            .state
-            .as_ref()
-            .map_or(true, |state| state.stores() && (state.is_ready || self.leader().is_none()));
+        let is_fit = member.state.as_ref().map_or(true, |state| {
+            // One that applies nothing cannot lead, and its log fills its disk.
+            let applies = !state.troubles.iter().any(|trouble| trouble.contains(NOT_APPLIED));
+            state.stores() && applies && (state.is_ready || self.leader().is_none())
+        });
         member.is_reachable() && is_fit
     }
 

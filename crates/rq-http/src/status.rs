@@ -13,8 +13,8 @@ use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
     status::{
-        self as shown, LOG_WAITS, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED, WRITES_WAIT,
-        friendly_bytes as friendly,
+        self as shown, LOG_WAITS, NOT_APPLIED, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED,
+        WRITES_WAIT, friendly_bytes as friendly,
     },
 };
 use rq_node::{Impairment, Member, Node, Role, Status, TransferStatus};
@@ -360,7 +360,7 @@ fn impairment(impairment: &Impairment) -> String {
         }
         Impairment::LogWaitsForSpace => LOG_WAITS.to_owned(),
         Impairment::ApplyStalled { index, reason } => {
-            format!("entry {index} could not be applied and is tried again: {reason}")
+            format!("entry {index}{NOT_APPLIED}{reason}")
         }
         Impairment::SlowEntry { index, seconds } => {
             format!("entry {index} has been applied for {seconds} s{WRITES_WAIT}")

@@ -108,6 +108,23 @@ impl Engine {
         self.wal.bytes()
     }
 
+    /// Why the node must stop, if somebody has removed its WAL: later writes would end with the process.
+    pub(crate) fn lost_wal(&self) -> Option<String> {
+        if !self.wal.seems_lost() {
+            return None;
+        }
+        let outcome = match self.applier.with_writer(|writer| writer.rescue_wal())? {
+            Ok(false) => return None,
+            Ok(true) => "what it held is saved in db.sqlite. Start the node again".to_owned(),
+            Err(error) => format!(
+                "{error}. If the node does not start, give it an empty directory and -join, or a backup"
+            ),
+        };
+        Some(format!(
+            "db.sqlite-wal, a part of the database, was removed or moved while the node ran; {outcome}"
+        ))
+    }
+
     /// Where what is written goes.
     pub(crate) fn room(&self) -> Room {
         Room { directory: self.directory.clone(), wal: self.wal.clone() }

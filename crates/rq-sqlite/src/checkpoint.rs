@@ -21,7 +21,8 @@
 
 use std::{
     ffi::{c_int, c_void},
-    fs,
+    fs, io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     ptr,
     sync::{
@@ -126,6 +127,8 @@ struct Gauge {
     /// Whether the last call of [`finish`] found too much to copy.
     was_put_off: AtomicBool,
     file: PathBuf,
+    /// The inode of the WAL that the writer has open; 0 if that is not known.
+    inode: AtomicU64,
     /// Held while VACUUM has cleared the file's header, or is about to: nothing may be folded then.
     rebuilding: Mutex<()>,
 }
@@ -144,6 +147,7 @@ impl WalGauge {
             was_put_off,
             frame_bytes,
             file: file.into(),
+            inode: AtomicU64::new(0),
             rebuilding,
         }))
     }
@@ -158,6 +162,16 @@ impl WalGauge {
         fs::metadata(&self.0.file).map_or(0, |file| file.len())
     }
 
+    /// Whether the name of the WAL no longer leads to the file that the writer has open.
+    pub(crate) fn is_lost(&self) -> bool {
+        let own = self.0.inode.load(Ordering::Relaxed);
+        own != 0
+            && match fs::metadata(&self.0.file) {
+                Ok(file) => file.ino() != own,
+                Err(error) => error.kind() == io::ErrorKind::NotFound,
+            }
+    }
+
     /// Updates the gauge at each commit of `writer`, and tells the listeners.
     ///
     /// # Errors
@@ -169,6 +183,8 @@ impl WalGauge {
     ) -> Result<(), SqliteError> {
         let page_size: i64 = writer.pragma_query_value(None, "page_size", |row| row.get(0))?;
         let (frames, _) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_NOOP)?;
+        let inode = fs::metadata(&self.0.file).map_or(0, |file| file.ino());
+        self.0.inode.store(inode, Ordering::Relaxed);
         self.0.frames.store(frames, Ordering::Relaxed);
         self.0.frame_bytes.store(page_size.unsigned_abs() + FRAME_HEADER, Ordering::Relaxed);
         let gauge = Arc::clone(&self.0);
@@ -208,6 +224,11 @@ impl WalSize {
     /// The bytes a page takes in the WAL, for the database that is currently open.
     pub fn frame_bytes(&self) -> u64 {
         self.gauge.0.frame_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether the file seems to be removed. It also does while the database is replaced; `Writer::rescue_wal` knows.
+    pub fn seems_lost(&self) -> bool {
+        self.gauge.is_lost()
     }
 
     /// The bytes of the file, asked of the file system; 0 if there is none.
@@ -443,6 +464,12 @@ pub(crate) fn checkpoint(connection: &Connection, kind: c_int) -> Result<(u64, u
     }
     let frames = u64::try_from(frames).unwrap_or_default();
     Ok((frames, u64::try_from(folded).unwrap_or_default().min(frames)))
+}
+
+/// Copies all of the WAL into the database file, as far as readers allow, and syncs that.
+pub(crate) fn fold_all(writer: &Connection) -> Result<(), SqliteError> {
+    checkpoint(writer, ffi::SQLITE_CHECKPOINT_FULL)?;
+    sync_file(writer, ffi::SQLITE_FCNTL_FILE_POINTER)
 }
 
 /// Calls `xSync` of one of a connection's own files.

@@ -12,6 +12,8 @@ use crate::json;
 
 /// The `/status` text of a node whose log waits for disk space. It stores nothing, so it cannot help form a quorum.
 pub const LOG_WAITS: &str = "the log waits for free space on disk";
+/// Stands between the entry and the reason in the impairment of a node that cannot apply an entry.
+pub const NOT_APPLIED: &str = " could not be applied and is tried again: ";
 
 /// How `/status` begins to say that a node has too little free space for writes. Its reads go on.
 pub const WRITES_REFUSED: &str = "writes are refused: ";

@@ -67,15 +67,20 @@ pub(crate) fn start(upkeep: &Arc<Upkeep>) -> std::io::Result<Vec<Repeating>> {
 /// Folds the WAL when it is due.
 struct Checkpoints {
     parts: Arc<Engine>,
+    progress: Arc<Progress>,
     limits: Limits,
 }
 
 impl Checkpoints {
     fn new(upkeep: &Arc<Upkeep>) -> Self {
-        Self { parts: Arc::clone(&upkeep.engine), limits: upkeep.options.limits }
+        let (parts, progress) = (Arc::clone(&upkeep.engine), Arc::clone(&upkeep.progress));
+        Self { parts, progress, limits: upkeep.options.limits }
     }
 
     fn look_after(&self) {
+        if let Some(reason) = self.parts.lost_wal() {
+            return self.progress.set_stopped(reason);
+        }
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);
         self.parts.close_idle_readers();
     }

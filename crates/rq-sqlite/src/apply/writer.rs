@@ -205,6 +205,7 @@ impl Writer {
     /// A failure of this node. Nothing is lost.
     pub fn close(self) -> Result<(), LocalError> {
         let Some(EntryId { index, .. }) = self.applied else { return Ok(()) };
+        self.rescue_wal()?;
         let doing = "closing the database";
         let read = || {
             let connection = self.connection();
@@ -216,6 +217,19 @@ impl Writer {
         let now = read().map_err(|error: SqliteError| error.into_local(doing))?;
         let noted = now.map_or(Ok(()), |now| self.notes.close(now));
         noted.map_err(|error| local_error(doing, &error))
+    }
+
+    /// Whether somebody has removed the WAL. If so, copies what it holds into the database file through the open handle:
+    /// the next start would not find it. Do not go on writing then.
+    ///
+    /// # Errors
+    /// A failure of this node.
+    pub fn rescue_wal(&self) -> Result<bool, LocalError> {
+        if !self.gauge.is_lost() {
+            return Ok(false);
+        }
+        let folded = checkpoint::fold_all(self.connection());
+        folded.map(|()| true).map_err(|error| error.into_local("saving a removed write-ahead log"))
     }
 
     /// Whether something must be durable, or changed in the file, before the entry is applied.
