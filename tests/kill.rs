@@ -142,3 +142,17 @@ fn a_node_whose_wal_is_removed_saves_it_and_stops() {
     assert_eq!(node.value("SELECT count(*) FROM t"), 4);
     assert_eq!(node.value("PRAGMA integrity_check"), "ok");
 }
+
+#[test]
+fn a_removed_wal_is_not_called_saved_while_a_reader_prevents_that() {
+    let mut node = Node::builder().errors_expected().start();
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    let reader = rusqlite::Connection::open(node.directory().join("db.sqlite")).unwrap();
+    reader.execute_batch("BEGIN").unwrap();
+    reader.query_row("SELECT count(*) FROM t", [], |_| Ok(())).unwrap();
+    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    std::fs::remove_file(node.directory().join("db.sqlite-wal")).unwrap();
+    assert_eq!(node.process().wait(Duration::from_secs(120)).code(), Some(1));
+    let log = node.log();
+    assert!(log.contains("another program has locked") && !log.contains("is saved"), "{log}");
+}

@@ -130,7 +130,7 @@ fn tell(
             // An entry of other tables, and no sign of life is due.
             Some(_) if sent.elapsed() < SIGN_OF_LIFE => is_sent = false,
             _ => {
-                // Twice in a row, because an election is no reason to end.
+                // End only if the node is not ready twice in a row: once may be an election.
                 let is_ready = node.is_ready();
                 if !is_ready && !was_ready {
                     return Ok(());

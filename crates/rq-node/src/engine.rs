@@ -108,7 +108,7 @@ impl Engine {
         self.wal.bytes()
     }
 
-    /// Why the node must stop, if somebody has removed its WAL: later writes would end with the process.
+    /// Why the node must stop, if somebody has removed its WAL: further writes would be lost when the process ends.
     pub(crate) fn lost_wal(&self) -> Option<String> {
         if !self.wal.seems_lost() {
             return None;

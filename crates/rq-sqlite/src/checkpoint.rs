@@ -466,10 +466,15 @@ pub(crate) fn checkpoint(connection: &Connection, kind: c_int) -> Result<(u64, u
     Ok((frames, u64::try_from(folded).unwrap_or_default().min(frames)))
 }
 
-/// Copies all of the WAL into the database file, as far as readers allow, and syncs that.
+/// Copies all of the WAL into the database file, and syncs that. Fails if a reader keeps frames from being copied.
 pub(crate) fn fold_all(writer: &Connection) -> Result<(), SqliteError> {
-    checkpoint(writer, ffi::SQLITE_CHECKPOINT_FULL)?;
-    sync_file(writer, ffi::SQLITE_FCNTL_FILE_POINTER)
+    let (frames, folded) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_FULL)?;
+    sync_file(writer, ffi::SQLITE_FCNTL_FILE_POINTER)?;
+    if folded < frames {
+        let message = "database is locked".to_owned();
+        return Err(SqliteError { code: ffi::SQLITE_BUSY, message });
+    }
+    Ok(())
 }
 
 /// Calls `xSync` of one of a connection's own files.

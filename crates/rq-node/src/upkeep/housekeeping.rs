@@ -3,6 +3,7 @@
 //! | what | when | where |
 //! |---|---|---|
 //! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`] | a thread of its own |
+//! | stop if the WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`LOOK_INTERVAL`] | another thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |

@@ -41,7 +41,7 @@ use super::{
 };
 use crate::internode::{IS_STARTING, Lane};
 
-/// How often the files of certificates and of the secret are asked whether they have changed.
+/// How often to check whether the files of the certificates and of the secret have changed.
 const FILES_INTERVAL: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// Room for answers beyond the calls a connection may have: pongs.
