@@ -59,8 +59,9 @@ impl Tls {
 struct Combination {
     http: Tls,
     node: Tls,
-    authority: Authority,
     cluster: Cluster,
+    /// Dropped after the nodes, which read its files.
+    authority: Authority,
 }
 
 impl fmt::Display for Combination {
@@ -86,7 +87,7 @@ impl Combination {
         let flags = [http.flags("http", &authority), node.flags("node", &authority), calm].concat();
         let mut cluster = Cluster::builder(3).forming(Forming::Expect).flags(flags).prepare();
         (0..3).for_each(|member| cluster.launch(member));
-        let this = Self { http, node, authority, cluster };
+        let this = Self { http, node, cluster, authority };
         (0..3).for_each(|member| this.wait_ready(member));
         this
     }

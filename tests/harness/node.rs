@@ -356,6 +356,21 @@ impl Node {
         self.restart();
     }
 
+    /// A node logs an error when it finds one of these files gone. A test that deletes them before it ends its node would
+    /// fail once in a hundred runs; this makes it fail every time.
+    fn check_watched_files(&self) {
+        const WATCHED: [&str; 4] = ["-cert", "-key", "-auth", "-secret-file"];
+        if self.checked || self.builder.errors_expected {
+            return;
+        }
+        let words: Vec<_> = self.builder.flags.iter().flat_map(|it| it.splitn(2, '=')).collect();
+        for pair in words.windows(2) {
+            let (flag, file) = (pair[0], Path::new(pair[1]));
+            let is_watched = WATCHED.iter().any(|end| flag.ends_with(end)) && file.is_absolute();
+            assert!(!is_watched || file.exists(), "the file of {flag} was deleted before its node");
+        }
+    }
+
     fn check_log(&mut self) {
         if self.checked {
             return;
@@ -376,6 +391,7 @@ impl Drop for Node {
             return;
         }
         self.process.wait(PATIENCE);
+        self.check_watched_files();
         self.check_log();
         drop(self.temporary.take());
     }
