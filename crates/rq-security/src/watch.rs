@@ -84,6 +84,11 @@ impl Watch {
                 state.failure = None;
                 Refresh::Loaded
             }
+            // A certificate without its key, or half a file, is usual while files are replaced. The next look decides.
+            Err(_) if self.was_just_written() => {
+                state.seen.clear();
+                Refresh::Unchanged
+            }
             Err(error) => {
                 let text = error.to_string();
                 if state.failure.as_ref() == Some(&text) {
@@ -93,6 +98,11 @@ impl Watch {
                 Refresh::Failed(error)
             }
         }
+    }
+
+    fn was_just_written(&self) -> bool {
+        let age = |path: &PathBuf| fs::metadata(path).ok()?.modified().ok()?.elapsed().ok();
+        self.paths.iter().filter_map(age).any(|age| age < self.interval)
     }
 }
 
@@ -177,6 +187,24 @@ mod tests {
         assert!(fail("second"), "another reason is news");
         assert!(loads(&watch), "tried again although the file did not change");
         assert!(!loads(&watch));
+    }
+
+    #[test]
+    fn files_that_are_being_replaced_are_no_failure() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
+        let interval = Duration::from_secs(10);
+        let watch = Watch::new(vec![path.clone()], interval);
+        let fails = || {
+            watch.state.lock().unwrap().checked_at = Instant::now().checked_sub(interval).unwrap();
+            matches!(watch.refresh(|| Err("half a file")), Refresh::Failed(_))
+        };
+        fs::write(&path, "x").unwrap();
+        assert!(!fails());
+        assert_eq!(watch.failure(), None);
+        let file = File::options().write(true).open(&path).unwrap();
+        file.set_modified(SystemTime::now() - interval).unwrap();
+        assert!(fails(), "it has stayed that way");
     }
 
     #[test]
