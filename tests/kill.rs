@@ -156,3 +156,39 @@ fn a_removed_wal_is_not_called_saved_while_a_reader_prevents_that() {
     let log = node.log();
     assert!(log.contains("another program has locked") && !log.contains("is saved"), "{log}");
 }
+
+#[test]
+fn a_node_whose_database_is_removed_or_replaced_saves_it_and_stops() {
+    let mut node = Node::builder().errors_expected().start();
+    let directory = node.directory().to_owned();
+    let [database, wal, shm, copy, other] =
+        ["db.sqlite", "db.sqlite-wal", "db.sqlite-shm", "rescued.sqlite", "other"]
+            .map(|name| directory.join(name));
+    let remove = || drop([&database, &wal, &shm].map(std::fs::remove_file));
+    let replace = || {
+        rusqlite::Connection::open(&other).unwrap().execute_batch("CREATE TABLE u (a)").unwrap();
+        std::fs::rename(&other, &database).unwrap();
+    };
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    for (round, mistake) in [&remove as &dyn Fn(), &replace].into_iter().enumerate() {
+        for _ in 0..3 {
+            node.execute(r#"["INSERT INTO t VALUES (randomblob(100000))"]"#);
+        }
+        // The log no longer has these rows.
+        assert_eq!(node.post("/snapshot?trailing_logs=1", "").status, 200);
+        mistake();
+        assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+        assert!(node.log().contains("rename the copy to db.sqlite"), "{}", node.log());
+        remove();
+        std::fs::rename(&copy, &database).unwrap();
+        node.restart();
+        assert_eq!(node.value("SELECT count(*) FROM t"), 3 * (round + 1));
+        assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+    }
+    // Without a directory nothing can be saved, and the node does not claim that it was.
+    let gone = tempfile::TempDir::new().unwrap();
+    std::fs::rename(&directory, gone.path().join("data")).unwrap();
+    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+    let log = node.log();
+    assert!(log.contains("Bring its files back") && !log.contains("is saved"), "{log}");
+}

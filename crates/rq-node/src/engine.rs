@@ -9,7 +9,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_sqlite::{Checkpointer, Database, LocalError, Readers, WAL_FILE_KEPT, WalSize, Writer};
+use rq_sqlite::{
+    Checkpointer, Database, LocalError, Readers, Rescue, WAL_FILE_KEPT, WalSize, Writer,
+};
 
 use crate::{
     OpenError,
@@ -108,21 +110,31 @@ impl Engine {
         self.wal.bytes()
     }
 
-    /// Why the node must stop, if somebody has removed its WAL: further writes would be lost when the process ends.
-    pub(crate) fn lost_wal(&self) -> Option<String> {
+    /// Why the node must stop, if somebody has removed its database or WAL: further writes would be lost when the process
+    /// ends.
+    pub(crate) fn lost_file(&self) -> Option<String> {
         if !self.wal.seems_lost() {
             return None;
         }
-        let outcome = match self.applier.with_writer(|writer| writer.rescue_wal())? {
-            Ok(false) => return None,
-            Ok(true) => "what it held is saved in db.sqlite. Start the node again".to_owned(),
-            Err(error) => format!(
-                "{error}. If the node does not start, give it an empty directory and -join, or a backup"
+        let wal = "db.sqlite-wal, a part of the database, was removed or moved while the node ran";
+        let database = "db.sqlite was removed, moved or replaced while the node ran";
+        let anew = "give it an empty directory and -join, or a backup";
+        Some(match self.applier.with_writer(Writer::rescue)?? {
+            Rescue::Wal(Ok(())) => {
+                format!("{wal}; what it held is saved in db.sqlite. Start the node again")
+            }
+            Rescue::Wal(Err(error)) => {
+                format!("{wal}; {error}. If the node does not start, {anew}")
+            }
+            Rescue::Database(Ok(copy)) => format!(
+                "{database}; the database is saved in {}. Remove db.sqlite-wal and db.sqlite-shm, rename the copy to \
+                 db.sqlite, and start the node again. To bring in another database, use rqctl restore",
+                copy.display()
             ),
-        };
-        Some(format!(
-            "db.sqlite-wal, a part of the database, was removed or moved while the node ran; {outcome}"
-        ))
+            Rescue::Database(Err(error)) => {
+                format!("{database}; {error}. Bring its files back, or {anew}")
+            }
+        })
     }
 
     /// Where what is written goes.

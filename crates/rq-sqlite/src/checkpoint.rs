@@ -126,18 +126,44 @@ struct Gauge {
     frames_max: AtomicU64,
     /// Whether the last call of [`finish`] found too much to copy.
     was_put_off: AtomicBool,
-    file: PathBuf,
-    /// The inode of the WAL that the writer has open; 0 if that is not known.
-    inode: AtomicU64,
+    wal: OpenFile,
+    database: OpenFile,
     /// Held while VACUUM has cleared the file's header, or is about to: nothing may be folded then.
     rebuilding: Mutex<()>,
+}
+
+/// A file that the writer has open.
+#[derive(Debug)]
+struct OpenFile {
+    path: PathBuf,
+    /// 0 if it is not known.
+    inode: AtomicU64,
+}
+
+impl OpenFile {
+    fn new(path: PathBuf) -> Self {
+        Self { path, inode: AtomicU64::new(0) }
+    }
+
+    fn note_opened(&self) {
+        let inode = fs::metadata(&self.path).map_or(0, |file| file.ino());
+        self.inode.store(inode, Ordering::Relaxed);
+    }
+
+    /// Whether the name no longer leads to the file that was opened.
+    fn is_lost(&self) -> bool {
+        let own = self.inode.load(Ordering::Relaxed);
+        own != 0
+            && match fs::metadata(&self.path) {
+                Ok(file) => file.ino() != own,
+                Err(error) => error.kind() == io::ErrorKind::NotFound,
+            }
+    }
 }
 
 impl WalGauge {
     /// For the WAL of this database.
     pub(crate) fn new(database: &Path) -> Self {
-        let mut file = database.as_os_str().to_owned();
-        file.push("-wal");
         let (frames, frame_bytes, is_braking, was_put_off) = Default::default();
         let rebuilding = Mutex::default();
         Self(Arc::new(Gauge {
@@ -146,8 +172,8 @@ impl WalGauge {
             frames_max: AtomicU64::new(u64::MAX),
             was_put_off,
             frame_bytes,
-            file: file.into(),
-            inode: AtomicU64::new(0),
+            wal: OpenFile::new(crate::file::beside(database, "-wal")),
+            database: OpenFile::new(database.to_owned()),
             rebuilding,
         }))
     }
@@ -159,17 +185,17 @@ impl WalGauge {
     }
 
     fn file_bytes(&self) -> u64 {
-        fs::metadata(&self.0.file).map_or(0, |file| file.len())
+        fs::metadata(&self.0.wal.path).map_or(0, |file| file.len())
     }
 
-    /// Whether the name of the WAL no longer leads to the file that the writer has open.
-    pub(crate) fn is_lost(&self) -> bool {
-        let own = self.0.inode.load(Ordering::Relaxed);
-        own != 0
-            && match fs::metadata(&self.0.file) {
-                Ok(file) => file.ino() != own,
-                Err(error) => error.kind() == io::ErrorKind::NotFound,
-            }
+    /// Whether the WAL was removed or replaced.
+    pub(crate) fn is_wal_lost(&self) -> bool {
+        self.0.wal.is_lost()
+    }
+
+    /// The path of the database file, if the file was removed or replaced.
+    pub(crate) fn lost_database(&self) -> Option<&Path> {
+        self.0.database.is_lost().then_some(&self.0.database.path)
     }
 
     /// Updates the gauge at each commit of `writer`, and tells the listeners.
@@ -183,8 +209,8 @@ impl WalGauge {
     ) -> Result<(), SqliteError> {
         let page_size: i64 = writer.pragma_query_value(None, "page_size", |row| row.get(0))?;
         let (frames, _) = checkpoint(writer, ffi::SQLITE_CHECKPOINT_NOOP)?;
-        let inode = fs::metadata(&self.0.file).map_or(0, |file| file.ino());
-        self.0.inode.store(inode, Ordering::Relaxed);
+        self.0.wal.note_opened();
+        self.0.database.note_opened();
         self.0.frames.store(frames, Ordering::Relaxed);
         self.0.frame_bytes.store(page_size.unsigned_abs() + FRAME_HEADER, Ordering::Relaxed);
         let gauge = Arc::clone(&self.0);
@@ -226,9 +252,10 @@ impl WalSize {
         self.gauge.0.frame_bytes.load(Ordering::Relaxed)
     }
 
-    /// Whether the file seems to be removed. It also does while the database is replaced; `Writer::rescue_wal` knows.
+    /// Whether the WAL or its database seems to be removed. They also do while the node itself replaces the database;
+    /// `Writer::rescue` knows.
     pub fn seems_lost(&self) -> bool {
-        self.gauge.is_lost()
+        self.gauge.is_wal_lost() || self.gauge.lost_database().is_some()
     }
 
     /// The bytes of the file, asked of the file system; 0 if there is none.
@@ -303,7 +330,7 @@ impl Checkpointer {
     fn fold_in_rounds(&self) -> Result<Fold, LocalError> {
         let mut before = None;
         for round in 1..=ROUNDS {
-            write_back::in_pieces(&self.gauge.0.file);
+            write_back::in_pieces(&self.gauge.0.wal.path);
             let passive = || checkpoint(&self.connection, ffi::SQLITE_CHECKPOINT_PASSIVE);
             let (frames, folded) = write_back::steadily(passive)
                 .flatten()
@@ -332,7 +359,7 @@ impl Checkpointer {
     /// A failure of this node: nothing may be purged then.
     pub fn make_durable(&mut self) -> Result<Option<EntryId>, LocalError> {
         let doing = "making the database durable";
-        write_back::in_pieces(&self.gauge.0.file);
+        write_back::in_pieces(&self.gauge.0.wal.path);
         let local = |error: SqliteError| error.into_local(doing);
         // While this read transaction is open, the frames it sees cannot be overwritten. So the syncs below cover what
         // was read.

@@ -289,7 +289,7 @@ fn settle_directory(options: &Options) -> Result<(), OpenError> {
     sync_directory(path).map_err(|error| io_error(path, "syncing the data directory", &error))
 }
 
-fn sync_directory(path: &Path) -> io::Result<()> {
+pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(directory) if !directory.as_os_str().is_empty() => File::open(directory)?.sync_all(),
         _ => File::open(".")?.sync_all(),

@@ -96,6 +96,7 @@ mod statement;
 mod testing;
 mod vfs;
 
+pub use apply::rescue::Rescue;
 pub use apply::rows::ResultLimits;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Checkpointer, Finish, Fold, WAL_FILE_KEPT, WalSize};

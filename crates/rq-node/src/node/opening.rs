@@ -109,7 +109,7 @@ impl Inner {
         if !self.engine.applier.close(CLOSING_PATIENCE) {
             tracing::warn!(
                 component = "db",
-                "a written statement still runs and was abandoned; the next start runs it again"
+                "the writer is still busy and was abandoned; if it runs a statement, the next start runs that again"
             );
         }
         self.changes.close(self.progress.applied().index);

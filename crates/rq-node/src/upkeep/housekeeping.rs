@@ -3,7 +3,7 @@
 //! | what | when | where |
 //! |---|---|---|
 //! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`] | a thread of its own |
-//! | stop if the WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
+//! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
 //! | free space, state of the log | every [`LOOK_INTERVAL`] | another thread |
 //! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large | a task |
 //! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |
@@ -79,7 +79,7 @@ impl Checkpoints {
     }
 
     fn look_after(&self) {
-        if let Some(reason) = self.parts.lost_wal() {
+        if let Some(reason) = self.parts.lost_file() {
             return self.progress.set_stopped(reason);
         }
         self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);

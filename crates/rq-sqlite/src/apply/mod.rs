@@ -10,6 +10,7 @@ pub(crate) mod facts;
 pub(crate) mod foreign_keys;
 pub(crate) mod maintenance;
 pub(crate) mod plan;
+pub(crate) mod rescue;
 pub(crate) mod rows;
 pub(crate) mod session;
 pub(crate) mod statements;

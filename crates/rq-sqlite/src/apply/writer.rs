@@ -7,7 +7,7 @@
 //! Requests of one entry share its transaction, but not their fates: see [`Plan`] for what happens
 //! when one of them ends it.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use rusqlite::ffi;
 use thiserror::Error;
@@ -15,6 +15,7 @@ use thiserror::Error;
 use crate::{
     apply::execute::Execution,
     apply::plan::{Plan, Stop},
+    apply::rescue::Rescue,
     apply::rows::{Collector, ResultLimits},
     apply::session::Session,
     checkpoint::{self, Finish, WalGauge},
@@ -90,6 +91,8 @@ pub struct Writer {
     pub(crate) session: Session,
     pub(crate) notes: Notes,
     pub(crate) gauge: WalGauge,
+    /// The copy that was made because the database file is lost.
+    pub(crate) rescued: Option<Result<PathBuf, LocalError>>,
     readers: Readers,
     applied: Option<EntryId>,
     /// The newest rules by which an entry was applied.
@@ -121,6 +124,7 @@ impl Writer {
             session,
             notes: readers.notes().clone(),
             gauge,
+            rescued: None,
             readers,
             applied: stored.applied,
             rules: stored.rules,
@@ -203,9 +207,13 @@ impl Writer {
     ///
     /// # Errors
     /// A failure of this node. Nothing is lost.
-    pub fn close(self) -> Result<(), LocalError> {
+    pub fn close(mut self) -> Result<(), LocalError> {
         let Some(EntryId { index, .. }) = self.applied else { return Ok(()) };
-        self.rescue_wal()?;
+        match self.rescue() {
+            Some(Rescue::Database(saved)) => return saved.map(drop),
+            Some(Rescue::Wal(saved)) => saved?,
+            None => {}
+        }
         let doing = "closing the database";
         let read = || {
             let connection = self.connection();
@@ -217,19 +225,6 @@ impl Writer {
         let now = read().map_err(|error: SqliteError| error.into_local(doing))?;
         let noted = now.map_or(Ok(()), |now| self.notes.close(now));
         noted.map_err(|error| local_error(doing, &error))
-    }
-
-    /// Whether somebody has removed the WAL. If so, copies what it holds into the database file through the open handle:
-    /// the next start would not find it. Do not go on writing then.
-    ///
-    /// # Errors
-    /// A failure of this node.
-    pub fn rescue_wal(&self) -> Result<bool, LocalError> {
-        if !self.gauge.is_lost() {
-            return Ok(false);
-        }
-        let folded = checkpoint::fold_all(self.connection());
-        folded.map(|()| true).map_err(|error| error.into_local("saving a removed write-ahead log"))
     }
 
     /// Whether something must be durable, or changed in the file, before the entry is applied.

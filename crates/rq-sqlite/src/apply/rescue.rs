@@ -1,0 +1,66 @@
+//! Saves the data when somebody removes or replaces the database file or its WAL while they are open.
+//!
+//! The writer's handles still lead to the old files, but only until the process ends.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufWriter, Write as _},
+    path::{Path, PathBuf},
+};
+
+use rusqlite::Connection;
+
+use crate::{
+    apply::writer::Writer,
+    checkpoint,
+    database::sync_directory,
+    error::{LocalError, local_error},
+};
+
+/// The name of the copy of a lost database, in the same directory.
+const COPY: &str = "rescued.sqlite";
+
+/// What was lost, and whether its content is safe.
+#[derive(Clone, Debug)]
+pub enum Rescue {
+    /// The WAL. Its content is in the database file, unless there is an error.
+    Wal(Result<(), LocalError>),
+    /// The database file, perhaps with its WAL. The path names a copy of both.
+    Database(Result<PathBuf, LocalError>),
+}
+
+impl Writer {
+    /// Saves the data if a file of the database is lost; `None` if nothing is. Do not go on writing after a loss.
+    pub fn rescue(&mut self) -> Option<Rescue> {
+        if let Some(database) = self.gauge.lost_database() {
+            // One copy is enough: later entries are still in the log.
+            if self.rescued.is_none() {
+                let path = database.with_file_name(COPY);
+                let copied = copy_pages(self.connection(), &path);
+                let failed = |error| local_error("saving a removed database", &error);
+                self.rescued = Some(copied.map(|()| path).map_err(failed));
+            }
+            return self.rescued.clone().map(Rescue::Database);
+        }
+        self.gauge.is_wal_lost().then(|| {
+            let folded = checkpoint::fold_all(self.connection());
+            Rescue::Wal(
+                folded.map_err(|error| error.into_local("saving a removed write-ahead log")),
+            )
+        })
+    }
+}
+
+/// Writes the committed state of all pages into a file, which appears whole or not at all.
+fn copy_pages(connection: &Connection, path: &Path) -> io::Result<()> {
+    let draft = path.with_extension("unfinished");
+    let mut file = BufWriter::new(File::create(&draft)?);
+    let mut pages =
+        connection.prepare("SELECT data FROM sqlite_dbpage").map_err(io::Error::other)?;
+    for page in pages.query_map([], |row| row.get::<_, Vec<u8>>(0)).map_err(io::Error::other)? {
+        file.write_all(&page.map_err(io::Error::other)?)?;
+    }
+    file.into_inner()?.sync_all()?;
+    fs::rename(draft, path)?;
+    sync_directory(path)
+}
