@@ -401,3 +401,21 @@ fn a_stream_ends_when_its_user_is_removed() {
     lines.0.read_to_string(&mut rest).unwrap();
     assert_eq!(rest.trim(), "");
 }
+
+#[test]
+fn streams_beyond_the_limit_are_refused_and_hold_up_no_other_request() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let files = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();
+    let node = Node::start();
+    let mut streams: Vec<_> =
+        (0..1024).map(|_| Lines::follow(node.http_addr(), "", LINES)).collect();
+    let refused = node.get("/db/changes");
+    assert_eq!(refused.status, 503);
+    assert!(refused.text().contains("1024 clients follow"), "{}", refused.text());
+    node.execute(r#"["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]"#);
+    assert_eq!(node.value("SELECT count(*) FROM t"), 1);
+    for stream in &mut streams {
+        assert_eq!(rows(&stream.told()).len(), 1);
+    }
+}
