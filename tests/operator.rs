@@ -161,3 +161,24 @@ fn no_node_is_drained_while_another_applies_nothing() {
     let (code, _, stderr) = rqctl(&nodes, &["node", "drain", other.as_str().unwrap(), "--yes"]);
     assert!(code != 0 && stderr.contains("only 1 of 3 voters do their work"), "{stderr}");
 }
+
+#[test]
+fn a_node_that_has_shut_itself_out_is_not_taken_for_the_leader() {
+    let mut nodes = three(&[]);
+    nodes.iter_mut().for_each(Node::kill);
+    // Node 1 loses its disk while the others are down, and founds a cluster of its own.
+    fs::remove_dir_all(nodes[0].directory()).unwrap();
+    nodes[0].restart();
+    nodes[1..].iter_mut().for_each(Node::launch_again);
+    wait("it goes on alone", || {
+        nodes[0].get("/status?key=store.impairments").text().contains("takes no part")
+    });
+    wait("it still says that it leads", || nodes[0].get("/nodes").json()["1"]["leader"] == false);
+    let (code, stdout, stderr) = rqctl(&nodes[..1], &["status"]);
+    assert!(code != 0 && stderr.contains("takes no part in its cluster"), "{stdout}{stderr}");
+    assert!(!stdout.contains("an election takes"), "{stdout}");
+    // With all three hosts, the others' cluster is shown.
+    wait("the others' cluster is not shown", || {
+        rqctl(&nodes, &["status"]).1.contains("2 of 3 voters answer")
+    });
+}

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
     status::{
-        self as shown, LOG_WAITS, NOT_APPLIED, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED,
+        self as shown, EXCLUDED, LOG_WAITS, NOT_APPLIED, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED,
         WRITES_WAIT, friendly_bytes as friendly,
     },
 };
@@ -382,7 +382,7 @@ fn impairment(impairment: &Impairment) -> String {
             sentence.clone()
         }
         Impairment::Excluded { reason } => {
-            format!("the node takes no part in its cluster any more: {reason}")
+            format!("{EXCLUDED}{reason}")
         }
         Impairment::Stopped { reason } => {
             format!("the node has stopped and must be restarted: {reason}")

@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, time::Duration};
 
 use jiff::Timestamp;
-use rq_api::status::{REMOVED, friendly_bytes};
+use rq_api::status::{EXCLUDED, REMOVED, friendly_bytes};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -67,14 +67,16 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     }
 }
 
-/// Returns an error if the answering node was removed from its cluster, as it cannot report on the others.
+/// Returns an error if the answering node was removed from its cluster or has shut itself out, as it cannot report on the others.
 async fn removal(client: &Client) -> Option<Failure> {
     let impairments = client.status().await.ok()?.store?.impairments;
-    let said = impairments.iter().find(|said| said.starts_with(REMOVED))?;
-    let message = format!(
-        "the node at {} was {said}. Ask another one for the cluster: --host",
-        client.preferred_host()
-    );
+    let host = client.preferred_host();
+    let what = impairments.iter().find_map(|said| match said {
+        _ if said.starts_with(REMOVED) => Some(format!("the node at {host} was {said}")),
+        _ if said.starts_with(EXCLUDED) => Some(format!("{host}: {said}")),
+        _ => None,
+    })?;
+    let message = format!("{what}. Ask another one for the cluster: --host");
     Some(Failure::new(Exit::NotReady, message))
 }
 

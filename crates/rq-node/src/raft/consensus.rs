@@ -378,10 +378,12 @@ impl Consensus {
     }
 
     /// Whether the leader openraft remembers no longer counts: it was silent for longer than an election takes, or it
-    /// is this node and has lost its lease.
+    /// is this node and has lost its lease or ended its Raft.
     fn is_lost(&self, leader: u64, metrics: &RaftMetrics<TypeConfig>) -> bool {
         if leader == self.raft_id {
-            return !holds_lease(metrics, self.lease) || self.has_given_away(metrics);
+            return !holds_lease(metrics, self.lease)
+                || self.has_given_away(metrics)
+                || metrics.running_state.is_err();
         }
         let silent = self.progress.leader_silent_for();
         silent.is_none_or(|silent| silent > self.lease * 2 + SILENCE_MARGIN)
