@@ -7,7 +7,7 @@
 pub(crate) mod replace;
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
+    fs::{self, DirBuilder, OpenOptions},
     io,
     os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::Path,
@@ -25,6 +25,7 @@ use crate::{
     file::notes::Notes,
     file::pairing,
     file::state::{self, Found, State, StoredState, table},
+    file::sync_directory,
     library::prepare_library,
     options::Options,
     read::readers::Readers,
@@ -287,13 +288,6 @@ fn settle_directory(options: &Options) -> Result<(), OpenError> {
         disk.directory_synced();
     }
     sync_directory(path).map_err(|error| io_error(path, "syncing the data directory", &error))
-}
-
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
-    match path.parent() {
-        Some(directory) if !directory.as_os_str().is_empty() => File::open(directory)?.sync_all(),
-        _ => File::open(".")?.sync_all(),
-    }
 }
 
 #[cfg(test)]

@@ -13,8 +13,8 @@ use rusqlite::Connection;
 use crate::{
     apply::writer::Writer,
     checkpoint,
-    database::sync_directory,
     error::{LocalError, local_error},
+    file::sync_directory,
 };
 
 /// The name of the copy of a lost database, in the same directory.
