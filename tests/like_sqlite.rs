@@ -288,3 +288,30 @@ fn outcome(result: &Value) -> Outcome<Value> {
     let rows = result["values"].as_array().cloned().unwrap_or_default();
     Ok(rows.into_iter().map(|row| row.as_array().cloned().unwrap()).collect())
 }
+
+/// SQLite itself cannot read such a schema any more after this PRAGMA, so it cannot be the reference here.
+#[test]
+fn case_sensitive_like_leaves_a_schema_with_like_readable() {
+    let mut node = Node::start();
+    let on = "PRAGMA case_sensitive_like = ON";
+    let is_alike = "SELECT 'A' LIKE 'a'";
+    let last_of = |node: &Node, path: &str, statements: &[&str]| {
+        let answer = node.post(path, json!(statements).to_string());
+        assert!(!answer.text().contains("error"), "{}", answer.text());
+        answer.json()["results"][statements.len() - 1]["values"].clone()
+    };
+    // A reader has seen an earlier schema.
+    assert_eq!(node.value(is_alike), 1);
+    node.execute(
+        r#"["CREATE TABLE t (m)", "CREATE INDEX i ON t (m) WHERE m LIKE 'a%'", "CREATE VIRTUAL TABLE r USING rtree(id, a, b)"]"#,
+    );
+    assert_eq!(last_of(&node, "/db/query", &[on, "SELECT * FROM t", is_alike]), json!([[0]]));
+    let rename = [on, "ALTER TABLE t RENAME TO u", is_alike];
+    assert_eq!(last_of(&node, "/db/request", &rename), json!([[0]]));
+    // An R*Tree keeps a statement open, during which SQLite cannot redefine a function.
+    let insert = "INSERT INTO r VALUES (NULL, 1, 2)";
+    assert_eq!(last_of(&node, "/db/request", &[insert, on, insert, is_alike]), json!([[0]]));
+    assert_eq!(last_of(&node, "/db/request", &[insert, is_alike]), json!([[1]]));
+    node.restart();
+    assert_eq!(node.value("SELECT count(*) FROM u"), 0);
+}

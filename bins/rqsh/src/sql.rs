@@ -55,7 +55,7 @@ pub(crate) fn overwrites(sql: &str) -> bool {
 }
 
 /// Settings of a connection that change what later statements do.
-const SETTINGS: [&str; 11] = [
+const SETTINGS: [&str; 10] = [
     "automatic_index",
     "case_sensitive_like",
     "foreign_keys",
@@ -65,7 +65,6 @@ const SETTINGS: [&str; 11] = [
     "recursive_triggers",
     "reverse_unordered_selects",
     "short_column_names",
-    "trusted_schema",
     "writable_schema",
 ];
 

@@ -28,7 +28,7 @@ use crate::{
     extension, functions,
     limits::{BUSY_TIMEOUT, LONGEST_PATTERN, LONGEST_VALUE},
     rules::PLAIN_SQL,
-    statement::pragma::{self, InForce, Verdict},
+    statement::pragma::{self, InForce, Setting, Verdict},
     vfs::{Vfs, remote::PageSource},
 };
 
@@ -174,12 +174,26 @@ pub(crate) struct ReaderWatch {
     in_force: InForce,
     altered: AtomicBool,
     refusal: Mutex<Option<String>>,
+    /// What `PRAGMA case_sensitive_like` has asked for. An authorizer may not change its connection.
+    case_sensitive_like: Mutex<Option<bool>>,
 }
 
 impl ReaderWatch {
     /// Whether a statement has changed a setting of the connection, which must then not be reused for another request.
     pub(crate) fn is_altered(&self) -> bool {
         self.altered.load(Ordering::Relaxed)
+    }
+
+    /// Carries out a PRAGMA that was just compiled and that SQLite was told to ignore.
+    ///
+    /// # Errors
+    /// Memory has run out.
+    pub(crate) fn carry_out(&self, connection: &Connection) -> Result<(), SqliteError> {
+        if !self.is_altered() {
+            return Ok(());
+        }
+        let asked = self.case_sensitive_like.lock().unwrap_or_else(PoisonError::into_inner).take();
+        asked.map_or(Ok(()), |on| functions::set_case_sensitive_like(connection, on))
     }
 
     /// Takes the reason of the last refusal, if there is more to say than SQLite does.
@@ -210,7 +224,8 @@ pub(crate) fn open_reader(
     extension::load_all(&reader)?;
     let in_force = in_force(&reader)?;
     let altered = AtomicBool::new(false);
-    let watch = Arc::new(ReaderWatch { in_force, altered, refusal: Mutex::default() });
+    let (refusal, case_sensitive_like) = Default::default();
+    let watch = Arc::new(ReaderWatch { in_force, altered, refusal, case_sensitive_like });
     let judge = Arc::clone(&watch);
     reader.authorizer(Some(move |context: AuthContext<'_>| judge_read(context.action, &judge)))?;
     Ok((reader, watch))
@@ -367,6 +382,11 @@ fn judge_pragma(name: &str, value: Option<&str>, watch: &ReaderWatch) -> Authori
     let is_among = |names: &[&str]| names.iter().any(|known| known.eq_ignore_ascii_case(name));
     let alters = match verdict {
         Verdict::Passes(_) if is_among(IDLE_ON_READERS) => true,
+        Verdict::UntilRequestEnds(Setting::CaseSensitiveLike(on)) => {
+            *watch.case_sensitive_like.lock().unwrap_or_else(PoisonError::into_inner) = Some(on);
+            watch.altered.store(true, Ordering::Relaxed);
+            return Authorization::Ignore;
+        }
         Verdict::Alters | Verdict::UntilRequestEnds(_) => true,
         Verdict::Run | Verdict::Shrinks => false,
         Verdict::Optimizes | Verdict::Passes(_) => return Authorization::Ignore,

@@ -97,3 +97,38 @@ unsigned int rq_wal_page(sqlite3 *db, unsigned int frame){
   if( walHashGet(wal, walFramePage(frame), &part)!=SQLITE_OK || part.aPgno==0 ) return 0;
   return part.aPgno[frame - part.iZero - 1];
 }
+
+/* Puts the case-sensitive LIKE in front of the connection's own, or takes it away. PRAGMA case_sensitive_like cannot be
+** undone: from then on LIKE does not count as deterministic, so no schema with LIKE in an index can be read, and the
+** LIKE of an extension is gone. Statements may point to the two definitions, so these are hidden and never freed. */
+int rq_set_case_sensitive_like(sqlite3 *db, int on){
+  FuncDef *def = sqlite3HashFind(&db->aFunc, "like");
+  int arguments;
+  if( def==0 || def->pUserData!=&likeInfoAlt ){
+    FuncDef *second, *former = 0;
+    if( !on ) return SQLITE_OK;
+    def = sqlite3MallocZero(sizeof(FuncDef));
+    second = sqlite3MallocZero(sizeof(FuncDef));
+    if( def==0 || second==0 || (former = sqlite3HashInsert(&db->aFunc, "like", def))==def ){
+      sqlite3_free(def);
+      sqlite3_free(second);
+      return SQLITE_NOMEM;
+    }
+    def->pNext = second;
+    second->pNext = former;
+  }
+  for(arguments=2; arguments<=3; arguments++, def=def->pNext){
+    def->zName = "like";
+    def->xSFunc = likeFunc;
+    def->pUserData = (void*)&likeInfoAlt;
+    def->funcFlags = SQLITE_UTF8 | SQLITE_FUNC_CONSTANT | SQLITE_FUNC_LIKE | SQLITE_FUNC_CASE;
+    def->nArg = arguments;
+    if( !on ){
+      /* No call has so many arguments, and function_list leaves internal functions out. */
+      def->nArg = SQLITE_MAX_FUNCTION_ARG + 1;
+      def->funcFlags |= SQLITE_FUNC_INTERNAL;
+    }
+  }
+  sqlite3ExpirePreparedStatements(db, 1);
+  return SQLITE_OK;
+}

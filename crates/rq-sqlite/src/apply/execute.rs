@@ -467,6 +467,16 @@ impl<'a> Execution<'a> {
                 budget::steps_exceeded(budget.steps, origin)
             }
             (ffi::SQLITE_INTERRUPT, _) => return Err(error.into()),
+            // The pages are sound, but a collation, a function or LIKE has changed since the index was filled. That is
+            // so on all nodes: if they stopped here, none would ever start again.
+            _ if error.code == ffi::SQLITE_CORRUPT_INDEX => {
+                let message =
+                    format!("{}: an index does not match its table; run REINDEX", error.message);
+                tracing::warn!(component = "db", "{message}");
+                SqliteError { message, ..error }.into_sql_error(origin)
+            }
+            // Only a function of an extension says this of a running statement, and does so on all nodes.
+            (ffi::SQLITE_MISUSE, _) => error.into_sql_error(origin),
             _ if error.is_local() => return Err(error.into()),
             (ffi::SQLITE_AUTH, Some(refusal)) => not_authorized(&refusal, origin),
             _ => error.into_sql_error(origin),
@@ -511,6 +521,10 @@ impl<'a> Execution<'a> {
             Setting::ForeignKeys(_)
                 if self.transaction.is_open() && self.session.rules() >= PLAIN_SQL => {}
             Setting::ForeignKeys(on) => self.session.set_foreign_keys(on)?,
+            Setting::CaseSensitiveLike(on) => {
+                self.session.settings_altered();
+                crate::functions::set_case_sensitive_like(self.session.connection(), on)?;
+            }
             Setting::DeferForeignKeys(on) => self.session.set_defers(on)?,
             Setting::WritableSchema(_) if self.plan.writes_schema(self.number) => {
                 return Err(Stop::Again);

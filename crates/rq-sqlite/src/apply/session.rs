@@ -311,6 +311,7 @@ impl Session {
         }
         if self.is_altered {
             self.statements.clear();
+            functions::set_case_sensitive_like(&self.connection, false)?;
             self.connection.execute_batch(&pragma::restoring())?;
             self.is_altered = false;
         }

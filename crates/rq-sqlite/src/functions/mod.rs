@@ -39,6 +39,24 @@ pub(crate) const DENIED_FUNCTIONS: &[(&str, &str)] = &[
 
 unsafe extern "C" {
     fn rq_forget_changes(database: *mut ffi::sqlite3);
+    fn rq_set_case_sensitive_like(database: *mut ffi::sqlite3, on: c_int) -> c_int;
+}
+
+/// Does what `PRAGMA case_sensitive_like` is meant to do. Turned off, the connection has exactly its former `LIKE`.
+///
+/// # Errors
+/// Memory has run out.
+pub(crate) fn set_case_sensitive_like(
+    connection: &Connection,
+    on: bool,
+) -> Result<(), SqliteError> {
+    // SAFETY: the handle is used for the next call alone while the connection is borrowed.
+    let database = unsafe { connection.handle() };
+    // SAFETY: the connection is alive and used by this thread.
+    match unsafe { rq_set_case_sensitive_like(database, on.into()) } {
+        ffi::SQLITE_OK => Ok(()),
+        code => Err(SqliteError { code, message: ffi::code_to_str(code).to_owned() }),
+    }
 }
 
 /// Begins request `number` of the entry (see [`EntryContext::begin_entry`]): randomness, `changes()`, `total_changes()`

@@ -266,6 +266,7 @@ impl Reader {
             return Err(too_complex());
         }
         drop(narrowed);
+        self.watch.carry_out(&self.connection)?;
         compiled
     }
 

@@ -85,7 +85,10 @@ const TABLE: &[(&str, Use)] = &[
     ("busy_timeout", Use::PassesAndAnswers),
     ("cache_size", Use::Passes),
     ("cache_spill", Use::Passes),
-    ("case_sensitive_like", Use::Alters("0")),
+    (
+        "case_sensitive_like",
+        Use::UntilRequestEnds(|value| Setting::CaseSensitiveLike(is_true(value))),
+    ),
     ("cell_size_check", Use::Passes),
     ("checkpoint_fullfsync", Use::Passes),
     ("collation_list", Use::Run),
@@ -151,7 +154,8 @@ const TABLE: &[(&str, Use)] = &[
     ("temp_store", Use::Passes),
     ("temp_store_directory", Use::Refused(OF_THE_NODE)),
     ("threads", Use::PassesAndAnswers),
-    ("trusted_schema", Use::Alters("1")),
+    // Without trust, a schema with a function of an extension in an index could not be read again.
+    ("trusted_schema", Use::Passes),
     ("user_version", Use::Run),
     ("wal_autocheckpoint", Use::PassesAndAnswers),
     ("wal_checkpoint", Use::Refused("the node checkpoints by itself")),
@@ -284,6 +288,8 @@ fn is_true(value: &str) -> bool {
 /// A PRAGMA that lasts until the end of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
+    /// `case_sensitive_like`.
+    CaseSensitiveLike(bool),
     /// `foreign_keys`.
     ForeignKeys(bool),
     /// `defer_foreign_keys`.
@@ -324,10 +330,7 @@ mod tests {
             let Use::Alters(value) = usage else { continue };
             let ask = format!("PRAGMA {name}");
             let now = connection.query_row(&ask, [], |row| row.get::<_, i64>(0));
-            // This one has no answer.
-            if *name != "case_sensitive_like" {
-                assert_eq!(now.unwrap().to_string(), *value, "{name}");
-            }
+            assert_eq!(now.unwrap().to_string(), *value, "{name}");
         }
     }
 
