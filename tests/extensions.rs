@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::{layers::sqlite_source, members::wait, readme::block_with};
+use crate::{layers::sqlite_source, members::wait, operator::rqctl, readme::block_with};
 
 /// A function and a collation.
 const SOURCE: &str = r#"
@@ -42,28 +42,23 @@ fn build(folder: &Path, text: &str) {
 fn functions_of_an_extension_work_in_reads_and_writes_whatever_happens_to_the_database() {
     let folder = TempDir::new().unwrap();
     build(folder.path(), SOURCE);
-    let archive = folder.path().join("all.tar.gz");
+    let elsewhere = TempDir::new().unwrap();
+    let archive = elsewhere.path().join("all.tar.gz");
     let packed = Command::new("tar")
-        .args([
-            "-czf",
-            archive.to_str().unwrap(),
-            "-C",
-            folder.path().to_str().unwrap(),
-            "twice.so",
-        ])
+        .arg("-czf")
+        .arg(&archive)
+        .arg("-C")
+        .arg(folder.path())
+        .arg(".")
         .status();
     assert!(packed.unwrap().success());
-    let zip = folder.path().join("all.zip");
+    let zip = elsewhere.path().join("all.zip");
     let packed = Command::new("python3")
         .args(["-m", "zipfile", "-c"])
         .args([&zip, &folder.path().join("twice.so")])
         .status();
     assert!(packed.unwrap().success());
     for path in [folder.path().join("twice.so"), archive, zip, folder.path().to_owned()] {
-        if path.is_dir() {
-            fs::remove_file(path.join("all.tar.gz")).unwrap();
-            fs::remove_file(path.join("all.zip")).unwrap();
-        }
         let mut node = Node::builder().flags(["-extensions-path", path.to_str().unwrap()]).start();
         node.execute(
             r#"["CREATE TABLE t (a TEXT COLLATE by_length, b AS (twice(length(a))) STORED)", "CREATE INDEX i ON t (a)",
@@ -194,4 +189,91 @@ fn the_manuals_command_loads_an_extension() {
         let answer = rq_tests::Connection::open(&http).and_then(|mut it| it.request(&request));
         answer.is_ok_and(|answer| answer.text().contains("[[42]]"))
     });
+}
+
+/// The error of the last statement of a request that writes.
+fn last_error(node: &Node, statements: &[&str]) -> String {
+    let answer = node.post("/db/execute", json!(statements).to_string()).json();
+    answer["results"][statements.len() - 1]["error"].as_str().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn an_index_that_a_new_version_sorts_otherwise_fails_statements_and_not_the_node() {
+    let folder = TempDir::new().unwrap();
+    build(folder.path(), SOURCE);
+    let mut node =
+        Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]).start();
+    node.execute(
+        r#"["CREATE TABLE t (a TEXT)", "CREATE INDEX i ON t (a COLLATE by_length)",
+            "INSERT INTO t VALUES ('a'), ('bb'), ('ccc'), ('dddd'), ('eeeee')"]"#,
+    );
+    assert_eq!(node.stop(), 0);
+    build(folder.path(), &SOURCE.replace("a - b", "b - a"));
+    node.restart();
+    let delete = ["DELETE FROM t WHERE rowid = 1"];
+    assert!(last_error(&node, &delete).ends_with("run REINDEX"));
+    assert_eq!(node.value("SELECT count(*) FROM t NOT INDEXED"), 5);
+    assert_eq!(last_error(&node, &["REINDEX", delete[0]]), "");
+    assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+}
+
+#[test]
+fn neither_a_misused_function_nor_a_setting_stops_a_node_with_an_extension() {
+    let folder = TempDir::new().unwrap();
+    // It has a LIKE of its own, as ICU has, and takes no negative numbers.
+    let like = r#"(api); sqlite3_create_function(db, "like", 2, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, twice, 0, 0);"#;
+    let refusal = "if (sqlite3_value_int(values[0]) < 0) sqlite3_result_error_code(context, SQLITE_MISUSE); else sqlite3_result_int64(";
+    build(folder.path(), &SOURCE.replace("(api);", like).replace("sqlite3_result_int64(", refusal));
+    let node = Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]).start();
+    node.execute(r#"["CREATE TABLE t (a)", "CREATE INDEX i ON t (twice(a))"]"#);
+    assert!(last_error(&node, &["INSERT INTO t VALUES (-1)"]).contains("misuse"));
+    node.execute(r#"["PRAGMA case_sensitive_like = 1", "INSERT INTO t VALUES ('x' LIKE 21)"]"#);
+    node.execute(r#"["INSERT INTO t VALUES ('x' LIKE 21)"]"#);
+    assert_eq!(node.rows("SELECT a FROM t ORDER BY rowid"), [json!([0]), json!([42])]);
+    // Renaming reads the schema again.
+    node.execute(r#"["PRAGMA trusted_schema = 0", "ALTER TABLE t RENAME TO u"]"#);
+    node.execute(r#"["INSERT INTO u VALUES (1)"]"#);
+}
+
+#[test]
+fn copies_of_a_schema_that_needs_an_extension_are_made_and_not_called_damaged() {
+    let (folder, copies) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    build(folder.path(), SOURCE);
+    let nodes =
+        [Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]).start()];
+    nodes[0].execute(
+        r#"["CREATE TABLE t (a TEXT COLLATE by_length UNIQUE)", "CREATE INDEX i ON t (twice(a))", "INSERT INTO t VALUES (1)"]"#,
+    );
+    let vacuumed = nodes[0].get("/db/backup?vacuum");
+    assert_eq!(vacuumed.status, 200, "{}", vacuumed.text());
+    let place = format!("{}/", copies.path().display());
+    assert_eq!(rqctl(&nodes, &["backup", "create", &place, "--format", "sql"]).0, 0);
+    let (code, _, stderr) = rqctl(&[], &["backup", "verify", &place]);
+    assert!(code == 1 && stderr.contains("without a SQLite extension"), "{code}: {stderr}");
+    nodes[0].execute(r#"["DROP TABLE t"]"#);
+    let (code, _, stderr) =
+        rqctl(&nodes, &["restore", "run", &place, "--confirm", nodes[0].raft_addr()]);
+    assert_eq!(code, 0, "{stderr}");
+}
+
+#[test]
+fn a_node_that_joins_after_an_exchange_says_how_it_gets_the_earlier_version() {
+    let folder = TempDir::new().unwrap();
+    build(folder.path(), SOURCE);
+    let builder = || Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]);
+    let mut first = builder().start();
+    first.execute(r#"["CREATE TABLE t AS SELECT twice(21) AS a"]"#);
+    assert_eq!(first.stop(), 0);
+    build(folder.path(), &SOURCE.replace("2 *", "3 *"));
+    first.restart();
+    let joining = ["-node-id", "second", "-raft-non-voter", "-join", first.raft_addr()];
+    let mut second = builder().flags(joining).errors_expected().spawn();
+    wait("it does not say what to do", || second.log().contains("copy extensions/"));
+    second.kill();
+    let mut copy = Command::new("cp");
+    copy.arg("-r").arg(first.directory().join("extensions")).arg(second.directory());
+    assert!(copy.status().unwrap().success());
+    second.restart();
+    let read = "/db/query?level=none&q=SELECT%20a%20FROM%20t";
+    wait("it does not catch up", || second.get(read).text().contains("[[42]]"));
 }

@@ -123,6 +123,10 @@ fn look(
             rq_sqlite::run_script(&database, false, &mut source.reader).map_err(|error| match error
             {
                 ScriptError::Open(error) => Failure::new(Exit::Failed, error.to_string()),
+                ScriptError::Statement { message, .. } if needs_extension(&message) => {
+                    let advice = "A node with its extension can restore it; a copy as a SQLite file can be checked here";
+                    Failure::new(Exit::Failed, format!("{name} cannot be checked without a SQLite extension: {message}. {advice}"))
+                }
                 error => damaged(&error.to_string()),
             })
         }
@@ -130,6 +134,13 @@ fn look(
     filled?;
     rq_sqlite::check_file(&database).map_err(|error| unsound(name, &error))?;
     Ok((database, source.kind, finding))
+}
+
+/// Whether SQLite's message says that it lacks something that extensions provide.
+fn needs_extension(message: &str) -> bool {
+    ["no such function", "no such collation sequence", "no such module", "no such tokenizer"]
+        .iter()
+        .any(|start| message.starts_with(start))
 }
 
 /// On which side unpacking failed.

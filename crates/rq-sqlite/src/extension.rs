@@ -142,7 +142,8 @@ pub(crate) fn load(connection: &Connection, version: &str) -> Result<(), SqliteE
     let Some(path) = INSTALLED.get().and_then(|installed| installed.paths.get(version)) else {
         return Err(failure(format!(
             "this node lacks the SQLite extension {name}, or has another version: start it with the -extensions-path of \
-             the leader"
+             the leader. If it has that, the entry is from before a change of extensions: copy extensions/ from the \
+             leader's data directory into this node's, and start it again"
         )));
     };
     let Ok(file) = CString::new(path.as_os_str().as_bytes()) else {

@@ -80,6 +80,10 @@ fn unpack_tar(file: File, directory: &Path) -> io::Result<()> {
     for entry in archive.entries()? {
         let mut entry = entry?;
         let name = entry.path()?.into_owned();
+        // `tar -C folder .` stores the folder itself too.
+        if name == Path::new(".") {
+            continue;
+        }
         if !entry.header().entry_type().is_file() || !is_flat(&name) {
             return Err(io::Error::other("tar.gz file contains subdirectories"));
         }

@@ -111,6 +111,8 @@ impl Readers {
         let (_, vfs) = self.file();
         let vacuum = || {
             let connection = connection::open(from, OpenFlags::SQLITE_OPEN_READ_WRITE, vfs)?;
+            // Indexes may need their collations and functions.
+            crate::extension::load_all(&connection)?;
             connection.execute("VACUUM INTO ?1", [to.to_string_lossy()])?;
             Ok(())
         };
