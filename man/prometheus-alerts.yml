@@ -71,6 +71,13 @@ groups:
         annotations:
           summary: Changes on {{ $labels.instance }} have waited for the archive for five minutes
           description: rqctl status has the reason.
+      - alert: RqArchiveNotFollowed
+        expr: time() - rq_archive_followed_timestamp_seconds > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not reach the archive that it follows"
+          description: It goes on serving old data. Its log has the reason.
       - alert: RqArchiveUnproved
         expr: time() - rq_archive_proved_timestamp_seconds > 86400 and rq_leader == 1
         for: 1h

@@ -116,7 +116,7 @@ fn whatever_rules_dashboard_and_manual_ask_for_is_there() {
     let answer = node.get("/metrics");
     assert_eq!(answer.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
     let text = answer.text();
-    let (kinds, samples) = read(&text);
+    let (mut kinds, samples) = read(&text);
     for (sample, least) in [
         ("rq_ready", 1.0),
         ("rq_auto_backup_verified_timestamp_seconds", 1e9),
@@ -136,6 +136,19 @@ fn whatever_rules_dashboard_and_manual_ask_for_is_there() {
         assert!(samples.get(sample).is_some_and(|value| *value >= least), "{sample}: {text}");
     }
     assert_eq!(samples["rq_impaired{kind=\"disk_full\"}"], 0.0);
+
+    let archive = folder.path().join("archive");
+    wait("nothing is archived", || {
+        !node.get("/metrics").text().contains("\nrq_archive_files_total 0\n")
+    });
+    let follower = Node::builder().flags(["-follow-archive", archive.to_str().unwrap()]).start();
+    let followers_text = follower.get("/metrics").text();
+    let (followers_kinds, _) = read(&followers_text);
+    assert!(
+        !followers_kinds.contains_key("rq_leader"),
+        "it would be counted as the cluster's leader"
+    );
+    kinds.extend(followers_kinds);
 
     let root = workspace_root();
     for file in MONITORING.into_iter().chain(["man/monitoring.md"]) {

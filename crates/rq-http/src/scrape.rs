@@ -111,7 +111,10 @@ pub(crate) fn metrics(call: &Call<'_>) -> Reply {
     let is_ready = status.as_ref().is_some_and(|status| status.ready);
     page.gauge("rq_ready", "Whether the node serves.", u8::from(is_ready));
     if let (Some(node), Some(status)) = (node, &status) {
-        cluster(&mut page, status);
+        // A node that follows an archive leads only its own, empty database. It would hide that a cluster has no leader.
+        if service.slot.followed_archive().is_none() {
+            cluster(&mut page, status);
+        }
         disk(&mut page, status);
         impairments(&mut page, status);
         let name = "rq_write_duration_seconds";
