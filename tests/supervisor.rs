@@ -42,7 +42,7 @@ fn it_hears_of_start_life_and_stop() {
         let node = Node::builder().variable("NOTIFY_SOCKET", &name);
         let mut node = node.variable("WATCHDOG_USEC", "4000000").start();
         hear(&socket, "WATCHDOG=1");
-        hear(&socket, "READY=1\nSTATUS=serving requests");
+        hear(&socket, "READY=1\nSTATUS=running");
         assert_eq!(node.stop(), 0);
         hear(&socket, "STOPPING=1");
     }

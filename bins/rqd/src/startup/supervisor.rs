@@ -58,7 +58,7 @@ impl Supervisor {
 
     /// The node serves requests.
     pub(crate) fn ready(&self) {
-        self.tell("READY=1\nSTATUS=serving requests");
+        self.tell("READY=1\nSTATUS=running");
     }
 
     /// The node has begun to stop.

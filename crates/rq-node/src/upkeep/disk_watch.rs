@@ -169,6 +169,8 @@ impl Upkeep {
         watch.handovers.note(now);
         let reason = if self.progress.is_outvoted() {
             "the database here differs"
+        } else if self.progress.applies_nothing() {
+            "entries cannot be applied here"
         } else {
             "the disk here is full or does not answer"
         };
