@@ -315,3 +315,11 @@ fn case_sensitive_like_leaves_a_schema_with_like_readable() {
     node.restart();
     assert_eq!(node.value("SELECT count(*) FROM u"), 0);
 }
+
+#[test]
+fn a_column_that_sqlite_checks_is_added_without_an_answer_in_columns() {
+    let node = Node::start();
+    let answer = node
+        .post("/db/execute", r#"["CREATE TABLE t (a)", "ALTER TABLE t ADD COLUMN b NOT NULL"]"#);
+    assert_eq!(answer.text(), r#"{"results":[{},{}]}"#);
+}

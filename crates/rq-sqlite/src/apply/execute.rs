@@ -596,7 +596,8 @@ enum Shape {
 
 impl Shape {
     fn of(mode: Mode, prepared: &Prepared, facts: &Facts) -> Self {
-        if prepared.column_count() == 0 {
+        // ALTER TABLE … ADD COLUMN has the columns of the query by which SQLite checks the rows.
+        if prepared.column_count() == 0 || facts.alters {
             return Self::Counters;
         }
         match mode {
