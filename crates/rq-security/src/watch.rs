@@ -203,7 +203,7 @@ mod tests {
         assert!(!fails());
         assert_eq!(watch.failure(), None);
         let file = File::options().write(true).open(&path).unwrap();
-        file.set_modified(SystemTime::now() - interval).unwrap();
+        file.set_modified(file.metadata().unwrap().modified().unwrap() - interval).unwrap();
         assert!(fails(), "it has stayed that way");
     }
 
