@@ -204,7 +204,7 @@ fn an_index_that_a_new_version_sorts_otherwise_fails_statements_and_not_the_node
     let mut node =
         Node::builder().flags(["-extensions-path", folder.path().to_str().unwrap()]).start();
     node.execute(
-        r#"["CREATE TABLE t (a TEXT)", "CREATE INDEX i ON t (a COLLATE by_length)",
+        r#"["CREATE TABLE t (a TEXT)", "CREATE INDEX i ON t (a COLLATE by_length)", "CREATE UNIQUE INDEX sound ON t (a)",
             "INSERT INTO t VALUES ('a'), ('bb'), ('ccc'), ('dddd'), ('eeeee')"]"#,
     );
     assert_eq!(node.stop(), 0);
@@ -212,6 +212,8 @@ fn an_index_that_a_new_version_sorts_otherwise_fails_statements_and_not_the_node
     node.restart();
     let delete = ["DELETE FROM t WHERE rowid = 1"];
     assert!(last_error(&node, &delete).ends_with("run REINDEX"));
+    assert_eq!(last_error(&node, &["BEGIN", delete[0], "COMMIT"]), "");
+    assert!(last_error(&node, &["INSERT INTO t VALUES ('a')"]).contains("UNIQUE"));
     assert_eq!(node.value("SELECT count(*) FROM t NOT INDEXED"), 5);
     assert_eq!(last_error(&node, &["REINDEX", delete[0]]), "");
     assert_eq!(node.value("PRAGMA integrity_check"), "ok");

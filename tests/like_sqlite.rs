@@ -323,3 +323,85 @@ fn a_column_that_sqlite_checks_is_added_without_an_answer_in_columns() {
         .post("/db/execute", r#"["CREATE TABLE t (a)", "ALTER TABLE t ADD COLUMN b NOT NULL"]"#);
     assert_eq!(answer.text(), r#"{"results":[{},{}]}"#);
 }
+
+/// The answer to a write, after which the node must go on taking writes.
+fn survived(node: &Node, statements: &[&str]) -> String {
+    let answer = node.post("/db/execute", json!(statements).to_string()).text().clone();
+    node.execute(r#"["CREATE TABLE goes_on (a)", "DROP TABLE goes_on"]"#);
+    answer
+}
+
+#[test]
+fn case_sensitive_like_spoils_no_index() {
+    let node = Node::start();
+    node.execute(
+        r#"["CREATE TABLE t (a CHECK (a NOT LIKE 'x%'), b)", "CREATE INDEX i ON t (b) WHERE a LIKE 'a%'", "INSERT INTO t VALUES ('Ab', 1)"]"#,
+    );
+    for write in ["INSERT INTO t VALUES ('Ac', 2)", "DELETE FROM t WHERE rowid = 1", "REINDEX"] {
+        let answer = survived(&node, &["PRAGMA case_sensitive_like = ON", write]);
+        assert!(answer.contains("case_sensitive_like must be off"), "{write}: {answer}");
+    }
+    assert_eq!(node.value("PRAGMA integrity_check"), "ok");
+    node.execute(
+        r#"["DROP INDEX i", "PRAGMA case_sensitive_like = ON", "INSERT INTO t VALUES ('X', 3)"]"#,
+    );
+    assert_eq!(node.value("SELECT count(*) FROM t"), 2);
+}
+
+#[test]
+fn a_schema_with_a_typing_error_is_undone_although_its_request_reads_it() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t (a INTEGER PRIMARY KEY)"]"#);
+    let (on, spoil) = (
+        "PRAGMA writable_schema = ON",
+        "UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a,)' WHERE name = 't'",
+    );
+    let check = [
+        "PRAGMA schema_version = 100",
+        "PRAGMA writable_schema = OFF",
+        "PRAGMA integrity_check",
+        "COMMIT",
+    ];
+    let read = [on, spoil, "PRAGMA writable_schema = RESET", "SELECT * FROM t"];
+    for request in [[&["BEGIN", on, spoil], &check[..]].concat(), read.to_vec()] {
+        let answer = survived(&node, &request);
+        assert!(
+            answer.contains("malformed database schema (t)")
+                && answer.contains("nothing of the request was done"),
+            "{answer}"
+        );
+    }
+    let counting = "UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a INTEGER PRIMARY KEY AUTOINCREMENT)' WHERE name = 't'";
+    assert!(!survived(&node, &[on, counting]).contains("error"));
+    assert!(survived(&node, &["INSERT INTO t VALUES (NULL)"]).contains("malformed"));
+}
+
+#[test]
+fn an_index_with_an_unknown_collation_fails_optimize_and_not_the_node() {
+    let node = Node::start();
+    node.execute(
+        r#"["CREATE TABLE t (a)", "CREATE INDEX i ON t (a)", "INSERT INTO t VALUES ('a'), ('b')"]"#,
+    );
+    // As in a file from Android.
+    let localize =
+        "UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a COLLATE LOCALIZED)' WHERE name = 't'";
+    assert!(!survived(&node, &["PRAGMA writable_schema = ON", localize]).contains("error"));
+    let answer = survived(&node, &["PRAGMA optimize"]);
+    assert_eq!(answer, r#"{"results":[{"error":"no such collation sequence: LOCALIZED"}]}"#);
+}
+
+#[test]
+fn temporary_objects_that_cannot_be_dropped_fail_their_request_and_not_the_node() {
+    let node = Node::start();
+    // Without its content, SQLite cannot open the index again to drop it.
+    let request = [
+        "CREATE TABLE t (a)",
+        "CREATE TEMP TABLE texts (a)",
+        "CREATE VIRTUAL TABLE temp.search USING fts4(content=texts)",
+        "DROP TABLE texts",
+        "ALTER TABLE t ADD b",
+    ];
+    let answer = survived(&node, &request);
+    assert!(answer.contains("nothing could be committed"), "{answer}");
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
+}

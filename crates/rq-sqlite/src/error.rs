@@ -184,6 +184,8 @@ impl SqliteError {
             // A virtual table (FTS, R*Tree) reports content a user damaged by writing its shadow
             // tables with this extended code; every node then sees the same.
             ffi::SQLITE_CORRUPT if self.code == ffi::SQLITE_CORRUPT_VTAB => None,
+            // A user has declared AUTOINCREMENT by hand, without its table.
+            ffi::SQLITE_CORRUPT if self.code == ffi::SQLITE_CORRUPT_SEQUENCE => None,
             ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(LocalKind::Corrupt),
             ffi::SQLITE_CANTOPEN | ffi::SQLITE_PERM => Some(LocalKind::Permission),
             ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL | ffi::SQLITE_NOLFS | ffi::SQLITE_MISUSE => {

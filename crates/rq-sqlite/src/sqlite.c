@@ -79,6 +79,11 @@ int rq_keeps_changes(sqlite3_stmt *statement){
   return ((Vdbe*)statement)->errorAction==OE_Fail;
 }
 
+/* Whether SQLite can undo this statement alone within a transaction. */
+int rq_has_statement_journal(sqlite3_stmt *statement){
+  return ((Vdbe*)statement)->usesStmtJournal;
+}
+
 /* Writes the two salts of the WAL and the number of its frames, as of the connection's last transaction.
 ** Returns whether there is a WAL. */
 int rq_wal_end(sqlite3 *db, unsigned int *end){
@@ -96,6 +101,17 @@ unsigned int rq_wal_page(sqlite3 *db, unsigned int frame){
   WalHashLoc part;
   if( walHashGet(wal, walFramePage(frame), &part)!=SQLITE_OK || part.aPgno==0 ) return 0;
   return part.aPgno[frame - part.iZero - 1];
+}
+
+/* The case-sensitive LIKE. It takes no part in writing an index or a generated column: these would no longer match their
+** table when the next request has the usual LIKE again. */
+static void rq_case_sensitive_like(sqlite3_context *context, int count, sqlite3_value **values){
+  const VdbeOp *call = &context->pVdbe->aOp[context->iOp];
+  if( call->opcode==OP_PureFunc && (call->p5 & NC_IsCheck)==0 && !context->pVdbe->readOnly ){
+    sqlite3_result_error(context, "PRAGMA case_sensitive_like must be off to write a table with LIKE in an index or a generated column", -1);
+  }else{
+    likeFunc(context, count, values);
+  }
 }
 
 /* Puts the case-sensitive LIKE in front of the connection's own, or takes it away. PRAGMA case_sensitive_like cannot be
@@ -119,7 +135,7 @@ int rq_set_case_sensitive_like(sqlite3 *db, int on){
   }
   for(arguments=2; arguments<=3; arguments++, def=def->pNext){
     def->zName = "like";
-    def->xSFunc = likeFunc;
+    def->xSFunc = rq_case_sensitive_like;
     def->pUserData = (void*)&likeInfoAlt;
     def->funcFlags = SQLITE_UTF8 | SQLITE_FUNC_CONSTANT | SQLITE_FUNC_LIKE | SQLITE_FUNC_CASE;
     def->nArg = arguments;

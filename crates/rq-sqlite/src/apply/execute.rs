@@ -52,6 +52,8 @@ pub(crate) struct Execution<'a> {
     transaction: ClientTransaction,
     /// The offset in its string at which the last statement begins.
     begins_at: usize,
+    /// Whether the last statement failed, and SQLite may not have undone it.
+    is_half_done: bool,
     /// `None` if nobody wants the results.
     collector: Option<&'a mut Collector>,
 }
@@ -84,6 +86,7 @@ impl<'a> Execution<'a> {
             compiling_left: settings.budget.steps,
             transaction: ClientTransaction::new(request.transaction),
             begins_at: 0,
+            is_half_done: false,
             collector,
         }
     }
@@ -93,8 +96,23 @@ impl<'a> Execution<'a> {
     /// # Errors
     /// The attempt to apply the entry ends; see [`Stop`].
     pub(crate) fn run(mut self) -> Result<RequestOutcome, Stop> {
+        if let Some(reason) = self.plan.spoiled_schema(self.number) {
+            return Ok(undone(reason));
+        }
         self.session.begin_request(self.number as u64, self.settings)?;
         let writes_schema = self.plan.is_writing_schema(self.number);
+        match self.run_begun(writes_schema) {
+            // The request has read the schema that it spoiled. The file is sound.
+            Err(Stop::Failed(error)) if writes_schema && error.primary() == ffi::SQLITE_CORRUPT => {
+                self.session.schema_changed();
+                self.plan.spoils_schema(self.number, error.message);
+                Err(Stop::Again)
+            }
+            ran => ran,
+        }
+    }
+
+    fn run_begun(&mut self, writes_schema: bool) -> Result<RequestOutcome, Stop> {
         if writes_schema {
             self.session.open_request()?;
         }
@@ -105,8 +123,7 @@ impl<'a> Execution<'a> {
             if self.request.transaction { self.run_as_unit() } else { self.run_separately() }?;
         self.session.restore(self.settings)?;
         if writes_schema && let Some(reason) = self.session.close_request()? {
-            let error = Some(format!("{reason}; nothing of the request was done"));
-            return Ok(RequestOutcome { error, ..RequestOutcome::default() });
+            return Ok(undone(&reason));
         }
         let disruptive = self.plan.has_culprits(self.number);
         Ok(RequestOutcome { results, error: None, disruptive })
@@ -240,6 +257,7 @@ impl<'a> Execution<'a> {
     ) -> Result<Ran, Stop> {
         let ordinal = self.statements_begun;
         self.statements_begun += 1;
+        self.is_half_done = false;
         if let Some(error) = self.recorded_failure(ordinal)? {
             return Ok(Err(error));
         }
@@ -260,13 +278,9 @@ impl<'a> Execution<'a> {
                 return Ok(self.done());
             }
             match statement.facts.pragma {
-                Some(Pragma::Optimizes) => {
-                    self.session.optimize()?;
-                    return Ok(self.done());
-                }
+                Some(Pragma::Optimizes) => return self.optimize(),
                 Some(Pragma::Answers(name, number)) => return Ok(Ok(self.answer(name, number))),
-                Some(Pragma::Alters) => self.session.settings_altered(),
-                Some(Pragma::Plain | Pragma::Shrinks) | None => {}
+                Some(Pragma::Alters | Pragma::Plain | Pragma::Shrinks) | None => {}
             }
             if statement.facts.temporary {
                 self.session.made_temporary();
@@ -288,8 +302,20 @@ impl<'a> Execution<'a> {
         self.step_as_unit(statement, ordinal)
     }
 
-    /// Runs a statement that is a unit of its own. SQLite undoes a failed statement by itself, so a savepoint is needed
-    /// only if a deferred foreign key is violated at its end, or if a virtual table did not undo its part. To find that
+    /// Runs `PRAGMA optimize`, which fails as ANALYZE does: on an index with an unknown collation, for instance.
+    fn optimize(&mut self) -> Result<Ran, Stop> {
+        match self.session.optimize() {
+            Err(error)
+                if error.primary() == ffi::SQLITE_ERROR && self.session.rules() >= PLAIN_SQL =>
+            {
+                Ok(Err(error.into_sql_error(Origin::Write)))
+            }
+            optimized => Ok(optimized.map(|()| self.done())?),
+        }
+    }
+
+    /// Runs a statement that is a unit of its own. SQLite usually undoes a failed statement by itself, so a savepoint is needed
+    /// only if a deferred foreign key is violated at its end, or if SQLite or a virtual table left a part behind. To find that
     /// out, the entry is run without savepoints first.
     fn step_as_unit(
         &mut self,
@@ -322,15 +348,15 @@ impl<'a> Execution<'a> {
         Ok(ran)
     }
 
-    /// Whether a failed statement may have left changes in a virtual table: a command to a search index consists of
+    /// Whether a failed statement may have left changes, as in a virtual table: a command to a search index consists of
     /// several writes. (Which tables are virtual is known for those that existed when the request began.) A statement
     /// stopped by a constraint may keep the rows before it (`OR FAIL`).
     fn leaves_traces(&self, ran: &Ran, facts: &Facts) -> bool {
         let stopped = |error: &SqlError| {
             !matches!(error.kind, ErrorKind::Constraint | ErrorKind::ConstraintKept)
         };
-        (facts.uses_virtual_tables || self.session.has_new_schema())
-            && ran.as_ref().is_err_and(stopped)
+        let may_be_virtual = facts.uses_virtual_tables || self.session.has_new_schema();
+        (self.is_half_done || (may_be_virtual && ran.as_ref().is_err_and(stopped)))
             && self.session.rules() >= PLAIN_SQL
     }
 
@@ -392,7 +418,8 @@ impl<'a> Execution<'a> {
         let guards = (self.session.determine_draws(), memory::Account::open(charge));
         let collected = collect(prepared, shape, self.collector.as_deref_mut());
         drop((spill, guards));
-        let is_undone = collected.is_err() && !prepared.keeps_changes();
+        self.is_half_done = collected.as_ref().is_err_and(|error| prepared.may_be_half_done(error));
+        let is_undone = collected.is_err() && !prepared.keeps_changes() && !self.is_half_done;
         prepared.reset();
         let seen = self.session.end_steps(prepared)?;
         if is_undone {
@@ -452,7 +479,9 @@ impl<'a> Execution<'a> {
         let Failure { disk_is_full, has_changed, origin, .. } = failure;
         let budget = self.settings.budget;
         let primary = error.primary();
-        let ends_transaction = !self.session.is_in_transaction();
+        let is_index_outdated = error.code == ffi::SQLITE_CORRUPT_INDEX;
+        // With an outdated index, even a statement in a client's transaction must not stay half done.
+        let ends_transaction = is_index_outdated || !self.session.is_in_transaction();
         let result = match (primary, refusal) {
             (ffi::SQLITE_FULL, _) if disk_is_full => return Err(error.into()),
             (ffi::SQLITE_FULL, _) if budget.pages > 0 && !self.plan.exact_pages => {
@@ -467,9 +496,9 @@ impl<'a> Execution<'a> {
                 budget::steps_exceeded(budget.steps, origin)
             }
             (ffi::SQLITE_INTERRUPT, _) => return Err(error.into()),
-            // The pages are sound, but a collation, a function or LIKE has changed since the index was filled. That is
+            // The pages are sound, but a collation or a function has changed since the index was filled. That is
             // so on all nodes: if they stopped here, none would ever start again.
-            _ if error.code == ffi::SQLITE_CORRUPT_INDEX => {
+            _ if is_index_outdated => {
                 let message =
                     format!("{}: an index does not match its table; run REINDEX", error.message);
                 tracing::warn!(component = "db", "{message}");
@@ -507,7 +536,7 @@ impl<'a> Execution<'a> {
 
     /// The error for a text that could not be compiled.
     fn refused(&self, refused: Refused) -> Result<SqlError, Stop> {
-        let Refused { error, refusal } = refused;
+        let Refused { error, refusal, .. } = refused;
         match refusal {
             Some(refusal) => Ok(not_authorized(&refusal, Origin::Write)),
             None if error.is_local() => Err(error.into()),
@@ -581,6 +610,12 @@ struct Failure {
     /// Rows were changed and may still be. (SQLite also counts what triggers did before it was undone.)
     has_changed: bool,
     origin: Origin,
+}
+
+/// The outcome of a request that was undone as a whole.
+fn undone(reason: &str) -> RequestOutcome {
+    let error = Some(format!("{reason}; nothing of the request was done"));
+    RequestOutcome { error, ..RequestOutcome::default() }
 }
 
 /// How far a statement is stepped, and what happens to its rows.

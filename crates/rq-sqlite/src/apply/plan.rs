@@ -29,6 +29,8 @@ pub(crate) struct Plan {
     culprits: BTreeMap<usize, Vec<Culprit>>,
     /// Requests that write the schema by hand, and therefore run under a savepoint.
     writing_schema: BTreeSet<usize>,
+    /// Those of them that are not run, because SQLite failed on the schema they wrote, with its message.
+    spoiling_schema: BTreeMap<usize, String>,
 }
 
 /// A statement that ended the whole transaction.
@@ -69,6 +71,16 @@ impl Plan {
     /// Whether a request writes the schema by hand.
     pub(crate) fn is_writing_schema(&self, request: usize) -> bool {
         self.writing_schema.contains(&request)
+    }
+
+    /// Records that SQLite failed on the schema that a request wrote.
+    pub(crate) fn spoils_schema(&mut self, request: usize, message: String) {
+        self.spoiling_schema.insert(request, message);
+    }
+
+    /// SQLite's message, if a request must not be run because it spoils the schema.
+    pub(crate) fn spoiled_schema(&self, request: usize) -> Option<&str> {
+        self.spoiling_schema.get(&request).map(String::as_str)
     }
 
     /// Records a statement that ended the transaction.

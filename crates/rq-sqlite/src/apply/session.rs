@@ -19,7 +19,7 @@ use crate::{
     apply::authorizer::{Phase, Seen, Watch},
     apply::budget::{PageLimit, StepBudget},
     apply::changes::{Changes, Savepoint},
-    apply::facts::{Facts, Schema},
+    apply::facts::{Facts, Pragma, Schema},
     apply::foreign_keys,
     apply::statements::{ClientStatement, ClientStatements, Refused},
     connection::{Guarded, in_force},
@@ -318,12 +318,14 @@ impl Session {
         Ok(())
     }
 
-    /// Drops all temporary objects, dependent ones first: virtual tables before the tables they keep rows in.
+    /// Drops all temporary objects, dependent ones first: virtual tables, then views and triggers, then tables.
     fn drop_temporary(&mut self) -> Result<(), SqliteError> {
         let next = "SELECT type, name FROM sqlite_temp_schema \
                     WHERE type <> 'index' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
-                    ORDER BY type = 'table', rootpage LIMIT 1";
+                    ORDER BY rootpage, type <> 'table' LIMIT 1";
         self.statements.clear();
+        // Rows that refer to each other must not prevent it.
+        self.set_foreign_keys(false)?;
         loop {
             let found: Option<(String, String)> = self
                 .connection
@@ -523,7 +525,13 @@ impl Session {
 
     /// Compiles the first statement of what is left of `text` under a client's rights.
     pub(crate) fn compile(&mut self, text: &mut SqlText<'_>) -> Result<ClientStatement, Refused> {
-        self.statements.take(&self.connection, &self.watch, text)
+        let compiled = self.statements.take(&self.connection, &self.watch, text);
+        // A PRAGMA takes effect as it is compiled, even if a syntax error follows or it is never run.
+        let pragma = compiled.as_ref().map_or_else(|refused| refused.pragma, |it| it.facts.pragma);
+        if pragma == Some(Pragma::Alters) {
+            self.settings_altered();
+        }
+        compiled
     }
 
     /// Takes a client's statement back after it ran. `sql` is what it was compiled from.

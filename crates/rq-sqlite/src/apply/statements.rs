@@ -14,7 +14,7 @@ use rusqlite::Connection;
 
 use crate::{
     apply::authorizer::{Phase, Seen, Watch},
-    apply::facts::{Facts, Insert, Schema},
+    apply::facts::{Facts, Insert, Pragma, Schema},
     error::SqliteError,
     memory::{self, Account, Charge},
     statement::complexity::{most_compiling_bytes, too_complex},
@@ -42,6 +42,8 @@ pub(crate) struct Refused {
     pub(crate) error: SqliteError,
     /// What the authorizer refused, if it was the cause.
     pub(crate) refusal: Option<String>,
+    /// The kind of PRAGMA that was compiled before the failure.
+    pub(crate) pragma: Option<Pragma>,
 }
 
 /// The cache; the least recently used statements are dropped first.
@@ -83,7 +85,9 @@ impl ClientStatements {
             return Ok(ClientStatement { text: Some(text), ..kept.statement });
         }
         let Attempt { compiled, seen } = Attempt::new(writer, watch, text);
-        let compiled = compiled.map_err(|error| Refused { error, refusal: seen.refusal })?;
+        let pragma = seen.facts.pragma;
+        let compiled =
+            compiled.map_err(|error| Refused { error, refusal: seen.refusal, pragma })?;
         let mut facts = seen.facts;
         if facts.counts_rows()
             && let Some(insert) = &mut facts.insert

@@ -33,6 +33,7 @@ const MOST_CACHED_MEMORY: u64 = 1 << 20;
 
 unsafe extern "C" {
     fn rq_empties_table(statement: *mut ffi::sqlite3_stmt) -> c_int;
+    fn rq_has_statement_journal(statement: *mut ffi::sqlite3_stmt) -> c_int;
     fn rq_keeps_changes(statement: *mut ffi::sqlite3_stmt) -> c_int;
 }
 
@@ -300,6 +301,15 @@ impl Prepared {
     pub(crate) fn keeps_changes(&self) -> bool {
         // SAFETY: the statement is alive.
         unsafe { rq_keeps_changes(self.raw()) != 0 }
+    }
+
+    /// Whether SQLite may have left a part of this statement's writes behind when it failed so. It prepares to undo a
+    /// statement only for the errors it expects; a value of the wrong type is none of them.
+    pub(crate) fn may_be_half_done(&self, error: &SqliteError) -> bool {
+        let is_expected = error.primary() == ffi::SQLITE_CONSTRAINT
+            && error.code != ffi::SQLITE_CONSTRAINT_DATATYPE;
+        // SAFETY: the statement is alive.
+        !is_expected && !self.is_read_only() && unsafe { rq_has_statement_journal(self.raw()) } == 0
     }
 
     /// Sets the counter of VM steps to 0. A progress handler counts from it, so a budget is only
