@@ -335,10 +335,12 @@ fn survived(node: &Node, statements: &[&str]) -> String {
 fn case_sensitive_like_spoils_no_index() {
     let node = Node::start();
     node.execute(
-        r#"["CREATE TABLE t (a CHECK (a NOT LIKE 'x%'), b)", "CREATE INDEX i ON t (b) WHERE a LIKE 'a%'", "INSERT INTO t VALUES ('Ab', 1)"]"#,
+        r#"["CREATE TABLE t (a CHECK (a NOT LIKE 'x%'), b)", "CREATE INDEX i ON t (b) WHERE a LIKE 'a%'", 
+            "CREATE UNIQUE INDEX u ON t (b)", "INSERT INTO t VALUES ('Ab', 1)"]"#,
     );
     for write in ["INSERT INTO t VALUES ('Ac', 2)", "DELETE FROM t WHERE rowid = 1", "REINDEX"] {
-        let answer = survived(&node, &["PRAGMA case_sensitive_like = ON", write]);
+        let answer =
+            survived(&node, &["PRAGMA case_sensitive_like = ON", "BEGIN", write, "COMMIT"]);
         assert!(answer.contains("case_sensitive_like must be off"), "{write}: {answer}");
     }
     assert_eq!(node.value("PRAGMA integrity_check"), "ok");
@@ -388,20 +390,4 @@ fn an_index_with_an_unknown_collation_fails_optimize_and_not_the_node() {
     assert!(!survived(&node, &["PRAGMA writable_schema = ON", localize]).contains("error"));
     let answer = survived(&node, &["PRAGMA optimize"]);
     assert_eq!(answer, r#"{"results":[{"error":"no such collation sequence: LOCALIZED"}]}"#);
-}
-
-#[test]
-fn temporary_objects_that_cannot_be_dropped_fail_their_request_and_not_the_node() {
-    let node = Node::start();
-    // Without its content, SQLite cannot open the index again to drop it.
-    let request = [
-        "CREATE TABLE t (a)",
-        "CREATE TEMP TABLE texts (a)",
-        "CREATE VIRTUAL TABLE temp.search USING fts4(content=texts)",
-        "DROP TABLE texts",
-        "ALTER TABLE t ADD b",
-    ];
-    let answer = survived(&node, &request);
-    assert!(answer.contains("nothing could be committed"), "{answer}");
-    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
 }

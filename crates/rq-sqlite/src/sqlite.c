@@ -79,6 +79,11 @@ int rq_keeps_changes(sqlite3_stmt *statement){
   return ((Vdbe*)statement)->errorAction==OE_Fail;
 }
 
+/* Whether a counter of deferred foreign keys is below zero. That fails a commit too, but sqlite3_db_status does not tell. */
+int rq_has_negative_violations(sqlite3 *db){
+  return db->nDeferredCons<0 || db->nDeferredImmCons<0;
+}
+
 /* Whether SQLite can undo this statement alone within a transaction. */
 int rq_has_statement_journal(sqlite3_stmt *statement){
   return ((Vdbe*)statement)->usesStmtJournal;

@@ -96,23 +96,35 @@ impl<'a> Execution<'a> {
     /// # Errors
     /// The attempt to apply the entry ends; see [`Stop`].
     pub(crate) fn run(mut self) -> Result<RequestOutcome, Stop> {
-        if let Some(reason) = self.plan.spoiled_schema(self.number) {
+        if let Some(reason) = self.plan.exclusion(self.number) {
             return Ok(undone(reason));
         }
-        self.session.begin_request(self.number as u64, self.settings)?;
-        let writes_schema = self.plan.is_writing_schema(self.number);
-        match self.run_begun(writes_schema) {
-            // The request has read the schema that it spoiled. The file is sound.
-            Err(Stop::Failed(error)) if writes_schema && error.primary() == ffi::SQLITE_CORRUPT => {
+        match self.run_request() {
+            Err(Stop::Failed(error)) if self.has_caused(&error) => {
                 self.session.schema_changed();
-                self.plan.spoils_schema(self.number, error.message);
+                self.plan.exclude(self.number, error.message);
                 Err(Stop::Again)
             }
             ran => ran,
         }
     }
 
-    fn run_begun(&mut self, writes_schema: bool) -> Result<RequestOutcome, Stop> {
+    /// Whether a failure follows from the request, so that it would recur on every node and at every further try.
+    fn has_caused(&self, error: &SqliteError) -> bool {
+        match error.primary() {
+            // The request has read the schema that it spoiled. The file is sound.
+            ffi::SQLITE_CORRUPT => self.plan.is_writing_schema(self.number),
+            // One of our own statements has failed. Without a transaction, a fault of this node came first.
+            ffi::SQLITE_ERROR | ffi::SQLITE_CONSTRAINT => {
+                self.session.is_in_transaction() && self.session.rules() >= PLAIN_SQL
+            }
+            _ => false,
+        }
+    }
+
+    fn run_request(&mut self) -> Result<RequestOutcome, Stop> {
+        self.session.begin_request(self.number as u64, self.settings)?;
+        let writes_schema = self.plan.is_writing_schema(self.number);
         if writes_schema {
             self.session.open_request()?;
         }
@@ -280,7 +292,9 @@ impl<'a> Execution<'a> {
             match statement.facts.pragma {
                 Some(Pragma::Optimizes) => return self.optimize(),
                 Some(Pragma::Answers(name, number)) => return Ok(Ok(self.answer(name, number))),
-                Some(Pragma::Alters | Pragma::Plain | Pragma::Shrinks) | None => {}
+                // It is no transaction, so foreign keys stay deferred.
+                Some(Pragma::Alters) => return self.step(statement, ordinal),
+                Some(Pragma::Plain | Pragma::Shrinks) | None => {}
             }
             if statement.facts.temporary {
                 self.session.made_temporary();
@@ -296,10 +310,38 @@ impl<'a> Execution<'a> {
         {
             return Ok(Err(column_names::drawn_for_view(&view)));
         }
-        if self.request.transaction || self.transaction.is_open() {
+        if self.transaction.is_open() {
+            return self.step_in_transaction(statement, ordinal);
+        }
+        if self.request.transaction {
             return self.step_checked(statement, ordinal);
         }
         self.step_as_unit(statement, ordinal)
+    }
+
+    /// Runs a statement within a client's transaction, which may be committed although the statement failed. Savepoints
+    /// are used only once a statement has been left half done.
+    fn step_in_transaction(
+        &mut self,
+        statement: &mut ClientStatement,
+        ordinal: usize,
+    ) -> Result<Ran, Stop> {
+        if !self.plan.statement_savepoints {
+            let ran = self.step_checked(statement, ordinal)?;
+            if self.is_half_done && self.session.rules() >= PLAIN_SQL {
+                self.plan.statement_savepoints = true;
+                return Err(Stop::Again);
+            }
+            return Ok(ran);
+        }
+        self.session.open_unit()?;
+        let ran = self.step_checked(statement, ordinal)?;
+        if self.is_half_done {
+            self.session.undo_unit()?;
+        } else {
+            self.session.keep_unit()?;
+        }
+        Ok(ran)
     }
 
     /// Runs `PRAGMA optimize`, which fails as ANALYZE does: on an index with an unknown collation, for instance.
@@ -338,6 +380,7 @@ impl<'a> Execution<'a> {
         self.session.end_client_transaction()?;
         if is_violated {
             self.session.undo_unit()?;
+            self.session.forget_changes();
             return Ok(Err(ran.err().unwrap_or_else(transaction::foreign_key_violation)));
         }
         if self.leaves_traces(&ran, &statement.facts) {
@@ -479,9 +522,7 @@ impl<'a> Execution<'a> {
         let Failure { disk_is_full, has_changed, origin, .. } = failure;
         let budget = self.settings.budget;
         let primary = error.primary();
-        let is_index_outdated = error.code == ffi::SQLITE_CORRUPT_INDEX;
-        // With an outdated index, even a statement in a client's transaction must not stay half done.
-        let ends_transaction = is_index_outdated || !self.session.is_in_transaction();
+        let ends_transaction = !self.session.is_in_transaction();
         let result = match (primary, refusal) {
             (ffi::SQLITE_FULL, _) if disk_is_full => return Err(error.into()),
             (ffi::SQLITE_FULL, _) if budget.pages > 0 && !self.plan.exact_pages => {
@@ -498,7 +539,7 @@ impl<'a> Execution<'a> {
             (ffi::SQLITE_INTERRUPT, _) => return Err(error.into()),
             // The pages are sound, but a collation or a function has changed since the index was filled. That is
             // so on all nodes: if they stopped here, none would ever start again.
-            _ if is_index_outdated => {
+            _ if error.code == ffi::SQLITE_CORRUPT_INDEX => {
                 let message =
                     format!("{}: an index does not match its table; run REINDEX", error.message);
                 tracing::warn!(component = "db", "{message}");
@@ -527,6 +568,7 @@ impl<'a> Execution<'a> {
     fn recorded_failure(&mut self, ordinal: usize) -> Result<Option<SqlError>, Stop> {
         let Some(culprit) = self.plan.failure_of(self.number, ordinal) else { return Ok(None) };
         let error = culprit.error.clone();
+        self.session.forget_changes();
         self.steps_left = self.steps_left.saturating_sub(culprit.steps_used);
         if culprit.ends_client_transaction && !self.request.transaction {
             self.transaction.abandon(self.session)?;

@@ -6,6 +6,19 @@ use std::ffi::c_int;
 
 use rusqlite::{Connection, ffi};
 
+unsafe extern "C" {
+    fn rq_has_negative_violations(database: *mut ffi::sqlite3) -> c_int;
+}
+
+/// Whether the transaction has mended more violations than it made, as with rows from before keys were enforced. SQLite
+/// refuses to commit that too, and it would cancel out a violation by the next request.
+pub(crate) fn has_negative_violations(connection: &Connection) -> bool {
+    // SAFETY: the handle is used for the next call alone while the connection is borrowed.
+    let database = unsafe { connection.handle() };
+    // SAFETY: the connection is alive and used by this thread.
+    unsafe { rq_has_negative_violations(database) != 0 }
+}
+
 /// Whether the running transaction could not be committed as it is, because a deferred foreign key
 /// is violated. Releasing a savepoint does not check this.
 pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {

@@ -21,6 +21,8 @@ pub(crate) struct Plan {
     /// Run each statement that is a unit of its own under a savepoint. (Follows from entry and database alone. It must,
     /// since savepoints affect the layout of full-text indexes.)
     pub(crate) unit_savepoints: bool,
+    /// The same for each statement within a client's transaction.
+    pub(crate) statement_savepoints: bool,
     /// Set the exact page limit for each request. (Depends on the connection's history, but has no visible effect.)
     pub(crate) exact_pages: bool,
     /// The entry cannot be committed for this reason: its requests fail, its index is still recorded as applied.
@@ -29,8 +31,8 @@ pub(crate) struct Plan {
     culprits: BTreeMap<usize, Vec<Culprit>>,
     /// Requests that write the schema by hand, and therefore run under a savepoint.
     writing_schema: BTreeSet<usize>,
-    /// Those of them that are not run, because SQLite failed on the schema they wrote, with its message.
-    spoiling_schema: BTreeMap<usize, String>,
+    /// Requests that are not run, because SQLite failed on what they left behind, with its message.
+    excluded: BTreeMap<usize, String>,
 }
 
 /// A statement that ended the whole transaction.
@@ -73,14 +75,14 @@ impl Plan {
         self.writing_schema.contains(&request)
     }
 
-    /// Records that SQLite failed on the schema that a request wrote.
-    pub(crate) fn spoils_schema(&mut self, request: usize, message: String) {
-        self.spoiling_schema.insert(request, message);
+    /// Records that SQLite failed on what a request left behind.
+    pub(crate) fn exclude(&mut self, request: usize, message: String) {
+        self.excluded.insert(request, message);
     }
 
-    /// SQLite's message, if a request must not be run because it spoils the schema.
-    pub(crate) fn spoiled_schema(&self, request: usize) -> Option<&str> {
-        self.spoiling_schema.get(&request).map(String::as_str)
+    /// SQLite's message, if a request must not be run.
+    pub(crate) fn exclusion(&self, request: usize) -> Option<&str> {
+        self.excluded.get(&request).map(String::as_str)
     }
 
     /// Records a statement that ended the transaction.

@@ -335,6 +335,13 @@ impl Session {
             let name = name.replace('"', "\"\"");
             self.connection.execute_batch(&format!("DROP {kind} temp.\"{name}\""))?;
         }
+        // SQLite's own tables cannot be dropped. They would hide those of the main database from the next request.
+        if self.connection.prepare("SELECT 1 FROM sqlite_temp_schema")?.exists([])? {
+            self.set_writable_schema(Writable::On)?;
+            self.connection.execute_batch("DELETE FROM sqlite_temp_schema")?;
+            self.set_writable_schema(Writable::Off)?;
+            self.schema_changed();
+        }
         self.has_temporary = false;
         self.had_temporary = true;
         Ok(())
@@ -344,6 +351,13 @@ impl Session {
     pub(crate) fn settings_altered(&mut self) {
         self.statements.clear();
         self.is_altered = true;
+    }
+
+    /// Makes `changes()` answer 0, as after a statement that SQLite has undone itself.
+    pub(crate) fn forget_changes(&self) {
+        if self.rules >= PLAIN_SQL {
+            functions::forget_changes(&self.connection);
+        }
     }
 
     /// Records that a statement wrote into the temporary database.
@@ -499,6 +513,7 @@ impl Session {
     /// Whether the transaction could not be committed as it is.
     pub(crate) fn has_deferred_violations(&self) -> bool {
         foreign_keys::has_deferred_violations(&self.connection)
+            || (self.rules >= PLAIN_SQL && foreign_keys::has_negative_violations(&self.connection))
     }
 
     /// Turns the enforcement of foreign keys on or off, also inside a transaction, where the PRAGMA

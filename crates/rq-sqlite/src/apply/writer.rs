@@ -357,21 +357,8 @@ impl Writer {
                 Ok(requests) => return Ok(Applied { requests }),
                 Err(stop) => stop,
             };
-            let was_in_transaction = self.session.is_in_transaction();
             self.abandon(entry.id)?;
             let Stop::Failed(error) = stop else { continue };
-            // One of our own statements has failed on what a request left behind. It would do so on every node, and at
-            // every further try.
-            let is_of_sql = matches!(error.primary(), ffi::SQLITE_ERROR | ffi::SQLITE_CONSTRAINT);
-            if is_of_sql
-                && was_in_transaction
-                && plan.void.is_none()
-                && self.session.rules() >= PLAIN_SQL
-            {
-                plan.void =
-                    Some(format!("not done, nothing could be committed: {}", error.message));
-                continue;
-            }
             let disk_is_full = disk_full::refused_writes() != refused_writes;
             let hit_page_guard =
                 error.primary() == ffi::SQLITE_FULL && !disk_is_full && !plan.exact_pages;

@@ -59,14 +59,21 @@ pub(crate) fn set_case_sensitive_like(
     }
 }
 
-/// Begins request `number` of the entry (see [`EntryContext::begin_entry`]): randomness, `changes()`, `total_changes()`
-/// and `last_insert_rowid()` start as on a new connection. Call it again before a request is run again.
-pub(crate) fn begin_request(writer: &Connection, entry_context: &EntryContext, number: u64) {
-    // SAFETY: the handle is used for the next calls alone while the connection is borrowed.
+/// Makes `changes()` answer 0.
+pub(crate) fn forget_changes(writer: &Connection) {
+    // SAFETY: the handle is used for the next call alone while the connection is borrowed.
     let database = unsafe { writer.handle() };
     // SAFETY: the connection is alive and used by this thread.
     unsafe { rq_forget_changes(database) };
-    // SAFETY: as above.
+}
+
+/// Begins request `number` of the entry (see [`EntryContext::begin_entry`]): randomness, `changes()`, `total_changes()`
+/// and `last_insert_rowid()` start as on a new connection. Call it again before a request is run again.
+pub(crate) fn begin_request(writer: &Connection, entry_context: &EntryContext, number: u64) {
+    forget_changes(writer);
+    // SAFETY: the handle is used for the next call alone while the connection is borrowed.
+    let database = unsafe { writer.handle() };
+    // SAFETY: the connection is alive and used by this thread.
     unsafe { ffi::sqlite3_set_last_insert_rowid(database, 0) };
     entry_context.begin_request(number, i64::try_from(writer.total_changes()).unwrap_or(i64::MAX));
 }

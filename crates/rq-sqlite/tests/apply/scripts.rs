@@ -46,6 +46,7 @@ scripts! {
     culprits
     drawn_by_sqlite
     foreign_keys
+    leftovers
     maintenance
     modes_and_results
     multiple_statements
