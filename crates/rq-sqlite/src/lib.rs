@@ -26,8 +26,8 @@
 //!    (`statements`); the authorizer allows or refuses it and records what it does (`facts`).
 //! 4. BEGIN and its like are mapped to savepoints (`transaction`). PRAGMAs with a lasting effect are executed by our
 //!    own code. Everything else runs under the request's budget (`budget`) and a memory limit (`memory`).
-//! 5. If a statement ended the whole transaction, or a deferred foreign key is violated, the `Plan` records it and the
-//!    entry is run again from step 2 with that knowledge (`plan`).
+//! 5. If a statement ended the whole transaction or stayed half done, or a deferred foreign key is violated, the `Plan`
+//!    records it and the entry is run again from step 2 with that knowledge (`plan`).
 //! 6. A [`ChangeListener`] learns which rows were changed (`changes`).
 //! 7. `State::set_applied` (`file/state.rs`) notes the entry, `Session::commit` commits, and the outcomes are returned.
 //!
