@@ -124,7 +124,7 @@ fn look(
             {
                 ScriptError::Open(error) => Failure::new(Exit::Failed, error.to_string()),
                 ScriptError::Statement { message, .. } if needs_extension(&message) => {
-                    let advice = "A node with its extension can restore it; a copy as a SQLite file can be checked here";
+                    let advice = "A node with that extension can restore it. To check backups here, make them as SQLite files";
                     Failure::new(Exit::Failed, format!("{name} cannot be checked without a SQLite extension: {message}. {advice}"))
                 }
                 error => damaged(&error.to_string()),

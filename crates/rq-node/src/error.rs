@@ -218,8 +218,9 @@ pub enum OpenError {
     /// The database does not hold what was purged from the log, because it was there once.
     #[error(
         "{} {}, but the log begins behind entry {purged}: acknowledged writes would be missing. The \
-         file was removed or replaced by an older one: bring it back with its -wal file, or alone from \
-         rescued.sqlite if that is there, or restore a backup into an empty data directory",
+         file was removed or replaced by an older one: bring it back with its -wal file, or restore a \
+         backup into an empty data directory. If there is a rescued.sqlite, remove the -wal and -shm \
+         files and rename it to db.sqlite instead",
         path.display(), reach(*applied)
     )]
     DatabaseBehind {

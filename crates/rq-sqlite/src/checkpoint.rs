@@ -252,8 +252,8 @@ impl WalSize {
         self.gauge.0.frame_bytes.load(Ordering::Relaxed)
     }
 
-    /// Whether the WAL or its database seems to be removed. They also do while the node itself replaces the database;
-    /// `Writer::rescue` knows.
+    /// Whether the WAL or its database seems to be removed. Also true for a moment while the node itself replaces the
+    /// database, so confirm it with `Writer::rescue`.
     pub fn seems_lost(&self) -> bool {
         self.gauge.is_wal_lost() || self.gauge.lost_database().is_some()
     }

@@ -184,11 +184,11 @@ impl ReaderWatch {
         self.altered.load(Ordering::Relaxed)
     }
 
-    /// Carries out a PRAGMA that was just compiled and that SQLite was told to ignore.
+    /// Applies a `PRAGMA case_sensitive_like` that was just compiled; the authorizer has only noted it.
     ///
     /// # Errors
     /// Memory has run out.
-    pub(crate) fn carry_out(&self, connection: &Connection) -> Result<(), SqliteError> {
+    pub(crate) fn apply_like_pragma(&self, connection: &Connection) -> Result<(), SqliteError> {
         if !self.is_altered() {
             return Ok(());
         }

@@ -119,9 +119,9 @@ static void rq_case_sensitive_like(sqlite3_context *context, int count, sqlite3_
   }
 }
 
-/* Puts the case-sensitive LIKE in front of the connection's own, or takes it away. PRAGMA case_sensitive_like cannot be
-** undone: from then on LIKE does not count as deterministic, so no schema with LIKE in an index can be read, and the
-** LIKE of an extension is gone. Statements may point to the two definitions, so these are hidden and never freed. */
+/* Puts the case-sensitive LIKE in front of the connection's own, or takes it away. SQLite's own PRAGMA would not do:
+** even after it is turned off, LIKE is not deterministic, so no schema with LIKE in an index can be read, and the LIKE
+** of an extension is gone. Statements may point to the two definitions, so these are hidden and never freed. */
 int rq_set_case_sensitive_like(sqlite3 *db, int on){
   FuncDef *def = sqlite3HashFind(&db->aFunc, "like");
   int arguments;

@@ -56,9 +56,9 @@ async fn look(client: &Client) -> Result<(Cluster, Vec<Problem>), Failure> {
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     let (cluster, problems) = look(client).await?;
     if cluster.leader().is_none()
-        && let Some(removed) = removal(client).await
+        && let Some(failure) = outside_cluster(client).await
     {
-        return Err(removed);
+        return Err(failure);
     }
     context.print(&report(&cluster, &problems))?;
     match problems.into_iter().next() {
@@ -68,7 +68,7 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
 }
 
 /// Returns an error if the answering node was removed from its cluster or has shut itself out, as it cannot report on the others.
-async fn removal(client: &Client) -> Option<Failure> {
+async fn outside_cluster(client: &Client) -> Option<Failure> {
     let impairments = client.status().await.ok()?.store?.impairments;
     let host = client.preferred_host();
     let what = impairments.iter().find_map(|said| match said {

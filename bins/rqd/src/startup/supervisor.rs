@@ -56,7 +56,7 @@ impl Supervisor {
         forming.await
     }
 
-    /// The node serves requests.
+    /// The node has started. It may still wait for other nodes.
     pub(crate) fn ready(&self) {
         self.tell("READY=1\nSTATUS=running");
     }

@@ -23,7 +23,7 @@ pub const WRITES_WAIT: &str = ", and later writes wait for it";
 
 /// How `/status` begins to say that a node is no member any more.
 pub const REMOVED: &str = "removed from the cluster at ";
-/// How the impairment of a node begins that has shut itself out of its cluster.
+/// How `/status` begins to say that a node has shut itself out of its cluster.
 pub const EXCLUDED: &str = "the node takes no part in its cluster any more: ";
 
 /// Encodes a document, or the part of it that `key` selects. Only a whole document is indented.

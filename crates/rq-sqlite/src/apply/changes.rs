@@ -81,8 +81,6 @@ unsafe extern "C" {
 /// A savepoint of the writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Savepoint {
-    /// Around a request.
-    Request,
     /// Around a transaction unit.
     Unit,
     /// A client's, at this depth.

@@ -54,6 +54,8 @@ pub(crate) struct Execution<'a> {
     begins_at: usize,
     /// Whether the last statement failed, and SQLite may not have undone it.
     is_half_done: bool,
+    /// Whether the request has used `PRAGMA writable_schema`.
+    writes_schema: bool,
     /// `None` if nobody wants the results.
     collector: Option<&'a mut Collector>,
 }
@@ -87,6 +89,7 @@ impl<'a> Execution<'a> {
             transaction: ClientTransaction::new(request.transaction),
             begins_at: 0,
             is_half_done: false,
+            writes_schema: false,
             collector,
         }
     }
@@ -97,7 +100,8 @@ impl<'a> Execution<'a> {
     /// The attempt to apply the entry ends; see [`Stop`].
     pub(crate) fn run(mut self) -> Result<RequestOutcome, Stop> {
         if let Some(reason) = self.plan.exclusion(self.number) {
-            return Ok(undone(reason));
+            let error = Some(format!("{reason}; nothing of the request was done"));
+            return Ok(RequestOutcome { error, ..RequestOutcome::default() });
         }
         match self.run_request() {
             Err(Stop::Failed(error)) if self.has_caused(&error) => {
@@ -112,9 +116,9 @@ impl<'a> Execution<'a> {
     /// Whether a failure follows from the request, so that it would recur on every node and at every further try.
     fn has_caused(&self, error: &SqliteError) -> bool {
         match error.primary() {
-            // The request has read the schema that it spoiled. The file is sound.
-            ffi::SQLITE_CORRUPT => self.plan.is_writing_schema(self.number),
-            // One of our own statements has failed. Without a transaction, a fault of this node came first.
+            // SQLite cannot read the schema that the request wrote by hand. The file is sound.
+            ffi::SQLITE_CORRUPT => self.writes_schema,
+            // One of our own statements failed. If the transaction is gone, a fault of this node ended it.
             ffi::SQLITE_ERROR | ffi::SQLITE_CONSTRAINT => {
                 self.session.is_in_transaction() && self.session.rules() >= PLAIN_SQL
             }
@@ -124,18 +128,14 @@ impl<'a> Execution<'a> {
 
     fn run_request(&mut self) -> Result<RequestOutcome, Stop> {
         self.session.begin_request(self.number as u64, self.settings)?;
-        let writes_schema = self.plan.is_writing_schema(self.number);
-        if writes_schema {
-            self.session.open_request()?;
-        }
         if self.plan.exact_pages {
             self.session.limit_pages(self.settings.budget)?;
         }
         let results =
             if self.request.transaction { self.run_as_unit() } else { self.run_separately() }?;
         self.session.restore(self.settings)?;
-        if writes_schema && let Some(reason) = self.session.close_request()? {
-            return Ok(undone(&reason));
+        if self.writes_schema {
+            self.session.check_schema()?;
         }
         let disruptive = self.plan.has_culprits(self.number);
         Ok(RequestOutcome { results, error: None, disruptive })
@@ -292,7 +292,7 @@ impl<'a> Execution<'a> {
             match statement.facts.pragma {
                 Some(Pragma::Optimizes) => return self.optimize(),
                 Some(Pragma::Answers(name, number)) => return Ok(Ok(self.answer(name, number))),
-                // It is no transaction, so foreign keys stay deferred.
+                // Not run as a unit: the end of a unit would turn `defer_foreign_keys` off.
                 Some(Pragma::Alters) => return self.step(statement, ordinal),
                 Some(Pragma::Plain | Pragma::Shrinks) | None => {}
             }
@@ -545,7 +545,7 @@ impl<'a> Execution<'a> {
                 tracing::warn!(component = "db", "{message}");
                 SqliteError { message, ..error }.into_sql_error(origin)
             }
-            // Only a function of an extension says this of a running statement, and does so on all nodes.
+            // In a running statement only an extension's function returns this code, and it does so on all nodes.
             (ffi::SQLITE_MISUSE, _) => error.into_sql_error(origin),
             _ if error.is_local() => return Err(error.into()),
             (ffi::SQLITE_AUTH, Some(refusal)) => not_authorized(&refusal, origin),
@@ -597,10 +597,10 @@ impl<'a> Execution<'a> {
                 crate::functions::set_case_sensitive_like(self.session.connection(), on)?;
             }
             Setting::DeferForeignKeys(on) => self.session.set_defers(on)?,
-            Setting::WritableSchema(_) if self.plan.writes_schema(self.number) => {
-                return Err(Stop::Again);
+            Setting::WritableSchema(writable) => {
+                self.writes_schema = true;
+                self.session.set_writable_schema(writable)?;
             }
-            Setting::WritableSchema(writable) => self.session.set_writable_schema(writable)?,
         }
         Ok(())
     }
@@ -652,12 +652,6 @@ struct Failure {
     /// Rows were changed and may still be. (SQLite also counts what triggers did before it was undone.)
     has_changed: bool,
     origin: Origin,
-}
-
-/// The outcome of a request that was undone as a whole.
-fn undone(reason: &str) -> RequestOutcome {
-    let error = Some(format!("{reason}; nothing of the request was done"));
-    RequestOutcome { error, ..RequestOutcome::default() }
 }
 
 /// How far a statement is stepped, and what happens to its rows.

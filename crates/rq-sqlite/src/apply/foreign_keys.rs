@@ -1,6 +1,6 @@
 //! Tells whether deferred foreign keys are violated right now; only SQLite's C interface provides this.
 
-#![expect(unsafe_code, reason = "sqlite3_db_status, which rusqlite does not wrap")]
+#![expect(unsafe_code, reason = "reads counters of SQLite that rusqlite does not wrap")]
 
 use std::ffi::c_int;
 

@@ -5,7 +5,7 @@
 //! with the culprit replaced by the error it gave, until no new one is found. Each node goes through the same attempts,
 //! because each attempt follows from the database and the plan, and the plan from the attempts before.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rq_sql::{ErrorKind, Origin, SqlError};
 
@@ -29,9 +29,7 @@ pub(crate) struct Plan {
     pub(crate) void: Option<String>,
     /// The culprits, by the request's position in the entry, in the order of their statements.
     culprits: BTreeMap<usize, Vec<Culprit>>,
-    /// Requests that write the schema by hand, and therefore run under a savepoint.
-    writing_schema: BTreeSet<usize>,
-    /// Requests that are not run, because SQLite failed on what they left behind, with its message.
+    /// Requests that are not run, with SQLite's message: they spoiled the schema, or could not be cleaned up after.
     excluded: BTreeMap<usize, String>,
 }
 
@@ -65,17 +63,7 @@ impl From<SqliteError> for Stop {
 }
 
 impl Plan {
-    /// Records a request that writes the schema by hand. False if it was already recorded.
-    pub(crate) fn writes_schema(&mut self, request: usize) -> bool {
-        self.writing_schema.insert(request)
-    }
-
-    /// Whether a request writes the schema by hand.
-    pub(crate) fn is_writing_schema(&self, request: usize) -> bool {
-        self.writing_schema.contains(&request)
-    }
-
-    /// Records that SQLite failed on what a request left behind.
+    /// Leaves a request out of the next attempts.
     pub(crate) fn exclude(&mut self, request: usize, message: String) {
         self.excluded.insert(request, message);
     }

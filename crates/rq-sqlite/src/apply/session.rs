@@ -12,7 +12,7 @@ use std::{
 };
 
 use rusqlite::{
-    Connection, OptionalExtension as _, config::DbConfig, ffi, hooks::Action, limits::Limit,
+    Connection, OptionalExtension as _, config::DbConfig, hooks::Action, limits::Limit,
 };
 
 use crate::{
@@ -379,32 +379,11 @@ impl Session {
         Ok(())
     }
 
-    /// Opens the savepoint of a request that is undone as a whole if it leaves an unreadable schema.
-    pub(crate) fn open_request(&mut self) -> Result<(), SqliteError> {
-        self.connection.execute_batch("SAVEPOINT rq_request")?;
-        self.changes.open(Savepoint::Request);
-        Ok(())
-    }
-
-    /// Closes that savepoint. If the schema cannot be read, undoes the request and returns the reason.
-    pub(crate) fn close_request(&mut self) -> Result<Option<String>, SqliteError> {
+    /// Reads the schema again after a request that may have written it by hand. Fails if SQLite cannot read it.
+    pub(crate) fn check_schema(&mut self) -> Result<(), SqliteError> {
         self.schema_changed();
-        let read = self
-            .connection
-            .execute_batch("PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
-        let failure = match read.map_err(SqliteError::from) {
-            Ok(()) => None,
-            Err(error) if matches!(error.primary(), ffi::SQLITE_CORRUPT | ffi::SQLITE_ERROR) => {
-                self.connection.execute_batch("ROLLBACK TO rq_request")?;
-                self.changes.roll_back_to(Savepoint::Request);
-                self.connection.execute_batch("PRAGMA writable_schema=RESET")?;
-                Some(error.message)
-            }
-            Err(error) => return Err(error),
-        };
-        self.connection.execute_batch("RELEASE rq_request")?;
-        self.changes.release(Savepoint::Request);
-        Ok(failure)
+        let read = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0";
+        Ok(self.connection.execute_batch(read)?)
     }
 
     /// Refreshes the planner's statistics within a bounded effort.

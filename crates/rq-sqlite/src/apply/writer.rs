@@ -206,7 +206,7 @@ impl Writer {
     /// applied after this.
     ///
     /// # Errors
-    /// A failure of this node. Nothing is lost.
+    /// A failure of this node. Nothing is lost, unless a removed file could not be saved ([`Self::rescue`]).
     pub fn close(mut self) -> Result<(), LocalError> {
         let Some(EntryId { index, .. }) = self.applied else { return Ok(()) };
         match self.rescue() {

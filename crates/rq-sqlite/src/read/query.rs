@@ -266,7 +266,7 @@ impl Reader {
             return Err(too_complex());
         }
         drop(narrowed);
-        self.watch.carry_out(&self.connection)?;
+        self.watch.apply_like_pragma(&self.connection)?;
         compiled
     }
 

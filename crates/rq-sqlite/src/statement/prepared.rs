@@ -303,8 +303,8 @@ impl Prepared {
         unsafe { rq_keeps_changes(self.raw()) != 0 }
     }
 
-    /// Whether SQLite may have left a part of this statement's writes behind when it failed so. It prepares to undo a
-    /// statement only for the errors it expects; a value of the wrong type is none of them.
+    /// Whether some of this statement's writes may remain after `error`. Within a transaction SQLite can undo a statement
+    /// only if it expected it to fail: it expects failed constraints, but not a value of the wrong type.
     pub(crate) fn may_be_half_done(&self, error: &SqliteError) -> bool {
         let is_expected = error.primary() == ffi::SQLITE_CONSTRAINT
             && error.code != ffi::SQLITE_CONSTRAINT_DATATYPE;
