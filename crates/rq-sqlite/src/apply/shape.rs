@@ -1,0 +1,62 @@
+//! Decides how far a statement is stepped, and steps it.
+
+use crate::{
+    apply::facts::Facts,
+    apply::rows::{Collected, Collector},
+    entry::Mode,
+    error::SqliteError,
+    statement::prepared::Prepared,
+};
+
+/// How far a statement is stepped, and what happens to its rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// Step to the end; the rows are the result.
+    Rows,
+    /// Step to the end; there are no rows, or nobody asked for them.
+    Counters,
+    /// Step once: a read where only writes are expected.
+    Glance,
+}
+
+impl Shape {
+    /// The shape of a statement in a request of this mode.
+    pub(crate) fn of(mode: Mode, prepared: &Prepared, facts: &Facts) -> Self {
+        // ALTER TABLE … ADD COLUMN has the columns of the query by which SQLite checks the rows.
+        if prepared.column_count() == 0 || facts.alters {
+            return Self::Counters;
+        }
+        match mode {
+            Mode::Unified => Self::Rows,
+            Mode::Execute if prepared.is_explain() => Self::Rows,
+            Mode::Execute if facts.pragma.is_some() => Self::Counters,
+            Mode::Execute if prepared.is_read_only() => Self::Glance,
+            Mode::Execute => Self::Rows,
+        }
+    }
+}
+
+/// Steps a statement and collects its rows. Every node steps equally far, whether or not it needs the rows.
+pub(crate) fn collect(
+    prepared: &mut Prepared,
+    shape: Shape,
+    collector: Option<&mut Collector>,
+) -> Result<Collected, SqliteError> {
+    match (shape, collector) {
+        (Shape::Glance, _) => {
+            prepared.step()?;
+            Ok(Collected::Nothing)
+        }
+        (Shape::Rows, Some(collector)) => collector.collect(prepared),
+        (Shape::Rows, None) => {
+            while prepared.step()? {
+                prepared.read_row();
+            }
+            Ok(Collected::Nothing)
+        }
+        (Shape::Counters, _) => {
+            while prepared.step()? {}
+            Ok(Collected::Nothing)
+        }
+    }
+}
