@@ -123,7 +123,7 @@ fn every_backup_format_has_all_user_data_and_no_internal_state() {
 fn a_backup_names_its_time_and_its_checksum() {
     let node = filled();
     let sum = |bytes: &[u8]| {
-        let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
+        let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, bytes);
         digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>()
     };
     let file = backup(&node, "");

@@ -2,11 +2,11 @@
 
 use std::io::{self, BufReader, Cursor, Read, Write};
 
+use aws_lc_rs::digest::{Context, SHA256};
 use flate2::{
     read::MultiGzDecoder,
     write::{GzDecoder, GzEncoder},
 };
-use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use zstd::stream::{raw::Decoder as ZstdDecoder, zio::Writer as ZstdWriter};
 

@@ -11,7 +11,7 @@ use rq_api::error::Outcome;
 use rq_client::{Client, Error, Options, TlsOptions};
 use rustls::{
     RootCertStore, ServerConfig,
-    crypto::ring,
+    crypto::aws_lc_rs,
     pki_types::{PrivateKeyDer, pem::PemObject as _},
     server::WebPkiClientVerifier,
 };
@@ -51,7 +51,7 @@ impl Files {
     }
 
     fn server(&self, asks_for_certificate: bool) -> Server {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
         let builder = builder.with_safe_default_protocol_versions().unwrap();
         let builder = if asks_for_certificate {

@@ -16,7 +16,7 @@ use std::{
 };
 
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher as _, PasswordVerifier as _};
-use ring::{
+use aws_lc_rs::{
     hmac,
     rand::{SecureRandom as _, SystemRandom},
 };

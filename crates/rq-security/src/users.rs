@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 use rq_text::json::{Document, JsonError, Parsed};
 use serde::Deserialize;
 

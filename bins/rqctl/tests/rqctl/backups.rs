@@ -186,7 +186,7 @@ fn prune_removes_only_old_backups_after_confirmation() {
 fn at_chooses_a_backup_by_time() {
     let home = home();
     let file = sqlite("CREATE TABLE t(a);");
-    let sum = ring::digest::digest(&ring::digest::SHA256, &file);
+    let sum = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &file);
     let sum: String = sum.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     for day in 1..=3 {
         put(&home, &format!("{day}.sqlite"), &format!("2026-01-0{day}T00:00:00Z"));

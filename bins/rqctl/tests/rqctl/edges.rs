@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rcgen::{CertificateParams, KeyPair};
-use rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer};
+use rustls::{ServerConfig, crypto::aws_lc_rs, pki_types::PrivateKeyDer};
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn misnamed(file: &Path) -> Server {
     let key = KeyPair::generate().unwrap();
     let params = CertificateParams::new(vec!["db.example".to_owned()]).unwrap();
     let certificate = params.self_signed(&key).unwrap();
-    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth();

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use ring::rand::{SecureRandom as _, SystemRandom};
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use rq_api::params::Params;
 use rq_client::{Client, Credentials, Host, Options, TimeLimits, TlsOptions};
 use rq_terminal::failure::{Exit, Failure};

@@ -113,7 +113,7 @@ fn client_options(
     ca_file: Option<&str>,
 ) -> Result<ClientOptions, OpenError> {
     // The library uses the process-wide TLS provider. This fails harmlessly if one is already installed.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
     let options = ClientOptions::new()
         .with_allow_http(endpoint.is_some_and(|url| url.starts_with("http://")))
         .with_timeout_disabled()

@@ -19,8 +19,8 @@ use std::{
     time::Duration,
 };
 
+use aws_lc_rs::digest::{self, SHA256};
 use flate2::read::MultiGzDecoder;
-use ring::digest::{self, SHA256};
 use rq_sqlite::{
     EntryId, Export, ExportError, Journal, LocalError, OLDEST_RULES, PacedFile, PageReadError,
     Readers, WalSize,

@@ -16,7 +16,7 @@ use std::{
 use rustls::{
     ClientConfig,
     client::{Resumption, danger::ServerCertVerifier},
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName, UnixTime},
     time_provider::{DefaultTimeProvider, TimeProvider},
 };
@@ -99,7 +99,7 @@ impl ClientTls {
         interval: Duration,
         time: Arc<dyn TimeProvider>,
     ) -> Result<Self, Error> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let pair_files =
             options.pair.iter().flat_map(|files| [files.certificate.clone(), files.key.clone()]);
         let pair_watch = Watch::new(pair_files.collect(), interval);

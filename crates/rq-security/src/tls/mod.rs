@@ -3,7 +3,7 @@
 //! [`ServerTls`] returns a configuration for each accepted connection, [`ClientTls`] for each outgoing one. These calls
 //! also detect changed files. [`OutboundTls`] builds a fixed configuration for HTTP clients.
 //!
-//! - TLS 1.2 and 1.3 only, through rustls with its ring provider; no process-wide default is
+//! - TLS 1.2 and 1.3 only, through rustls with its default provider; no process-wide default is
 //!   used or installed.
 //! - An invalid certificate and key (unreadable, malformed, mismatched or expired) never replace valid ones; neither
 //!   does an invalid CA file. Each such failure is logged once.
@@ -32,7 +32,7 @@ use std::{
 
 use rustls::{
     ServerConfig,
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     server::{NoServerSessionStorage, danger::ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
     time_provider::{DefaultTimeProvider, TimeProvider},
@@ -133,7 +133,7 @@ impl ServerTls {
         interval: Duration,
         time: Arc<dyn TimeProvider>,
     ) -> Result<Self, Error> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let pair_watch =
             Watch::new(vec![options.certificate.clone(), options.key.clone()], interval);
         let authority_files = options.authority().map(Path::to_path_buf).into_iter().collect();
@@ -272,7 +272,7 @@ fn build(
 ) -> Arc<ServerConfig> {
     let builder = ServerConfig::builder_with_details(Arc::clone(provider), Arc::clone(time))
         .with_safe_default_protocol_versions()
-        .expect("the ring provider serves TLS 1.2 and 1.3");
+        .expect("the default provider serves TLS 1.2 and 1.3");
     let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&pair.certified_key)));
     let mut config = match verifier {
         None => builder.with_no_client_auth().with_cert_resolver(resolver),

@@ -6,7 +6,7 @@ use rq_sync::lock;
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error as TlsError, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName, UnixTime},
     sign::SingleCertAndKey,
     time_provider::{DefaultTimeProvider, TimeProvider},
@@ -71,7 +71,7 @@ impl OutboundTls {
     /// # Errors
     /// A certificate or key is invalid, or the system's CAs are needed and there are none.
     pub fn build(self) -> Result<ClientConfig, Error> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let inner = match &self.trust {
             ServerTrust::System => Some(reload::server_verifier_for(None, &provider)?),
             ServerTrust::CaCertificates(pem) => {
@@ -106,7 +106,7 @@ pub(super) fn client_config(
 ) -> ClientConfig {
     let builder = ClientConfig::builder_with_details(Arc::clone(provider), time)
         .with_safe_default_protocol_versions()
-        .expect("the ring provider supports TLS 1.2 and 1.3")
+        .expect("the default provider supports TLS 1.2 and 1.3")
         .dangerous()
         .with_custom_certificate_verifier(verifier);
     match pair {

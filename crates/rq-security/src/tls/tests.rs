@@ -124,7 +124,7 @@ impl<'a> Client<'a> {
         let mut roots = RootCertStore::empty();
         roots.add(self.trusts.der().clone()).unwrap();
         let builder = ClientConfig::builder_with_details(
-            Arc::new(ring::default_provider()),
+            Arc::new(aws_lc_rs::default_provider()),
             Arc::new(In2030),
         )
         .with_protocol_versions(&self.versions)
@@ -313,7 +313,7 @@ fn a_pinned_certificate_is_trusted_until_it_expires() {
         }
         let key = KeyPair::generate().unwrap();
         let certificate = params.self_signed(&key).unwrap();
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("ca.pem");
         fs::write(&path, certificate.pem()).unwrap();
@@ -350,7 +350,7 @@ fn errors_name_the_type_of_an_unsupported_key() {
     ] {
         fs::write(&files[1], key).unwrap();
         let error =
-            reload::load_pair(&files[0], &files[1], &ring::default_provider()).err().unwrap();
+            reload::load_pair(&files[0], &files[1], &aws_lc_rs::default_provider()).err().unwrap();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
