@@ -51,9 +51,9 @@ pub(crate) fn between_files(src: &Path) -> Imports {
     imports
 }
 
-/// Reduces imports to those between top-level modules.
-pub(crate) fn top_level(imports: &Imports) -> Imports {
-    let top = |path: &ItemPath| Some(path.get(..1)?.to_vec());
+/// Reduces imports to those between the modules at `depth`, where 1 is the top level.
+pub(crate) fn at_depth(imports: &Imports, depth: usize) -> Imports {
+    let top = |path: &ItemPath| Some(path.get(..depth)?.to_vec());
     let pairs = imports.iter().filter_map(|(from, to)| top(from).zip(top(to)));
     pairs.filter(|(from, to)| from != to).collect()
 }
@@ -164,5 +164,5 @@ fn a_cycle_is_found_through_groups_and_re_exports() {
     assert_eq!(in_cycles(between_files(src.path())), [""; 0]);
     fs::write(src.path().join("c.rs"), "fn f(_: super::B) {}").unwrap();
     assert_eq!(in_cycles(between_files(src.path())), ["a::b -> c", "c -> a::b"]);
-    assert_eq!(in_cycles(top_level(&between_files(src.path()))), ["a -> c", "c -> a"]);
+    assert_eq!(in_cycles(at_depth(&between_files(src.path()), 1)), ["a -> c", "c -> a"]);
 }

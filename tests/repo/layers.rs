@@ -364,9 +364,33 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
 
 #[test]
 fn top_level_modules_import_each_other_without_a_cycle() {
-    for name in ["crates/rq-node", "crates/rq-sqlite"].iter().chain(TOOLS) {
-        let edges = imports::top_level(&imports_of(name));
+    for name in ["crates/rq-sqlite"].iter().chain(TOOLS) {
+        let edges = imports::at_depth(&imports_of(name), 1);
         assert_eq!(imports::in_cycles(edges), [""; 0], "{name} has an import cycle");
+    }
+}
+
+#[test]
+fn each_layer_of_the_node_uses_only_lower_layers() {
+    // `fuzzing` exports the decoders of all layers to tests.
+    let layers = ["base", "state_machine", "replication", "serving", "control", "api", "fuzzing"];
+    let rank = |module: &str| {
+        let rank = layers.iter().position(|layer| *layer == module);
+        rank.unwrap_or_else(|| panic!("the module {module} of rq-node is in no layer"))
+    };
+    let edges = imports_of("crates/rq-node");
+    for (from, to) in imports::at_depth(&edges, 1) {
+        assert!(rank(&from[0]) > rank(&to[0]), "{from:?} may not use {to:?}");
+    }
+    assert_eq!(imports::in_cycles(imports::at_depth(&edges, 2)), [""; 0]);
+}
+
+#[test]
+fn the_simulator_uses_no_scenario() {
+    let mut files = Vec::new();
+    collect(&workspace_root().join("crates/rq-node/src/testing/simulator"), &mut files);
+    for path in files {
+        assert!(!fs::read_to_string(&path).unwrap().contains("scenarios::"), "{}", path.display());
     }
 }
 

@@ -3,7 +3,10 @@
 
 pub use rq_transport::fuzzing::Decoder;
 
-use crate::{mount, raft, rpc, snapshot};
+use crate::{
+    replication::{raft, rpc, snapshot},
+    serving::mount,
+};
 
 /// Returns all decoders.
 pub fn decoders() -> Vec<Decoder> {

@@ -9,8 +9,8 @@ use crate::{cli::TierArguments, failure::Failure, output, test_run::TestRun};
 
 /// Selects the randomized tests that the first tier runs at lower counts.
 const SIMULATIONS: [&str; 5] = [
-    "testing::crash::acknowledged",
-    "testing::schedules::clusters",
+    "scenarios::crash::acknowledged",
+    "scenarios::schedules::clusters",
     "log::crash::",
     "determinism::hostile",
     "fuzz::",
@@ -97,8 +97,8 @@ mod tests {
     #[test]
     fn every_simulation_exists_and_reads_its_variable() {
         let files = [
-            "crates/rq-node/src/testing/crash.rs",
-            "crates/rq-node/src/testing/schedules/mod.rs",
+            "crates/rq-node/src/testing/scenarios/crash.rs",
+            "crates/rq-node/src/testing/scenarios/schedules.rs",
             "crates/rq-storage/src/log/crash.rs",
             "crates/rq-sqlite/tests/apply/determinism.rs",
             "tests/repo/fuzz.rs",

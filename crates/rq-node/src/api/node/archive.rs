@@ -1,0 +1,110 @@
+//! Gives the archive what it needs of a node, and serves reads from an archive.
+
+use std::time::{Duration, Instant};
+
+use rq_sqlite::{PageReadError, Readers, TrackedSnapshot, Tracker};
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    Error, Node,
+    base::archiving::ROUND,
+    replication::rpc::message::{RpcRequest, RpcResponse},
+};
+
+/// The delay before retrying a request to the leader.
+const RETRY: Duration = Duration::from_millis(100);
+
+impl Node {
+    /// The term, if this node is the leader, is ready, and has applied all that its predecessors committed.
+    pub fn leading_term(&self) -> Option<u64> {
+        let inner = self.inner();
+        let term = inner.consensus.term();
+        (inner.consensus.leads() && inner.progress.applied().term == term && inner.is_ready())
+            .then_some(term)
+    }
+
+    /// Whether this node's cluster has no other member.
+    pub fn is_alone(&self) -> bool {
+        self.inner().consensus.is_alone()
+    }
+
+    /// The last entry applied here.
+    pub fn applied_index(&self) -> u64 {
+        self.inner().progress.applied().index
+    }
+
+    /// Returns a blocking function that captures the current database on each call. Its first call reads all pages,
+    /// with pauses if `gently`.
+    pub fn track_pages(
+        &self,
+        gently: bool,
+    ) -> impl FnMut() -> Result<TrackedSnapshot, PageReadError> + use<> {
+        let (node, mut cached_tracker) = (self.clone(), None);
+        move || {
+            let applier = &node.inner().engine.applier;
+            let mut tracker = cached_tracker.take().unwrap_or_else(|| {
+                // Waits for the end of a replacement, which may have been why the last call failed.
+                applier.with_writer(|_| ());
+                Tracker::new(applier.readers())
+            });
+            tracker.prepare(gently)?;
+            cached_tracker.insert(applier.cut(tracker)?).finish()
+        }
+    }
+
+    /// Appends a no-op entry to the log, if this node is the leader.
+    pub async fn write_blank(&self) {
+        drop(self.inner().reads.barriers.join().await);
+    }
+
+    /// The highest index that a client is waiting to see archived.
+    pub fn awaited_in_archive(&self) -> u64 {
+        self.inner().archived.awaited()
+    }
+
+    /// Records that this node has archived everything up to an entry.
+    pub fn record_archived(&self, index: u64) {
+        self.inner().archived.record(index);
+    }
+
+    /// Waits until a leader has archived an entry; false on timeout.
+    pub async fn wait_archived(&self, index: u64, wait_timeout: Duration) -> bool {
+        let inner = self.inner();
+        let round = async || {
+            if inner.consensus.leads() {
+                return Some(inner.archived.wait(index).await);
+            }
+            let leader = inner.consensus.leader()?;
+            match inner
+                .client
+                .call(&leader.raft_addr, RpcRequest::Archived(index), None, 2 * ROUND)
+                .await
+            {
+                Ok(RpcResponse::Index(archived)) => Some(archived),
+                _ => None,
+            }
+        };
+        let waiting = async {
+            while round().await < Some(index) {
+                sleep(RETRY).await;
+            }
+        };
+        timeout(wait_timeout, waiting).await.is_ok()
+    }
+
+    /// Serves reads from these connections, if [`Options::serves_archive`](crate::Options::serves_archive). Later calls only
+    /// say which entry their database has reached, and when that was the newest in the archive.
+    pub fn serve_from(&self, readers: &Readers, index: u64, seen: Option<Instant>) {
+        if let Some(archive_readers) = &self.inner().reads.archive_readers {
+            archive_readers.advance(readers, index, seen);
+        }
+    }
+
+    /// Rejects operations that need the node's own database.
+    ///
+    /// # Errors
+    /// This node is an archive follower.
+    pub fn check_own_database(&self) -> Result<(), Error> {
+        self.inner().options.check_own_database()
+    }
+}

@@ -1,0 +1,416 @@
+//! Handles requests from other nodes: checks each, and passes it to Raft or to the responsible component.
+//!
+//! # Permissions
+//! Requests to read data or the status, write data or change the cluster carry the *client's* credentials. This node
+//! checks them against its own credentials file, as if the client had connected here. Requests for data must also come
+//! from a member of the same cluster. Any node may ask for this node's metadata. Content that takes more memory than its
+//! bytes is decoded only after these checks (`rpc::statements`).
+//!
+//! # Timeouts
+//! A request says how long its sender waits. After that time a read is cancelled, and so is a write that was not
+//! proposed yet. A write already proposed continues, but this node no longer waits for it.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rq_security::{Credentials, Decision, Permission};
+use rq_transport::{Handler, Lane};
+
+use crate::{
+    Error, Node, RequestKind,
+    api::node::Inner,
+    base::{
+        call_kind::{RAFT, SERVICE},
+        command::{step::ReplacementStep, tag::Tag},
+        observe::metrics::Metrics,
+    },
+    control::cluster::membership::JoinPermission,
+    replication::{
+        raft::{Peer, handler::RaftHandler},
+        rpc::{
+            message::{
+                BootstrapProposal, DirectLoadStep, Envelope, LoadStep, Newcomer, Repair, Results,
+                RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
+            },
+            statements::{EncodedRequest, RequestLimits},
+        },
+        snapshot::Receiver,
+    },
+    serving::{
+        read::ROUND_TIMEOUT,
+        transaction::protocol::{LeaderCall, Reply},
+    },
+    state_machine::{apply::unlogged::UnloggedMarker, cdc::excerpt::Wanted},
+};
+
+/// Handles requests from other nodes.
+pub(crate) struct Service {
+    inner: Weak<Inner>,
+    raft: Arc<RaftHandler>,
+    receiver: Receiver,
+}
+
+impl Service {
+    pub(crate) fn new(inner: &Arc<Inner>, raft: RaftHandler, receiver: Receiver) -> Self {
+        Self { inner: Arc::downgrade(inner), raft: Arc::new(raft), receiver }
+    }
+}
+
+impl Handler for Service {
+    fn handle(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {
+        if lane == Lane::Bulk {
+            return self.receiver.handle(request);
+        }
+        if request.is_empty() {
+            return Box::pin(std::future::ready(Bytes::new()));
+        }
+        let kind = request.split_to(1)[0];
+        match kind {
+            RAFT => {
+                let raft = Arc::clone(&self.raft);
+                Box::pin(async move { raft.handle(request).await })
+            }
+            SERVICE => {
+                let inner = self.inner.upgrade();
+                Box::pin(async move {
+                    let response = match (inner, Envelope::decode(request)) {
+                        (_, Err(reason)) => malformed_request(&reason).into(),
+                        (None, Ok(_)) => Error::ShuttingDown.into(),
+                        (Some(inner), Ok(request)) => {
+                            let response = Node { inner }.handle(request).await;
+                            response.unwrap_or_else(RpcResponse::from)
+                        }
+                    };
+                    response.into_bytes()
+                })
+            }
+            _ => Box::pin(std::future::ready(Bytes::new())),
+        }
+    }
+}
+
+fn malformed_request(reason: &str) -> Error {
+    Error::Request(format!("malformed request: {reason}"))
+}
+
+/// The permissions that an operation requires, and its name in the message "remote … not authorized".
+struct RequiredPermissions {
+    name: &'static str,
+    permissions: &'static [Permission],
+}
+
+fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
+    let (name, permissions): (_, &'static [Permission]) = match operation {
+        RpcRequest::Metadata(()) | RpcRequest::ReadIndex(()) | RpcRequest::Archived(_) => {
+            return None;
+        }
+        // The database goes to the address of a member, as a snapshot would.
+        RpcRequest::Repair(_) => return None,
+        // The request names the random number of a load that was permitted, which only members know.
+        RpcRequest::DirectLoad(_) => return None,
+        // Neither changes data, and only members know the random ID of a transaction.
+        RpcRequest::EndTransaction(_) | RpcRequest::Barrier(()) => return None,
+        // The revocation only makes a write fail that its sender no longer waits for.
+        RpcRequest::Revoke(_) => return None,
+        RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
+            ("Execute", &[Permission::Execute])
+        }
+        RpcRequest::Query(_) | RpcRequest::Session(_) => ("query", &[Permission::Query]),
+        RpcRequest::Unified(_) | RpcRequest::Tagged(_) | RpcRequest::Transaction(_) => {
+            ("Request", &[Permission::Query, Permission::Execute])
+        }
+        // The permission depends on whether it joins as a voter.
+        RpcRequest::Join(_) => return None,
+        RpcRequest::Notify(_) | RpcRequest::Bootstrap(_) => ("notify", &[Permission::Join]),
+        // A node that may join receives the whole database anyway.
+        RpcRequest::Changes(_) => ("fetch changes", &[Permission::Join]),
+        RpcRequest::Status(_) => ("status", &[Permission::Status]),
+        RpcRequest::Statements(false) => ("statements", &[Permission::Query, Permission::Status]),
+        RpcRequest::Statements(true) => ("reset statements", &[Permission::LeaderOps]),
+        RpcRequest::Mount(_) => ("mount", &[Permission::Mount]),
+        RpcRequest::Load(_) => ("load", &[Permission::Load]),
+        RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
+        RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
+        RpcRequest::SetVote(_) => ("promote or demote node", &[Permission::Remove]),
+    };
+    Some(RequiredPermissions { name, permissions })
+}
+
+/// Counts a request by its type.
+fn count(metrics: &Metrics, operation: &RpcRequest) {
+    let counter = match operation {
+        RpcRequest::Archived(_)
+        | RpcRequest::Changes(_)
+        | RpcRequest::Repair(_)
+        | RpcRequest::Transaction(_)
+        | RpcRequest::Session(_)
+        | RpcRequest::EndTransaction(_)
+        | RpcRequest::Barrier(())
+        | RpcRequest::Revoke(_)
+        | RpcRequest::Status(_)
+        | RpcRequest::Statements(_)
+        | RpcRequest::Mount(_)
+        | RpcRequest::DirectLoad(_) => return,
+        RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
+        RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
+            &metrics.execute_rpcs
+        }
+        RpcRequest::Query(_) => &metrics.query_rpcs,
+        RpcRequest::Unified(_) | RpcRequest::Tagged(_) => &metrics.unified_rpcs,
+        RpcRequest::ReadIndex(()) => &metrics.read_index_rpcs,
+        RpcRequest::Join(_) => &metrics.join_rpcs,
+        RpcRequest::Notify(_) | RpcRequest::Bootstrap(_) => &metrics.notify_rpcs,
+        RpcRequest::Load(_) => &metrics.load_rpcs,
+        RpcRequest::Remove(_) | RpcRequest::SetVote(_) => &metrics.remove_rpcs,
+        RpcRequest::StepDown(_) => &metrics.step_down_rpcs,
+    };
+    counter.add(1);
+}
+
+impl Node {
+    /// Handles a request from another node.
+    async fn handle(&self, envelope: Envelope) -> Result<RpcResponse, Error> {
+        let Envelope { cluster, credentials, time_left, operation } = envelope;
+        let inner = self.open_inner()?;
+        count(&inner.metrics, &operation);
+        let is_for_members = match &operation {
+            RpcRequest::Metadata(())
+            | RpcRequest::Join(_)
+            | RpcRequest::Notify(_)
+            | RpcRequest::Bootstrap(_) => false,
+            // A member that has restarted with an empty disk belongs to no cluster, and its status shows that.
+            RpcRequest::Status(_) => inner.cluster.id().is_some(),
+            _ => true,
+        };
+        if is_for_members {
+            inner.check_cluster(cluster.as_deref())?;
+        }
+        if matches!(&operation, &RpcRequest::DirectLoad(DirectLoadStep { to, .. }) if to != inner.cluster.raft_id)
+        {
+            return Err(malformed_request("it is for another node"));
+        }
+        if operation != RpcRequest::Metadata(()) {
+            inner.options.check_own_database()?;
+        }
+        if let Some(need) = required_permissions(&operation) {
+            for permission in need.permissions {
+                match inner.permit(credentials.as_ref(), *permission, need.name).await {
+                    // A short SQL script that is loaded arrives as a write.
+                    Err(Error::Unauthorized(_)) if need.permissions == [Permission::Execute] => {
+                        inner.permit(credentials.as_ref(), Permission::Load, need.name).await?;
+                    }
+                    permitted => permitted?,
+                }
+            }
+        }
+        let Some(time) = time_left.filter(|_| operation.accesses_data()) else {
+            return self.run_operation(operation, credentials, None).await;
+        };
+        let has_effect = operation.has_effect();
+        match tokio::time::timeout(time, self.run_operation(operation, credentials, Some(time)))
+            .await
+        {
+            Ok(response) => response,
+            // The request may have been proposed just in time.
+            Err(_) if has_effect => {
+                Err(Error::OutcomeUnknown("the client's timeout has expired".to_owned()))
+            }
+            Err(_) => Err(Error::DeadlineExceeded),
+        }
+    }
+
+    /// Runs a request that another node has forwarded.
+    async fn run_forwarded(
+        &self,
+        kind: RequestKind,
+        bytes: Bytes,
+        tag: Option<Tag>,
+        time_left: Option<Duration>,
+    ) -> Result<RpcResponse, Error> {
+        let inner = self.open_inner()?;
+        let limits = &inner.options.limits;
+        let most =
+            RequestLimits { statements: limits.statements_max, parameters: limits.parameters_max };
+        let mut request = EncodedRequest { kind, bytes }
+            .decode(most)
+            .map_err(|reason| malformed_request(&reason))?;
+        if request.kind != RequestKind::Query {
+            // A write must not be proposed after its sender has given up.
+            request.timeout = request.timeout.into_iter().chain(time_left).min();
+        }
+        let (results, served) =
+            inner.attempt_here(request, tag, ROUND_TIMEOUT).await?.collect().await?;
+        Ok(RpcResponse::Results(Results::new(results, served.level, served.index)))
+    }
+
+    async fn run_operation(
+        &self,
+        operation: RpcRequest,
+        credentials: Option<Credentials>,
+        time_left: Option<Duration>,
+    ) -> Result<RpcResponse, Error> {
+        let inner = self.open_inner()?;
+        let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
+        match operation {
+            RpcRequest::Metadata(()) => {
+                inner.metrics.metadata_responses.add(1);
+                Ok(RpcResponse::Metadata(inner.metadata()))
+            }
+            RpcRequest::Execute(bytes) => run(RequestKind::Execute, bytes, None).await,
+            RpcRequest::Query(bytes) => run(RequestKind::Query, bytes, None).await,
+            RpcRequest::Unified(bytes) => run(RequestKind::Unified, bytes, None).await,
+            RpcRequest::Tagged(TaggedWrite { tag, unified, request }) => {
+                let kind = if unified { RequestKind::Unified } else { RequestKind::Execute };
+                run(kind, request, Some(tag)).await
+            }
+            RpcRequest::Revoke(tag) => inner.writes.revoke(tag).await.map(RpcResponse::Index),
+            RpcRequest::Transaction(bytes) => inner.serve_transaction(bytes, credentials).await,
+            RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
+            RpcRequest::Mount(call) => inner.mounts.serve(call).await.map(RpcResponse::Mount),
+            RpcRequest::Status(id) => inner.serve_status(&id),
+            RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
+            RpcRequest::EndTransaction(id) => {
+                inner.transactions.release_here(id).await;
+                Ok(RpcResponse::Done(()))
+            }
+            RpcRequest::Barrier(()) => {
+                inner.consensus.barrier().await.map(|_| RpcResponse::Done(()))
+            }
+            RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
+            RpcRequest::Join(newcomer) => {
+                let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
+                inner.membership.join(newcomer, may).await
+            }
+            RpcRequest::Notify(newcomer) => inner.membership.notified(newcomer).await,
+            RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id }) => {
+                let agreed =
+                    inner.membership.accept_bootstrap(founder, &cluster, (&name, raft_id)).await;
+                agreed.map(RpcResponse::Done)
+            }
+            RpcRequest::Load(LoadStep { step, unless_changed }) => {
+                let step =
+                    ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
+                inner.loads.step_here(step, unless_changed).await.map(RpcResponse::Index)
+            }
+            RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
+                let step =
+                    ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
+                inner
+                    .loads
+                    .take_direct(step, UnloggedMarker { begun, holders })
+                    .await
+                    .map(RpcResponse::Done)
+            }
+            RpcRequest::Archived(index) => Ok(RpcResponse::Index(inner.archived.wait(index).await)),
+            RpcRequest::Changes(wanted) => inner.read_changes(wanted).await,
+            RpcRequest::Repair(Repair { raft_id, index }) => {
+                Box::pin(inner.checks.send_for_repair(raft_id, index)).await.map(RpcResponse::Done)
+            }
+            RpcRequest::Remove(name) => {
+                inner.membership.remove_here(&name).await.map(RpcResponse::Done)
+            }
+            RpcRequest::StepDown(StepDown { target }) => {
+                inner.membership.step_down_here(target.as_deref()).await.map(RpcResponse::Done)
+            }
+            RpcRequest::SetVote(SetVote { name, votes }) => {
+                inner.membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
+            }
+        }
+    }
+}
+
+impl Inner {
+    async fn serve_transaction(
+        &self,
+        bytes: Bytes,
+        credentials: Option<Credentials>,
+    ) -> Result<RpcResponse, Error> {
+        let call = LeaderCall::decode(bytes).map_err(|reason| malformed_request(&reason))?;
+        let reply = Box::pin(self.transactions.serve(call, credentials.as_ref())).await;
+        Reply::encode(reply).map(RpcResponse::Transaction)
+    }
+
+    async fn read_index(&self) -> Result<u64, Error> {
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        self.reads.confirmations.join().await
+    }
+
+    async fn read_changes(&self, wanted: Wanted) -> Result<RpcResponse, Error> {
+        let changes = Arc::clone(&self.changes);
+        let read = tokio::task::spawn_blocking(move || changes.excerpt(wanted)).await;
+        let failed = |error| Error::Request(format!("reading changes: {error}"));
+        read.map_err(|_| Error::ShuttingDown)?.map(RpcResponse::Changes).map_err(failed)
+    }
+
+    /// Checks that the sender belongs to this cluster, because only members may access data.
+    fn check_cluster(&self, theirs: Option<&str>) -> Result<(), Error> {
+        match theirs {
+            Some(theirs) if self.cluster.is(theirs) => Ok(()),
+            _ => Err(Error::Membership(format!(
+                "the requesting node is not in the cluster of {}",
+                self.cluster.name
+            ))),
+        }
+    }
+
+    /// Checks that the caller has a permission.
+    ///
+    /// # Errors
+    /// The caller lacks it, or too many passwords are being verified.
+    pub(crate) async fn permit(
+        &self,
+        credentials: Option<&Credentials>,
+        permission: Permission,
+        name: &str,
+    ) -> Result<(), Error> {
+        let users = &self.options.users;
+        let decision = match users.check_at_once(credentials, permission) {
+            Some(decision) => decision,
+            None => {
+                let (users, credentials) = (Arc::clone(users), credentials.cloned());
+                let check = move || users.check(credentials.as_ref(), permission);
+                tokio::task::spawn_blocking(check).await.unwrap_or(Decision::Deny)
+            }
+        };
+        match decision {
+            Decision::Allow => Ok(()),
+            Decision::Deny => Err(Error::Unauthorized(name.to_owned())),
+            Decision::Busy => Err(Error::Overloaded),
+        }
+    }
+
+    /// Checks that the caller may add this node. For a read replica, either name of the permission is accepted.
+    ///
+    /// # Errors
+    /// The caller may not, or too many passwords are being verified.
+    async fn permit_join(
+        &self,
+        newcomer: &Newcomer,
+        credentials: Option<&Credentials>,
+    ) -> Result<JoinPermission, Error> {
+        let members = self.consensus.members();
+        let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
+        let rules = newcomer.rules;
+        if known.is_some_and(|known| {
+            known.peer.rules < rules && newcomer.peer() == Peer { rules, ..known.peer.clone() }
+        }) {
+            // An existing member is only announcing an upgrade.
+            return Ok(JoinPermission::Everybody);
+        }
+        let all = self.permit(credentials, Permission::Join, "join").await;
+        if !newcomer.replica || !matches!(all, Err(Error::Unauthorized(_))) {
+            return all.map(|()| JoinPermission::Everybody);
+        }
+        let mut replicas = self.permit(credentials, Permission::JoinReadOnly, "join").await;
+        if matches!(replicas, Err(Error::Unauthorized(_))) {
+            replicas = self.permit(credentials, Permission::JoinReadReplica, "join").await;
+        }
+        replicas.map(|()| JoinPermission::Replicas)
+    }
+}

@@ -1,0 +1,243 @@
+//! [`Node`]: the handle to a running node, and simple queries about it. Only this module knows all parts.
+
+mod archive;
+mod backups;
+mod cdc;
+mod dispatch;
+mod loads;
+mod member_status;
+mod members;
+mod mounts;
+mod opening;
+pub(crate) mod peers;
+mod repairs;
+mod report;
+pub(crate) mod requests;
+pub(crate) mod session_host;
+mod tagged;
+mod transactions;
+mod wiring;
+
+use std::{
+    sync::{
+        Arc, Mutex, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use rq_storage::Log;
+
+use crate::{
+    Error,
+    base::{
+        archiving::ArchivePosition,
+        environment::Environment,
+        identity::Cluster,
+        observe::{metrics::Metrics, shapes::StatementCounts, status::Member},
+        options::Options,
+        threads::PeriodicThread,
+    },
+    control::{cluster::Membership, consistency::Checks, maintenance::Maintainer},
+    replication::{
+        raft::consensus::{Consensus, View},
+        rpc::{client::Client, forward::Router},
+        snapshot::{Receiver, Transfers},
+    },
+    serving::{load::Loads, mount::Mounts, read::Reads, transaction::Transactions, write::Writes},
+    state_machine::{
+        backup::{CopyError, CopyForm, DatabaseCopy},
+        cdc::Changes,
+        engine::Engine,
+        progress::Progress,
+    },
+};
+
+/// One member of the cluster; cheap to clone.
+#[derive(Clone)]
+pub struct Node {
+    inner: Arc<Inner>,
+}
+
+/// The components of a running node, and the state needed to report on them and close them. No component sees this
+/// struct.
+pub(crate) struct Inner {
+    pub(crate) router: Arc<Router>,
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) transactions: Arc<Transactions>,
+    pub(crate) mounts: Arc<Mounts>,
+    pub(crate) loads: Arc<Loads>,
+    pub(crate) membership: Arc<Membership>,
+    pub(crate) checks: Arc<Checks>,
+    pub(crate) maintainer: Arc<Maintainer>,
+    pub(crate) archived: Arc<ArchivePosition>,
+
+    environment: Environment,
+    pub(crate) consensus: Consensus,
+    pub(crate) log: Log,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+    /// This node's node ID, Raft id and cluster.
+    pub(crate) cluster: Arc<Cluster>,
+    /// Sends requests to other nodes.
+    pub(crate) client: Client,
+    /// Databases being sent to other members.
+    pub(crate) transfers: Arc<Transfers>,
+    /// Receives a database from another member.
+    pub(crate) receiver: Receiver,
+    pub(crate) changes: Arc<Changes>,
+    /// Whether this node has caught up since it was opened; see [`Inner::has_caught_up`].
+    caught_up: AtomicBool,
+    maintenance_threads: Mutex<Vec<PeriodicThread>>,
+    session_host: OnceLock<Weak<dyn session_host::SessionHost>>,
+    status_source: OnceLock<member_status::StatusSource>,
+}
+
+impl Node {
+    /// This node's ID.
+    pub fn id(&self) -> &str {
+        &self.inner.cluster.name
+    }
+
+    /// The id of the cluster; `None` until this node has founded or joined one.
+    pub fn cluster_id(&self) -> Option<String> {
+        self.inner.cluster.id()
+    }
+
+    /// The leader, if known.
+    pub fn leader(&self) -> Option<Member> {
+        self.inner.consensus.leader()
+    }
+
+    /// Whether this node is the leader.
+    pub fn is_leader(&self) -> bool {
+        self.inner.consensus.leads()
+    }
+
+    /// The index of the last entry applied here that may have changed the database: a write, or a read that went
+    /// through the log. What was applied when the node started counts as one change.
+    pub fn last_change(&self) -> u64 {
+        self.inner.progress.last_change()
+    }
+
+    /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.
+    pub fn is_ready(&self) -> bool {
+        self.inner.is_ready() && self.apply_fault().is_none()
+    }
+
+    /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
+    /// held by another program.
+    pub fn apply_fault(&self) -> Option<String> {
+        self.inner.progress.apply_fault()
+    }
+
+    /// The statistics of the statements that ran on this node, by descending total time.
+    pub fn statements(&self) -> Vec<StatementCounts> {
+        self.inner.writes.shapes.list()
+    }
+
+    /// Resets the statement statistics.
+    pub fn forget_statements(&self) {
+        self.inner.writes.shapes.forget();
+    }
+
+    /// Waits until an entry is applied here.
+    ///
+    /// # Errors
+    /// The timeout expired, or the node is stopping.
+    pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), Error> {
+        self.open_inner()?.progress.wait_applied(index, timeout).await
+    }
+
+    /// Makes the state machine durable and purges the log, keeping `trailing_logs` entries (`None`: as
+    /// configured). False if nothing was applied since the last time.
+    ///
+    /// # Errors
+    /// A failed sync, or the node has stopped.
+    pub async fn snapshot(&self, trailing_logs: Option<u64>) -> Result<bool, Error> {
+        let inner = self.open_inner()?;
+        inner.metrics.user_snapshots.add(1);
+        let result = inner.maintainer.snapshot(trailing_logs).await;
+        if result.is_err() {
+            inner.metrics.user_snapshots_failed.add(1);
+        }
+        result
+    }
+
+    /// Waits until the node stops because of a failure (a failed fsync, a corrupt file), and returns the reason.
+    pub async fn stopped(&self) -> String {
+        loop {
+            if let Some(reason) = self.inner.progress.stopped() {
+                return reason;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Waits until this node has applied what the leader had committed when asked.
+    ///
+    /// # Errors
+    /// No leader, or the timeout expired.
+    pub async fn sync(&self, timeout: Duration) -> Result<(), Error> {
+        self.inner.reads.sync(timeout).await
+    }
+
+    /// Copies the database. With `own`, the copy holds the data this node has now. Otherwise it holds everything that
+    /// was acknowledged anywhere in the cluster before this call; catching up to that may take up to `wait_timeout`.
+    ///
+    /// # Errors
+    /// See [`CopyError`].
+    pub async fn copy_database(
+        &self,
+        form: CopyForm,
+        own: bool,
+        wait_timeout: Duration,
+    ) -> Result<DatabaseCopy, CopyError> {
+        self.inner.reads.copy_database(form, own, wait_timeout).await
+    }
+
+    pub(crate) fn open_inner(&self) -> Result<&Arc<Inner>, Error> {
+        self.inner.progress.check_open()?;
+        Ok(&self.inner)
+    }
+
+    pub(crate) fn inner(&self) -> &Arc<Inner> {
+        &self.inner
+    }
+}
+
+impl Inner {
+    fn is_ready(&self) -> bool {
+        let view = self.consensus.view();
+        view.leader.is_some()
+            && !view.pending
+            && !(view.leads && self.writes.awaits_initial_database.load(Ordering::Relaxed))
+            && self.has_caught_up(&view)
+            && !self.receiver.is_needed(self.progress.applied().index)
+            && self.progress.stop_reason().is_none()
+            && !self.progress.is_outvoted()
+            && self.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
+            && !self.progress.is_stopping()
+    }
+
+    /// Whether this node has applied everything that was committed when it came back. A leader has done so once it has
+    /// applied an entry of its own term, any other node once it has reached the commit index the leader reports.
+    fn has_caught_up(&self, view: &View) -> bool {
+        if self.caught_up.load(Ordering::Relaxed) {
+            return true;
+        }
+        let applied = self.progress.applied();
+        let reached = if view.leads {
+            applied.term == view.term
+        } else {
+            view.cluster_committed.is_some_and(|committed| applied.index >= committed)
+        };
+        if reached {
+            self.caught_up.store(true, Ordering::Relaxed);
+        }
+        reached
+    }
+}

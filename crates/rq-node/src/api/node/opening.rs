@@ -1,0 +1,278 @@
+//! Opens and closes a node.
+//!
+//! # The order of opening, and why
+//! 1. The data directory is locked and its identity read. Opening fails here, with nothing changed, if another process
+//!    uses the directory, the node id is wrong, or the format is newer.
+//! 2. The log is opened, and an unfinished write at its end is cut off. The log holds all acknowledged entries.
+//! 3. The database is opened. It stores which entry it has applied, and must contain all entries purged from the log.
+//! 4. A recovery from a lost quorum is carried out, if the operator asked for one (`recovery`).
+//! 5. Raft starts over both. Entries after the applied one are applied again as soon as an entry of
+//!    the new term is committed.
+//! 6. The node listens to other nodes. A pristine node waits for [`Node::form`] (`formation`). A sole voter elects
+//!    itself without waiting for an election timeout, because nobody else could win.
+//!
+//! # The order of closing
+//! New requests are refused; Raft stops proposing; entries handed to the applier are finished; the
+//! database is closed; the log is flushed and closed; the lock is released.
+
+use std::{sync::Arc, time::Duration};
+
+use rq_sqlite::{Database, StoredState};
+use rq_storage::{Execution, Log};
+use rq_sync::lock;
+
+use crate::{
+    Node, OpenError,
+    api::node::{Inner, dispatch::Service, wiring::BaseParts},
+    base::{
+        environment::Environment,
+        identity::{Cluster, Paths},
+        observe::metrics::Metrics,
+        options::Options,
+    },
+    control::{
+        cluster::{
+            address, early_election, failover, latency, leader_watch, member_watch, quorum_watch,
+            recovery,
+        },
+        consistency::{
+            self,
+            repair::{Installers, RepairInbox},
+        },
+        maintenance::{disk_watch, periodic},
+        skipping,
+    },
+    replication::{
+        raft::{
+            self, consensus::Consensus, log::LogStore, network::Connector,
+            state_machine::StateMachine,
+        },
+        rpc::client::Client,
+        snapshot::{Receiver, TransferOptions, Transfers},
+        stores::Stores,
+    },
+    serving::mount::renewal,
+    state_machine::{backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress},
+};
+
+/// How long closing waits for each of these: Raft, the statement being applied, and a checkpoint.
+/// Whatever takes longer is abandoned. This is as safe as a killed process: nothing acknowledged is lost.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(300);
+/// Timeout for cancelled reads to finish during shutdown.
+const READERS_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Node {
+    /// Opens the data directory and starts the node, which listens to other nodes from then on. A node without a
+    /// cluster then needs [`Node::form`]. Must be called within a tokio runtime.
+    ///
+    /// # Errors
+    /// Each error says what is wrong and what to do; nothing was changed.
+    pub async fn open(options: Options, environment: Environment) -> Result<Self, OpenError> {
+        let base = BaseParts::start(&Arc::new(options), &environment).await?;
+        let cluster = Arc::clone(&base.cluster);
+        let raft_handler = base.consensus.handler(cluster, base.log.clone());
+        let receiver = base.receiver.clone();
+        let inner = base.wire();
+        // Measure free space now, so that the first write is already checked against it.
+        if let Some(free) = inner.engine.free_bytes() {
+            inner.progress.set_free_bytes(free);
+        }
+        *lock(&inner.maintenance_threads) = periodic::start(&inner.maintainer)
+            .map_err(|error| OpenError::Thread(error.to_string()))?;
+        tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.membership)));
+        tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.membership)));
+        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.maintainer)));
+        tokio::spawn(address::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(failover::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(early_election::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(renewal::maintain_registry(Arc::downgrade(&inner.mounts)));
+        tokio::spawn(latency::watch(Arc::downgrade(&inner.membership)));
+        tokio::spawn(skipping::watch(Arc::downgrade(&inner.checks)));
+        tokio::spawn(skipping::obtain_fence(
+            Arc::downgrade(&inner.checks),
+            Arc::downgrade(&inner.router),
+        ));
+        if !inner.options.check_interval.is_zero() {
+            tokio::spawn(consistency::watch(Arc::downgrade(&inner.checks)));
+        }
+        environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
+        Ok(Self { inner })
+    }
+
+    /// Refuses new work, finishes work in progress, and closes everything. May be called twice.
+    pub async fn shutdown(&self) {
+        let inner = &self.inner;
+        inner.progress.begin_stopping();
+        inner.environment.network.listen(None);
+        // Needs a timeout: Raft waits for the entry being applied, however long that takes.
+        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.consensus.shutdown()).await);
+        let closing = Arc::clone(inner);
+        let close = move || closing.close();
+        match inner.environment.execution {
+            Execution::Inline => close(),
+            Execution::Threads => {
+                // The task does nothing that could be cancelled.
+                drop(tokio::task::spawn_blocking(close).await);
+            }
+        }
+    }
+}
+
+impl Inner {
+    fn close(&self) {
+        for thread in std::mem::take(&mut *lock(&self.maintenance_threads)) {
+            // The result is ignored: a checkpoint is only delayed by a statement of the applier, which is reported
+            // below.
+            thread.close(SHUTDOWN_TIMEOUT);
+        }
+        if !self.engine.applier.close(SHUTDOWN_TIMEOUT) {
+            tracing::warn!(
+                component = "db",
+                "the writer is still busy and was abandoned; if it runs a statement, the next start runs that again"
+            );
+        }
+        self.engine.parking.forget_crashes();
+        self.changes.close(self.progress.applied().index);
+        self.engine.durability.close();
+        if !self.engine.readers.close(READERS_TIMEOUT) {
+            tracing::warn!(component = "db", "a read did not finish in time and was abandoned");
+        }
+        self.log.close();
+        self.cluster.close();
+    }
+}
+
+impl BaseParts {
+    /// Opens everything and starts Raft over it.
+    async fn start(options: &Arc<Options>, environment: &Environment) -> Result<Self, OpenError> {
+        let stores = Stores::open(options, environment)?;
+        let parking = parking(environment, &stores)?;
+        let Stores { cluster, paths, log, database, metrics, changes } = stores;
+        let StoredState { applied, membership, .. } = database.opened.state.clone();
+        let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
+        let readers = database.readers.clone();
+        let progress = Progress::new(applied, options.limits.free_bytes_min);
+        let progress = Arc::new(progress.with_fence(Arc::clone(&parking.fence)));
+        let root = &options.directory;
+        let engine =
+            Engine::start(database, parking, &changes, &progress, &metrics, environment, root)?;
+        let site = recovery::RecoveryContext {
+            options,
+            environment,
+            paths: &paths,
+            cluster: &cluster,
+            log: &log,
+            durability: &engine.durability,
+            applied,
+            membership: membership.as_ref(),
+        };
+        if recovery::run(&site).await? {
+            metrics.recoveries.add(1);
+            engine.parking.record_recovery(log.state().next).map_err(OpenError::Recovery)?;
+        }
+        let store = log_store(environment, &paths, &log, &progress, &engine, &metrics)?;
+        let machine = StateMachine::new(
+            Arc::clone(&engine.applier),
+            Arc::clone(&progress),
+            Arc::clone(&engine.durability),
+            store.clone(),
+            stored,
+            applied.is_some(),
+        );
+        let transfers = Arc::new(transfers(options, environment));
+        let connector = Connector::new(
+            Arc::clone(&environment.network),
+            Arc::clone(&cluster),
+            Arc::clone(&transfers),
+            engine.wal.clone(),
+            Arc::clone(&engine.incoming_loads),
+        );
+        let consensus =
+            Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
+                .await?;
+        let wal = engine.wal.clone();
+        let copier =
+            DatabaseCopier::new(readers.clone(), wal, environment, &paths, &options.limits);
+        let (receiver, repair) = receiver(environment, paths, &consensus, &cluster, &engine);
+        Ok(Self {
+            options: Arc::clone(options),
+            environment: environment.clone(),
+            client: Client::new(Arc::clone(&environment.network), Arc::clone(&cluster)),
+            log_limit: Arc::default(),
+            cluster,
+            log,
+            readers,
+            progress,
+            metrics,
+            engine,
+            consensus,
+            transfers,
+            receiver,
+            repair,
+            copier,
+            changes,
+        })
+    }
+}
+
+/// Reads what this node has stored about failing entries.
+fn parking(environment: &Environment, stores: &Stores) -> Result<Arc<Parking>, OpenError> {
+    let Stores { cluster, paths, log, database: Database { writer, .. }, .. } = stores;
+    let raft_id = cluster.raft_id;
+    let is_decider = move |membership: &[u8]| {
+        raft::membership::list(membership)
+            .is_ok_and(|members| members.iter().any(|member| member.raft_id == raft_id))
+    };
+    let parking = Parking::open(environment, &paths.raft, writer, Box::new(is_decider))?;
+    // A node stores a vote before it accepts its first entry.
+    if log.vote().is_none() && log.state().last.is_none() && writer.base() == 0 {
+        parking.fence.set(0);
+    }
+    Ok(Arc::new(parking))
+}
+
+/// Creates the log store for Raft.
+fn log_store(
+    environment: &Environment,
+    paths: &Paths,
+    log: &Log,
+    progress: &Arc<Progress>,
+    engine: &Engine,
+    metrics: &Arc<Metrics>,
+) -> Result<LogStore, OpenError> {
+    let void = recovery::void_entries(&*environment.files, &paths.raft)?;
+    let (progress, durability) = (Arc::clone(progress), Arc::clone(&engine.durability));
+    let store = LogStore::new(log.clone(), Arc::clone(&progress), durability, Arc::clone(metrics));
+    let store = store.without(void);
+    progress.record_change(store.last_change(progress.last_change()));
+    Ok(store)
+}
+
+/// Creates the receiver of databases, which hands them to Raft or to a repair.
+fn receiver(
+    environment: &Environment,
+    paths: Paths,
+    consensus: &Consensus,
+    cluster: &Arc<Cluster>,
+    engine: &Engine,
+) -> (Receiver, RepairInbox) {
+    let snapshots = consensus.installer(Arc::clone(cluster), Arc::clone(&engine.parking));
+    let repair = RepairInbox::default();
+    let install = Box::new(Installers { snapshots, repair: Arc::clone(&repair) });
+    let files = Arc::clone(&environment.files);
+    let replacer = engine.applier.replacer().clone();
+    (Receiver::new(files, paths.scratch, replacer, environment.execution, install), repair)
+}
+
+/// Configures the sending of snapshots.
+fn transfers(options: &Options, environment: &Environment) -> Transfers {
+    /// zstd's fastest level: pages of a database shrink to a half or less at hundreds of megabytes a second.
+    const COMPRESSION_LEVEL: i32 = 1;
+    let settings = TransferOptions {
+        compression: options.sending.compress.then_some(COMPRESSION_LEVEL),
+        bytes_per_second: options.sending.bytes_per_second,
+        ..TransferOptions::default()
+    };
+    Transfers::new(settings, environment.execution, Arc::clone(&environment.entropy))
+}

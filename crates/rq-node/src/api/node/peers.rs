@@ -1,0 +1,210 @@
+//! Contacts the other members: whether each responds, how fast, and what it reports about itself.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+
+use rq_sqlite::Settings;
+use rq_transport::{PEER_IS_STARTING, REJECTED_BY_PEER};
+
+use crate::{
+    Error, Latency, LatencyWarning, Member, Node, api::node::Inner,
+    control::cluster::settings::difference, replication::rpc::message::Metadata,
+};
+
+/// The result of contacting a member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Contact {
+    /// The member's entry in the membership.
+    pub member: Member,
+    /// Whether this node believes the member to be the leader.
+    pub leads: bool,
+    /// The member's response, or why there is none.
+    pub reached: Result<MemberReport, String>,
+    /// How the member's settings differ from the leader's, if the difference changes what SQL does.
+    pub differing: Option<String>,
+}
+
+/// What a member reported about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberReport {
+    /// The URL of the member's HTTP API.
+    pub api_url: String,
+    /// The version of the HTTP API that the member implements.
+    pub version: String,
+    /// The last entry that the member knows to be committed.
+    pub commit_index: u64,
+    /// Free bytes on the member's data disk, if known.
+    pub free_bytes: Option<u64>,
+    /// The member's response time.
+    pub elapsed: Duration,
+}
+
+impl Node {
+    /// When this node was told that it was removed from its cluster, in milliseconds since 1970.
+    pub fn removed_at_ms(&self) -> Option<i64> {
+        self.inner().progress.removed_at_ms()
+    }
+
+    /// Whether another node responds at this internode address.
+    pub async fn is_reachable(&self, address: &str, timeout: Duration) -> bool {
+        match self.inner().client.metadata(address, timeout).await {
+            Ok(_) => true,
+            Err(error) => is_from_a_node(&error),
+        }
+    }
+
+    /// Whether a member of a cluster responds at this internode address, or a node that is still starting and may be
+    /// one.
+    pub async fn is_cluster_at(&self, address: &str, timeout: Duration) -> bool {
+        match self.inner().client.metadata(address, timeout).await {
+            Ok(metadata) => metadata.cluster.is_some(),
+            Err(error) => is_from_a_node(&error),
+        }
+    }
+
+    /// Every member, sorted by id, as this node knows them.
+    pub fn members(&self) -> Vec<Member> {
+        self.inner().consensus.view().members
+    }
+
+    /// The round-trip time and clock skew of each other member that this node has measured, sorted by node ID.
+    pub fn latencies(&self) -> Vec<(String, Latency)> {
+        self.inner().membership.latencies(1)
+    }
+
+    /// Warnings about a round-trip time that is too large for the Raft timeouts, and about clock skew.
+    pub fn latency_warnings(&self) -> Vec<LatencyWarning> {
+        self.inner().membership.latency_warnings()
+    }
+
+    /// How long ago this node last heard from a leader or was the leader itself; `None` for never.
+    pub fn last_contact(&self) -> Option<Duration> {
+        let inner = self.inner();
+        if inner.consensus.leads() {
+            return Some(Duration::ZERO);
+        }
+        // A leader that lost its quorum counts as in contact until that moment.
+        let contacts =
+            [inner.progress.time_since_leader_contact(), inner.consensus.since_quorum_ack()];
+        contacts.into_iter().flatten().min()
+    }
+
+    /// Waits until a leader is known; forever on a node that has stopped.
+    pub async fn leader_known(&self) {
+        self.inner().membership.leader_known().await;
+    }
+
+    /// Waits until this node is the leader, or Raft has stopped. Returns whether it is the leader.
+    pub async fn until_leader(&self) -> bool {
+        let mut changes = self.inner().consensus.changes();
+        while !self.is_leader() {
+            if !changes.next_throttled().await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Contacts all members at once. Takes at most `timeout`, and as long again for each retry, however many are
+    /// unreachable.
+    ///
+    /// # Errors
+    /// The node is stopping.
+    pub async fn contact_members(
+        &self,
+        timeout: Duration,
+        retries: u32,
+    ) -> Result<Vec<Contact>, Error> {
+        let inner = self.open_inner()?;
+        let members = inner.consensus.view().members;
+        let contacts = members.into_iter().map(|member| inner.contact(member, timeout, retries));
+        let contacts = join_all(contacts).await;
+        let leader = contacts.iter().find(|(contact, _)| contact.leads);
+        let leader = leader.and_then(|(_, settings)| *settings);
+        let compared = contacts.into_iter().map(|(contact, settings)| {
+            let both = settings.zip(leader);
+            let differing = both.and_then(|(own, leader)| difference(&own, &leader));
+            Contact { differing, ..contact }
+        });
+        Ok(compared.collect())
+    }
+
+    /// Contacts the leader.
+    ///
+    /// # Errors
+    /// No leader is known, or the node is stopping.
+    pub async fn contact_leader(&self, timeout: Duration, retries: u32) -> Result<Contact, Error> {
+        let inner = self.open_inner()?;
+        let leader = inner.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        Ok(inner.contact(leader, timeout, retries).await.0)
+    }
+}
+
+impl Inner {
+    /// Contacts a member; also returns its settings, if it reports them.
+    async fn contact(
+        &self,
+        member: Member,
+        timeout: Duration,
+        retries: u32,
+    ) -> (Contact, Option<Settings>) {
+        let leads = self.consensus.leader().is_some_and(|leader| leader.id == member.id);
+        let began = Instant::now();
+        if member.id == self.cluster.name {
+            let own = self.metadata();
+            let reached = MemberReport {
+                api_url: own.api_url,
+                version: own.version,
+                commit_index: own.commit_index,
+                free_bytes: own.free_bytes,
+                elapsed: began.elapsed(),
+            };
+            return (
+                Contact { member, leads, reached: Ok(reached), differing: None },
+                own.settings.map(Into::into),
+            );
+        }
+        let (mut reached, mut settings) = (Err(String::new()), None);
+        let prober = self.membership.prober();
+        for _ in 0..=retries {
+            let began = Instant::now();
+            reached = match prober.probe(&member.id, &member.raft_addr, timeout).await {
+                Ok(metadata) if metadata.name != member.id => {
+                    Err(format!("{} answers as node {}", member.raft_addr, metadata.name))
+                }
+                // The peer has founded its own cluster, or was recovered without this node.
+                Ok(Metadata { cluster: Some(theirs), .. }) if !self.cluster.is(&theirs) => {
+                    Err(format!("{} answers as a node of cluster {theirs}", member.raft_addr))
+                }
+                Ok(metadata) => {
+                    settings = metadata.settings.map(Into::into);
+                    Ok(MemberReport {
+                        api_url: metadata.api_url,
+                        version: metadata.version,
+                        commit_index: metadata.commit_index,
+                        free_bytes: metadata.free_bytes,
+                        elapsed: began.elapsed(),
+                    })
+                }
+                Err(error) => Err(error.to_string()),
+            };
+            if reached.is_ok() {
+                break;
+            }
+        }
+        (Contact { member, leads, reached, differing: None }, settings)
+    }
+}
+
+/// Whether an error came from an rq node. A node that is starting, or rejects this one, still responds in the internode
+/// protocol.
+fn is_from_a_node(error: &Error) -> bool {
+    match error {
+        Error::NotOpen => true,
+        Error::Unreachable(reason) => {
+            [PEER_IS_STARTING, REJECTED_BY_PEER].iter().any(|words| reason.contains(words))
+        }
+        _ => false,
+    }
+}

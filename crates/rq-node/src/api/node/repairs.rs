@@ -1,0 +1,40 @@
+//! Entry points for the operator's decisions where the members cannot decide (`skipping`, `consistency`).
+
+use std::sync::Arc;
+
+use crate::{Error, Node, control::skipping};
+
+impl Node {
+    /// Skips the entry at which this node is parked, although an unreachable or rebooted member may have applied it.
+    /// The other nodes follow.
+    ///
+    /// # Errors
+    /// This node is not parked at that entry, or a reachable node has applied it or still may.
+    pub async fn skip_entry(&self, index: u64) -> Result<(), Error> {
+        let checks = Arc::clone(&self.open_inner()?.checks);
+        run_to_completion(async move { skipping::force(&checks, index).await }).await
+    }
+
+    /// Replaces this node's database with that of the member with this node ID.
+    ///
+    /// # Errors
+    /// There is no such member, a majority has outvoted it, or the transfer fails.
+    pub async fn repair_from(&self, name: &str) -> Result<(), Error> {
+        let inner = self.open_inner()?;
+        let members = inner.consensus.members();
+        let source = members
+            .into_iter()
+            .find(|member| member.peer.name == name && member.raft_id != inner.cluster.raft_id);
+        let source = source
+            .ok_or_else(|| Error::Membership(format!("no other member has the node ID {name}")))?;
+        let checks = Arc::clone(&inner.checks);
+        run_to_completion(async move { checks.copy_from(&source).await }).await
+    }
+}
+
+/// Runs `work` to its end, even if the client disconnects.
+async fn run_to_completion(
+    work: impl Future<Output = Result<(), String>> + Send + 'static,
+) -> Result<(), Error> {
+    tokio::spawn(work).await.map_err(|_| Error::ShuttingDown)?.map_err(Error::Membership)
+}

@@ -1,0 +1,286 @@
+//! Gathers a node's status from Raft's metrics, the log, and the database.
+
+use std::{os::unix::fs::MetadataExt as _, time::Duration};
+
+use rq_sql::{Statement, Value};
+use rq_sqlite::{Query, QueryEnd};
+use rq_sync::lock;
+
+use crate::{
+    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, SettingsStatus, Status,
+    TransferStatus,
+    api::node::{Inner, Node},
+    base::{
+        disk_state::DiskState,
+        observe::{histogram::Times, metrics::WriteTimes},
+    },
+    replication::{raft::consensus::View, rpc::message::Metadata},
+    serving::read::gather::ValueCollector,
+};
+
+/// VM steps allowed for a query of page statistics.
+const STATISTICS_STEPS: u64 = 20_000;
+
+/// Page statistics of the database file.
+struct PageStatistics {
+    page_size: u64,
+    page_count: u64,
+    freelist_count: u64,
+    max_page_count: u64,
+    cache_pages: i64,
+    compile_options: Vec<String>,
+    settings: Vec<(&'static str, String)>,
+}
+
+/// The PRAGMAs of the reader connections that the status reports.
+const SETTINGS: [&str; 5] =
+    ["synchronous", "journal_mode", "foreign_keys", "wal_autocheckpoint", "busy_timeout"];
+
+impl Node {
+    /// The node's status. Never waits for a write or for another node.
+    pub fn status(&self) -> Status {
+        let inner = self.inner();
+        let view = inner.consensus.view();
+        let own = view.members.iter().find(|member| member.id == inner.cluster.name);
+        Status {
+            node_id: inner.cluster.name.clone(),
+            member: own.cloned().unwrap_or_else(|| inner.own_member()),
+            role: view.role,
+            ready: self.is_ready(),
+            impairments: inner.impairments(),
+            transfers: inner.transfer_status(),
+            raft: inner.raft_status(&view),
+            database: inner.database_status(),
+            directory: inner.options.directory.clone(),
+            free_bytes: inner.progress.free_bytes(),
+            settings: inner.settings_status(),
+            // A node is not ready until it has caught up after startup, even if it knows a leader.
+            leader: view.leader.clone().filter(|_| inner.has_caught_up(&view)),
+            members: view.members,
+        }
+    }
+
+    /// Everything the node counts, under the names of `/debug/vars`.
+    pub fn counters(&self) -> CounterMaps {
+        let mut maps = self.inner().metrics.maps();
+        let sent = self.inner().transfers.counters();
+        let counted = [
+            ("num_sent_begun", sent.begun),
+            ("num_sent", sent.done),
+            ("pages_sent", sent.pages),
+            ("bytes_sent", sent.bytes),
+        ];
+        let counted = counted.map(|(name, count)| (name, i64::try_from(count).unwrap_or(i64::MAX)));
+        maps.entry("snapshot").or_default().extend(counted);
+        maps
+    }
+}
+
+impl Node {
+    /// How long the phases of writes took on this node. Only a leader has them all.
+    pub fn write_times(&self) -> [(&'static str, Times); 4] {
+        let WriteTimes { queue, log, replicate, apply } = &self.inner().metrics.write_times;
+        let phases = [("queue", queue), ("log", log), ("replicate", replicate), ("apply", apply)];
+        phases.map(|(phase, times)| (phase, times.read()))
+    }
+}
+
+impl Inner {
+    /// The node's current impairments.
+    fn impairments(&self) -> Vec<Impairment> {
+        let mut impairments = self.progress.impairments();
+        impairments.extend(self.maintainer.unpurgeable_log_bytes().map(|bytes| {
+            Impairment::LogGrows { bytes, max: self.options.snapshots.log_bytes_max }
+        }));
+        impairments
+            .extend(self.maintainer.wal_holder().map(|sentence| Impairment::WalHeld { sentence }));
+        impairments
+    }
+
+    fn own_member(&self) -> Member {
+        Member {
+            id: self.cluster.name.clone(),
+            raft_addr: self.options.raft_addr.clone(),
+            api_url: self.options.api_url.clone(),
+            voter: false,
+        }
+    }
+
+    fn transfer_status(&self) -> Vec<TransferStatus> {
+        let sent = self.transfers.status().into_iter().map(|sending| TransferStatus {
+            to: Some(sending.to),
+            index: sending.index,
+            round: sending.round,
+            page_count: sending.page_count,
+            pages_compared: sending.pages_seen,
+            pages_sent: sending.pages_sent,
+            bytes_sent: sending.bytes_sent,
+            installing: false,
+        });
+        let received = self.receiver.status().map(|receiving| TransferStatus {
+            to: None,
+            index: receiving.index,
+            round: receiving.round.into(),
+            page_count: receiving.page_count.into(),
+            pages_compared: receiving.pages_kept,
+            pages_sent: receiving.pages_received,
+            bytes_sent: 0,
+            installing: receiving.installing,
+        });
+        sent.chain(received).collect()
+    }
+
+    fn raft_status(&self, view: &View) -> RaftStatus {
+        let log = self.log.state();
+        let applied = self.progress.applied();
+        RaftStatus {
+            term: view.term,
+            last_log_index: log.last.map_or(0, |last| last.index),
+            last_log_term: log.last.map_or(0, |last| last.term),
+            commit_index: view.commit_index,
+            applied_index: applied.index,
+            applied_term: applied.term,
+            applied_at_ms: self.progress.applied_at_ms(),
+            snapshot_index: view.snapshot.index,
+            snapshot_term: view.snapshot.term,
+            first_log_index: log.first,
+            log_bytes: log.bytes_on_disk,
+            log_segments: log.segments as u64,
+            peers: view.peers,
+            membership_index: view.membership_index,
+            voter: view.voter,
+            last_contact: if view.leads {
+                Some(Duration::ZERO)
+            } else {
+                self.progress.time_since_leader_contact()
+            },
+            raft_id: self.cluster.raft_id,
+        }
+    }
+
+    fn database_status(&self) -> DatabaseStatus {
+        let path = self.options.directory.join("db.sqlite");
+        let file = std::fs::metadata(&path).ok();
+        let readers = self.engine.readers.status();
+        let pages = self.page_statistics();
+        DatabaseStatus {
+            file_bytes: file.as_ref().map_or(0, std::fs::Metadata::len),
+            modified_at_ms: file
+                .as_ref()
+                .map_or(0, |file| file.mtime() * 1000 + file.mtime_nsec() / 1_000_000),
+            path,
+            wal_bytes: self.engine.wal_file_bytes(),
+            sqlite_version: rq_sqlite::sqlite_version().to_owned(),
+            compile_options: pages.compile_options,
+            reader_settings: pages.settings,
+            page_size: pages.page_size,
+            page_count: pages.page_count,
+            freelist_count: pages.freelist_count,
+            max_page_count: pages.max_page_count,
+            cache_pages: pages.cache_pages,
+            readers_open: readers.open as u64,
+            readers_busy: readers.busy as u64,
+            readers_max: self.options.readers_max.map_or(0, |max| max as u64),
+            foreign_keys: self.options.foreign_keys,
+        }
+    }
+
+    /// Queries a free reader. If there is none, or the database is closing, the statistics stay zero.
+    fn page_statistics(&self) -> PageStatistics {
+        let query_values = |sql: &str| {
+            let statements = [Statement::new(sql)];
+            let query = Query {
+                statements: &statements,
+                step_allowance: Some(STATISTICS_STEPS),
+                ..Query::default()
+            };
+            let mut sink = ValueCollector::default();
+            match self.engine.readers.query(&query, &mut sink) {
+                Ok(QueryEnd::Done) => sink.values,
+                Ok(QueryEnd::Yielded) | Err(_) => Vec::new(),
+            }
+        };
+        let number = |sql: &str| match query_values(sql).first() {
+            Some(Value::Integer(integer)) => *integer,
+            _ => 0,
+        };
+        let count = |sql: &str| u64::try_from(number(sql)).unwrap_or(0);
+        let texts = |sql: &str| -> Vec<String> {
+            let texts = query_values(sql).into_iter().filter_map(|value| match value {
+                Value::Text(text) => String::from_utf8(text).ok(),
+                _ => None,
+            });
+            texts.collect()
+        };
+        let setting = |name: &'static str| {
+            let value = match query_values(&format!("PRAGMA {name}")).into_iter().next()? {
+                Value::Integer(integer) => integer.to_string(),
+                Value::Text(text) => String::from_utf8(text).ok()?,
+                _ => return None,
+            };
+            Some((name, value))
+        };
+        PageStatistics {
+            settings: SETTINGS.into_iter().filter_map(setting).collect(),
+            page_size: count("PRAGMA page_size"),
+            page_count: count("PRAGMA page_count"),
+            freelist_count: count("PRAGMA freelist_count"),
+            max_page_count: count("PRAGMA max_page_count"),
+            cache_pages: number("PRAGMA cache_size"),
+            compile_options: texts("PRAGMA compile_options"),
+        }
+    }
+
+    fn settings_status(&self) -> SettingsStatus {
+        let options = &self.options;
+        SettingsStatus {
+            leader_priority: options.leader_priority,
+            apply_timeout: options.limits.enqueue_timeout,
+            heartbeat_timeout: options.timing.heartbeat_timeout,
+            election_timeout: options.timing.election_timeout,
+            commit_timeout: options.timing.commit_timeout,
+            lease_timeout: options.timing.lease_timeout,
+            snapshot_threshold: options.snapshots.entries,
+            snapshot_interval: options.snapshots.interval,
+            snapshot_wal_bytes: options.snapshots.wal_bytes,
+            trailing_logs: options.snapshots.trailing_entries,
+            auto_vacuum_interval: options.auto_vacuum_interval,
+            auto_optimize_interval: options.auto_optimize_interval,
+        }
+    }
+
+    /// What this node tells other nodes about itself.
+    pub(crate) fn metadata(&self) -> Metadata {
+        let view = self.consensus.view();
+        let last = self.log.state().last;
+        // A node that has stopped accepts no entries either.
+        let has_stopped = self.progress.stop_reason().is_some();
+        let disk = if has_stopped { DiskState::Stuck } else { self.progress.disk() };
+        Metadata {
+            name: self.cluster.name.clone(),
+            raft_id: self.cluster.raft_id,
+            cluster: self.cluster.id(),
+            api_url: self.options.api_url.clone(),
+            version: self.options.api_version.clone(),
+            commit_index: view.commit_index,
+            leads: view.leads,
+            last_term: last.map_or(0, |last| last.term),
+            last_index: last.map_or(0, |last| last.index),
+            disk: disk.number(),
+            settings: Some(self.options.settings().into()),
+            process: (!has_stopped).then_some(self.membership.process),
+            free_bytes: self.engine.free_bytes(),
+            bootstraps: self.membership.candidates.is_candidate(),
+            database_user: self.engine.other_user(),
+            changes_delivered: self.changes.delivered(),
+            checks: lock(&self.checks.checksums).clone(),
+            clock_ms: Some(self.environment.clock.now_ms()),
+            silent_term: self.consensus.silent_term().filter(|_| !has_stopped),
+            leader_priority: self.options.leader_priority,
+            applied_index: self.progress.applied().index,
+            // Read after the applied index, so that no skipped entry appears as applied.
+            parking: Some(Box::new(self.engine.parking.report())),
+            rules: Some(self.environment.rules),
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! The entry point for writes and reads: runs a request on this node (`write`, `read`) or on the leader (`forward`).
+
+use std::{fmt, ops::ControlFlow, time::Duration};
+
+use rq_security::Permission;
+use rq_sql::ResultSink;
+
+use crate::{
+    Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead, ServiceReport,
+    TimedOutcome,
+    api::node::Inner,
+    base::{
+        command::tag::Tag,
+        request::{reads_pages, refuse_disallowed},
+    },
+    replication::rpc::{
+        client::unexpected,
+        forward::{Attempt, Leader, Route},
+        message::{RpcRequest, RpcResponse, TaggedWrite},
+        statements::EncodedRequest,
+    },
+    serving::read::{ROUND_TIMEOUT, Reads},
+};
+
+/// A request that no longer depends on the leader. Only its own statements can still fail.
+pub struct AcceptedRequest<'a> {
+    /// How the request was served.
+    pub served: ServiceReport,
+    stage: Stage<'a>,
+}
+
+enum Stage<'a> {
+    /// The request went through the log, or the leader has run it. One result for each statement string.
+    Done(Vec<TimedOutcome>),
+    /// The consistency level is met, and the read has not run yet.
+    ToRead(&'a Reads, Request),
+}
+
+/// Where the results of an accepted request come from.
+pub(crate) enum ResultSource {
+    Read(Box<LongRead>),
+    Known(Vec<TimedOutcome>),
+}
+
+impl AcceptedRequest<'_> {
+    /// Wraps the results of a write that went through the log.
+    pub(super) fn from_write(
+        results: Vec<TimedOutcome>,
+        index: u64,
+        served_by: Option<String>,
+    ) -> Self {
+        let served = ServiceReport { level: Level::Strong, index: Some(index), served_by };
+        Self { served, stage: Stage::Done(results) }
+    }
+
+    /// Writes the results to `sink`. Those of a write are already known; a read runs now. If a read takes long, leaves
+    /// `sink` empty and returns the read, to be run on a blocking thread.
+    ///
+    /// # Errors
+    /// No connection to the database was free in time, or the node closes.
+    pub async fn write_results(
+        self,
+        sink: &mut (dyn ResultSink + Send),
+    ) -> Result<Option<LongRead>, Error> {
+        match self.stage {
+            Stage::ToRead(reads, request) => reads.start(request, sink).await,
+            Stage::Done(results) => {
+                for result in &results {
+                    result.outcome.replay(result.elapsed, sink);
+                }
+                Ok(None)
+            }
+        }
+    }
+
+    /// Returns the read, to be run on a blocking thread; or the results, if they are already known.
+    pub(crate) fn into_read(self) -> Result<ResultSource, Error> {
+        match self.stage {
+            Stage::ToRead(reads, request) => {
+                reads.long_read(request).map(|read| ResultSource::Read(Box::new(read)))
+            }
+            Stage::Done(results) => Ok(ResultSource::Known(results)),
+        }
+    }
+
+    /// Returns all results at once, within the node's limits for a result.
+    ///
+    /// # Errors
+    /// As [`Self::write_results`].
+    pub async fn collect(self) -> Result<(Vec<TimedOutcome>, ServiceReport), Error> {
+        let results = match self.stage {
+            Stage::ToRead(reads, request) => reads.collect(request).await?,
+            Stage::Done(results) => results,
+        };
+        Ok((results, self.served))
+    }
+}
+
+impl fmt::Debug for AcceptedRequest<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AcceptedRequest").field("served", &self.served).finish_non_exhaustive()
+    }
+}
+
+impl Inner {
+    /// Accepts a read that this node can serve without forwarding it. Hands any other request back, unchecked: it goes
+    /// to the leader, where [`Self::run_here`] takes it, even if that is this node.
+    async fn try_read(
+        &self,
+        mut request: Request,
+        route: &Route,
+    ) -> Result<ControlFlow<AcceptedRequest<'_>, Request>, Error> {
+        match request.kind {
+            RequestKind::Query => {
+                refuse_disallowed(&request.statements)?;
+                request.level = self.reads.resolve(request.level);
+                // With `redirect` the client is sent to the leader, although a follower could serve this read.
+                if request.level == Level::Linearizable && !route.forward && !self.consensus.leads()
+                {
+                    return Err(self.consensus.not_leader(&self.cluster));
+                }
+            }
+            RequestKind::Unified if !self.consensus.leads() => {
+                refuse_disallowed(&request.statements)?;
+                let only_reads;
+                (only_reads, request) = self.reads.are_all_reads(request).await?;
+                match request.level {
+                    Level::None if only_reads => {}
+                    Level::Linearizable if only_reads && route.forward => {}
+                    // For compatibility: rqlite serves `auto` from any node's own data here.
+                    Level::Auto if only_reads => {
+                        (request.level, request.freshness) = (Level::None, None);
+                    }
+                    _ => return Ok(ControlFlow::Continue(request)),
+                }
+            }
+            RequestKind::Unified | RequestKind::Execute => {
+                return Ok(ControlFlow::Continue(request));
+            }
+        }
+        self.count(&request);
+        match self.reads.establish(&request, route.timeout).await {
+            Ok(served) => Ok(ControlFlow::Break(AcceptedRequest {
+                served,
+                stage: Stage::ToRead(&self.reads, request),
+            })),
+            // The read needs the leader, and this node is not (or no longer) the leader.
+            Err(error) if self.reads.should_forward(&request, &error) => {
+                Ok(ControlFlow::Continue(request))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Runs a request on this node and never forwards it. If it fails because this node is not the leader, nothing was
+    /// done. See [`Reads::establish`] for `wait_timeout`.
+    pub(crate) async fn run_here(
+        &self,
+        request: Request,
+        wait_timeout: Duration,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        self.attempt_here(request, None, wait_timeout).await
+    }
+
+    /// Like [`Self::run_here`]. If the request writes, `tag` goes into the log with it.
+    pub(super) async fn attempt_here(
+        &self,
+        request: Request,
+        tag: Option<Tag>,
+        wait_timeout: Duration,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        self.progress.check_open()?;
+        refuse_disallowed(&request.statements)?;
+        self.count(&request);
+        let (only_reads, request) = match request.kind {
+            RequestKind::Execute => (false, request),
+            RequestKind::Query => (true, request),
+            RequestKind::Unified => self.reads.are_all_reads(request).await?,
+        };
+        if only_reads {
+            let served = self.reads.establish(&request, wait_timeout).await?;
+            return Ok(AcceptedRequest { served, stage: Stage::ToRead(&self.reads, request) });
+        }
+        if let (RequestKind::Unified, Some(index)) = (request.kind, request.min_index) {
+            // The request's own SELECTs see at least everything applied before it is proposed.
+            self.progress.wait_applied(index, request.linearizable_timeout).await?;
+        }
+        let proposed = self.writes.propose(request, tag).await?;
+        Ok(AcceptedRequest::from_write(proposed.outcome.results, proposed.index, None))
+    }
+
+    /// Runs a request wherever the leader is. Tries again as long as it was certainly not done, and there is time.
+    async fn run_on_leader(
+        &self,
+        request: &Request,
+        route: &Route,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        let metrics = &self.metrics;
+        let (forwarded, failed) = match request.kind {
+            RequestKind::Execute => (&metrics.remote_executions, &metrics.remote_executions_failed),
+            RequestKind::Query => (&metrics.remote_queries, &metrics.remote_queries_failed),
+            RequestKind::Unified => (&metrics.remote_requests, &metrics.remote_requests_failed),
+        };
+        let mut attempt = self.router.attempt(route);
+        loop {
+            let leader = self.router.find_leader(&mut attempt).await?;
+            forwarded.add(matches!(leader, Leader::Remote(_)).into());
+            let result = if self.can_tag(request) {
+                self.send_tagged(request, &leader, route, &mut attempt).await
+            } else {
+                self.send(request, None, &leader, route, &attempt).await
+            };
+            let Err(error) = &result else { return result };
+            if !self.router.wait_to_retry(&mut attempt, error).await {
+                failed.add(attempt.forwarded.into());
+                return result;
+            }
+        }
+    }
+
+    /// Makes one attempt to run a request on the leader.
+    pub(super) async fn send(
+        &self,
+        request: &Request,
+        tag: Option<Tag>,
+        leader: &Leader,
+        route: &Route,
+        attempt: &Attempt<'_>,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        match leader {
+            Leader::Local => self.attempt_here(request.clone(), tag, route.timeout).await,
+            Leader::Remote(leader) => self.forward(request, tag, leader, attempt).await,
+        }
+    }
+
+    async fn forward(
+        &self,
+        request: &Request,
+        tag: Option<Tag>,
+        leader: &Member,
+        attempt: &Attempt<'_>,
+    ) -> Result<AcceptedRequest<'_>, Error> {
+        let encoded = EncodedRequest::new(request);
+        let unified = request.kind == RequestKind::Unified;
+        let operation = match tag {
+            Some(tag) => RpcRequest::Tagged(TaggedWrite { tag, unified, request: encoded.bytes }),
+            None => encoded.into(),
+        };
+        let call = self.router.call_leader(leader, operation, attempt);
+        let response = if request.kind == RequestKind::Query {
+            // A read may be repeated, so it does not wait for a leader that has been replaced.
+            self.router.unless_replaced(self.options.leader_response_timeout(), call).await?
+        } else {
+            let _slot = self.router.write_slots.acquire(attempt.time_left()).await?;
+            call.await?
+        };
+        let RpcResponse::Results(results) = response else {
+            return Err(unexpected(&leader.raft_addr, &response));
+        };
+        let (results, level, index) = results.into_parts().map_err(|reason| {
+            Error::OutcomeUnknown(format!("{}: malformed response: {reason}", leader.raft_addr))
+        })?;
+        let served = ServiceReport { level, index, served_by: Some(leader.raft_addr.clone()) };
+        Ok(AcceptedRequest { served, stage: Stage::Done(results) })
+    }
+
+    /// Checks that the caller may read raw pages, which hold the whole database and its deleted rows.
+    pub(crate) async fn permit_pages(&self, route: &Route) -> Result<(), Error> {
+        match self.permit(route.credentials.as_ref(), Permission::Backup, "").await {
+            Err(Error::Unauthorized(_)) => Err(Error::Refused(
+                "not authorized: sqlite_dbpage needs the permission backup".to_owned(),
+            )),
+            result => result,
+        }
+    }
+
+    fn count(&self, request: &Request) {
+        let metrics = &self.metrics;
+        let (requests, transactions) = match request.kind {
+            RequestKind::Execute => (&metrics.executions, &metrics.execute_transactions),
+            RequestKind::Query => (&metrics.queries, &metrics.query_transactions),
+            RequestKind::Unified => (&metrics.requests, &metrics.request_transactions),
+        };
+        requests.add(1);
+        if request.transaction {
+            transactions.add(1);
+        }
+    }
+}
+
+impl Node {
+    /// Runs a request, here or on the leader, as its statements and its level require.
+    ///
+    /// # Errors
+    /// See [`Error`]; a failing statement is a result, not an error. [`Error::OutcomeUnknown`] if the leader's response
+    /// to a write was lost, and this node could not find out the outcome within the route's timeout. Dropping the
+    /// future does not undo a write that is in progress.
+    pub async fn run(&self, request: Request, route: &Route) -> Result<AcceptedRequest<'_>, Error> {
+        let inner = self.open_inner()?;
+        if request.statements.iter().any(|statement| reads_pages(&statement.sql, request.kind)) {
+            Box::pin(inner.permit_pages(route)).await?;
+        }
+        let request = match inner.try_read(request, route).await? {
+            ControlFlow::Break(accepted) => return Ok(accepted),
+            ControlFlow::Continue(request) => request,
+        };
+        if inner.consensus.is_alone() {
+            // No second attempt is possible, so the request need not be copied.
+            return inner.run_here(request, ROUND_TIMEOUT).await;
+        }
+        inner.run_on_leader(&request, route).await
+    }
+
+    /// The long-running reads on this node.
+    pub fn running_reads(&self) -> Vec<RunningRead> {
+        self.inner().reads.running.list()
+    }
+
+    /// Cancels a long-running read; `false` if it has already finished.
+    pub fn cancel_read(&self, id: u64) -> bool {
+        self.inner().reads.running.cancel(id)
+    }
+
+    /// Checks the syntax of SQL without running it; returns SQLite's message if it is wrong.
+    ///
+    /// # Errors
+    /// No connection is available.
+    pub async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
+        self.open_inner()?.reads.check(sql).await
+    }
+}

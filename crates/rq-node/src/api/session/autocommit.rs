@@ -1,0 +1,161 @@
+//! Runs the statements of a session that are outside an interactive transaction, as ordinary requests.
+
+use rq_sql::{
+    ErrorKind, Outcome, Statement,
+    access::Access,
+    classify::{begins_with, mentions},
+};
+use rq_sqlite::{RESULTS_TOO_LARGE, RULES_5};
+
+use super::{Intent, Session, SessionStatement, may_not_write};
+use crate::{
+    Caller, Error, Level, Request, RequestKind, SessionError, StatementOutput, TimedOutcome,
+    api::node::requests::ResultSource,
+    serving::{
+        transaction::result::{Output, RowSink, last_result},
+        write::parts::names_temporary,
+    },
+};
+
+/// How [`Session::execute_atomically`] has ended.
+#[derive(Debug)]
+pub enum AtomicOutcome {
+    /// The results up to the first error, after which nothing is committed. If the commit itself fails, its error
+    /// follows the results of all statements.
+    Results(Vec<Result<StatementOutput, SessionError>>),
+    /// Nothing was committed, because the statements write and have large results. Run them in an interactive
+    /// transaction instead, where each result is delivered before the commit.
+    TooLarge,
+}
+
+impl Session {
+    /// Whether [`Self::execute_atomically`] accepts these statements. No transaction may be open, and each statement
+    /// must be a query, or a write that the caller is allowed to run.
+    pub fn can_execute_atomically(&self, statements: &[SessionStatement], caller: &Caller) -> bool {
+        let is_plain =
+            |intent: &Intent| intent.is_query() || (intent.is_write() && caller.may_write);
+        self.is_autocommit()
+            && !statements.is_empty()
+            && statements.iter().map(SessionStatement::intent).all(is_plain)
+    }
+
+    /// Runs statements as one transaction that shares group commit with other requests. Check
+    /// [`Self::can_execute_atomically`] first.
+    ///
+    /// # Errors
+    /// The request as a whole failed.
+    pub async fn execute_atomically(
+        &mut self,
+        statements: Vec<SessionStatement>,
+        caller: &Caller,
+    ) -> Result<AtomicOutcome, Error> {
+        let writes = statements.iter().any(|statement| statement.intent.is_write());
+        if writes && !caller.may_write {
+            return Ok(AtomicOutcome::Results(vec![Err(may_not_write())]));
+        }
+        // Older rules would commit the statements even if their results cannot be delivered.
+        let has_rows = |item: &SessionStatement| {
+            item.intent.is_query() || mentions(&item.statement.sql, "returning")
+        };
+        if writes
+            && self.node.inner().consensus.rules() < RULES_5
+            && statements.iter().any(has_rows)
+        {
+            return Ok(AtomicOutcome::TooLarge);
+        }
+        let before = (self.state, self.settings.clone());
+        let statements = statements.into_iter().map(|item| item.statement).collect();
+        let request = Request { transaction: true, ..self.request(statements, writes, caller) };
+        let mut results = self.collect(request, caller).await?;
+        if results.last().is_some_and(is_undone_for_size) {
+            (self.state, self.settings) = before;
+            return Ok(AtomicOutcome::TooLarge);
+        }
+        if let Some(position) = results.iter().position(|result| result.code() != 0) {
+            results.truncate(position + 1);
+        }
+        Ok(AtomicOutcome::Results(results.into_iter().map(TryInto::try_into).collect()))
+    }
+
+    /// Runs a statement as a transaction of its own. Takes `sink` if it passes rows to it.
+    pub(super) async fn run_autocommit(
+        &mut self,
+        statement: Statement,
+        access: Access,
+        caller: &Caller,
+        sink: &mut Option<RowSink>,
+    ) -> Result<StatementOutput, SessionError> {
+        if begins_with(&statement.sql, &["create"]) && names_temporary(&statement.sql) {
+            let message = "not authorized: a temporary object lasts only until the end of its transaction; create it \
+                           after BEGIN";
+            return Err(SessionError::statement(ErrorKind::NotAuthorized, message));
+        }
+        let request = self.request(vec![statement], access == Access::Write, caller);
+        if sink.is_none() || access == Access::Write {
+            return last_result(self.collect(request, caller).await?);
+        }
+        match self.node.run(request, &caller.route).await?.into_read()? {
+            ResultSource::Read(read) => {
+                let limits = &self.node.inner().options.limits;
+                let output = Output::new(self.settings.len(), limits, sink.take());
+                read.finish(output).await?.finish()
+            }
+            ResultSource::Known(results) => last_result(results),
+        }
+    }
+
+    /// Compiles a statement against the current schema.
+    pub(super) async fn describe_autocommit(
+        &mut self,
+        sql: &str,
+        caller: &Caller,
+    ) -> Result<StatementOutput, SessionError> {
+        let request = self.request(vec![Statement::new(sql)], false, caller);
+        // No entry in the log is needed to see the current schema.
+        let level =
+            if request.level == Level::Strong { Level::Linearizable } else { request.level };
+        let results = self.collect(Request { describes: true, level, ..request }, caller).await;
+        last_result(results?)
+    }
+
+    /// Builds the request for statements, preceded by the session's settings.
+    fn request(&self, mut statements: Vec<Statement>, writes: bool, caller: &Caller) -> Request {
+        statements.splice(..0, self.setting_statements());
+        Request {
+            kind: if writes { RequestKind::Execute } else { RequestKind::Query },
+            session: Some(self.state),
+            linearizable_timeout: caller.route.timeout,
+            ..Request::query(statements, caller.level)
+        }
+    }
+
+    /// Runs a request, and returns the results that follow those of the settings.
+    async fn collect(
+        &mut self,
+        request: Request,
+        caller: &Caller,
+    ) -> Result<Vec<TimedOutcome>, Error> {
+        let writes = request.kind == RequestKind::Execute;
+        let mut route = caller.route.clone();
+        if writes {
+            self.node.open_inner()?.writes.check_session_rules()?;
+            // A forwarded write must hear that the lock stayed busy, or its outcome would be unknown.
+            route.timeout = route.timeout.saturating_add(self.node.transaction_limits().lock_wait);
+        }
+        let (mut results, _) = self.node.run(request, &route).await?.collect().await?;
+        // If a setting has failed and ended the request, its error is the result.
+        results.drain(..self.settings.len().min(results.len().saturating_sub(1)));
+        if let Some(details) = results.last().and_then(|last| last.details) {
+            self.state.counters = details.counters;
+        }
+        if writes {
+            self.end_transaction();
+        }
+        Ok(results)
+    }
+}
+
+fn is_undone_for_size(result: &TimedOutcome) -> bool {
+    matches!(&result.outcome, Outcome::Error(error) if error.kind == ErrorKind::ResultTooLarge)
+        && result.details.is_some_and(|details| details.code == RESULTS_TOO_LARGE)
+}

@@ -1,0 +1,218 @@
+//! Classifies a session's statement, once, for the session and for the protocol above it.
+
+use rq_sql::{
+    ErrorKind, Statement,
+    access::{Access, access},
+    classify::{Kind, begins_with, kind, refusal},
+    split::has_several,
+    token::{Token, TokenKind, tokens},
+};
+use rq_sqlite::{ends_with_request, is_true};
+
+use crate::{Begin, SessionError};
+
+/// The maximum length of a setting's value, in characters. Real values are a word or a number.
+const VALUE_CHARACTERS: usize = 64;
+
+const NO_ALTER_COLUMN: &str = "libSQL's ALTER COLUMN ... TO is not supported: rebuild the table instead; with Drizzle, \
+                               use drizzle-kit 1.0, or generate the migration with the dialect sqlite";
+const NO_QUERY_ONLY: &str = "not authorized: PRAGMA query_only: use BEGIN READONLY, or a user without the permission execute";
+
+/// A statement with its [`Intent`].
+#[derive(Clone, Debug)]
+pub struct SessionStatement {
+    pub(super) statement: Statement,
+    pub(super) intent: Intent,
+}
+
+/// The kind of a statement, which determines how a session handles it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// BEGIN.
+    Begin(Begin),
+    /// COMMIT or END.
+    Commit,
+    /// ROLLBACK of the whole transaction.
+    Rollback,
+    /// SAVEPOINT, with the savepoint's name.
+    Savepoint(String),
+    /// RELEASE, with the savepoint's name.
+    Release(String),
+    /// ROLLBACK TO, with the savepoint's name.
+    RollbackTo(String),
+    /// An invalid statement that begins with a keyword of transaction control.
+    MalformedControl,
+    /// A text with more than one statement.
+    Several,
+    /// A statement that no session may run, with its error.
+    Unsupported(ErrorKind, &'static str),
+    /// `PRAGMA foreign_keys`, with its value if it has one.
+    ForeignKeys(Option<String>),
+    /// `PRAGMA query_only` without a value.
+    QueryOnly,
+    /// A PRAGMA that changes a setting of the connection: its name in lower case, and its value.
+    Setting(String, String),
+    /// A statement that SQLite runs.
+    Run(Access),
+}
+
+impl From<Statement> for SessionStatement {
+    fn from(statement: Statement) -> Self {
+        Self { intent: Intent::of(&statement.sql), statement }
+    }
+}
+
+impl SessionStatement {
+    /// The kind of the statement.
+    pub fn intent(&self) -> &Intent {
+        &self.intent
+    }
+
+    /// The memory that the statement takes in a transcript, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        crate::serving::transaction::coordinator::memory_bytes(&self.statement)
+    }
+}
+
+impl Intent {
+    /// Whether the statement may open a transaction.
+    pub fn may_begin(&self) -> bool {
+        matches!(self, Self::Begin(_) | Self::Savepoint(_))
+    }
+
+    /// Whether the statement may make a change permanent.
+    pub fn may_commit(&self, in_transaction: bool) -> bool {
+        matches!(self, Self::Commit | Self::Release(_)) || (self.is_write() && !in_transaction)
+    }
+
+    /// Whether the statement may change the database.
+    pub fn is_write(&self) -> bool {
+        *self == Self::Run(Access::Write)
+    }
+
+    /// Whether the statement is a SELECT or VALUES.
+    pub fn is_query(&self) -> bool {
+        *self == Self::Run(Access::Query)
+    }
+
+    /// Rejects a text that no session may run.
+    pub(super) fn check(&self) -> Result<(), SessionError> {
+        match *self {
+            Self::Several => Err(SessionError::statement(
+                ErrorKind::Sql,
+                "the text holds more than one statement",
+            )),
+            Self::Unsupported(kind, message) => Err(SessionError::statement(kind, message)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Classifies a text.
+    pub fn of(sql: &str) -> Self {
+        if has_several(sql) {
+            return Self::Several;
+        }
+        if let Some(reason) = refusal(sql) {
+            return Self::Unsupported(ErrorKind::NotAuthorized, reason);
+        }
+        match kind(sql) {
+            Kind::Begin => begin(sql),
+            Kind::Commit => Self::Commit,
+            Kind::Rollback => Self::Rollback,
+            Kind::Savepoint { name } => Self::Savepoint(name.into_owned()),
+            Kind::Release { name } => Self::Release(name.into_owned()),
+            Kind::RollbackTo { name } => Self::RollbackTo(name.into_owned()),
+            Kind::Pragma { name, has_argument, .. }
+                if name.eq_ignore_ascii_case("foreign_keys") =>
+            {
+                Self::ForeignKeys(has_argument.then(|| value(sql)))
+            }
+            Kind::Pragma { name, has_argument: false, .. }
+                if name.eq_ignore_ascii_case("query_only") =>
+            {
+                Self::QueryOnly
+            }
+            Kind::Pragma { name, .. }
+                if name.eq_ignore_ascii_case("query_only") && is_true(&value(sql)) =>
+            {
+                Self::Unsupported(ErrorKind::NotAuthorized, NO_QUERY_ONLY)
+            }
+            Kind::Pragma { name, has_argument: true, .. } if ends_with_request(&name) => {
+                Self::Setting(name.to_ascii_lowercase(), value(sql))
+            }
+            _ => match access(sql) {
+                Access::Other if begins_with(sql, &["begin"]) => begin(sql),
+                Access::Other
+                    if begins_with(sql, &["commit", "end", "rollback", "savepoint", "release"]) =>
+                {
+                    Self::MalformedControl
+                }
+                Access::Write if is_alter_column_to(sql) => {
+                    Self::Unsupported(ErrorKind::Sql, NO_ALTER_COLUMN)
+                }
+                access => Self::Run(access),
+            },
+        }
+    }
+}
+
+/// Whether a statement is libSQL's `ALTER TABLE t ALTER [COLUMN] c TO definition`.
+fn is_alter_column_to(sql: &str) -> bool {
+    let mut words = words(sql);
+    words.next().is_some_and(|first| first.is_word("alter"))
+        && words.any(|word| word.is_word("alter"))
+        && words.take(3).any(|word| word.is_word("to"))
+}
+
+fn words(sql: &str) -> impl Iterator<Item = Token<'_>> {
+    tokens(sql).filter(|token| token.is_significant() && token.kind != TokenKind::Semicolon)
+}
+
+fn begin(sql: &str) -> Intent {
+    let rest = words(sql).skip(1).filter(|token| !token.is_word("transaction"));
+    match rest.take(2).collect::<Vec<_>>()[..] {
+        [only] if only.is_word("readonly") => Intent::Begin(Begin::ReadOnly),
+        _ if kind(sql) != Kind::Begin => Intent::MalformedControl,
+        // libSQL also takes the kind after the word TRANSACTION.
+        [first, ..] if first.is_word("immediate") || first.is_word("exclusive") => {
+            Intent::Begin(Begin::Immediate)
+        }
+        _ => Intent::Begin(Begin::Deferred),
+    }
+}
+
+/// The value of a PRAGMA, without quotes.
+fn value(sql: &str) -> String {
+    let value = words(sql).skip_while(|token| !["=", "==", "("].contains(&token.text)).skip(1);
+    let parts = value.filter(|token| ![")", "+"].contains(&token.text));
+    let text: String = parts.map(|token| token.name().unwrap_or(token.text.into())).collect();
+    text.chars().take(VALUE_CHARACTERS).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_statements_and_settings_are_recognized() {
+        let text = str::to_owned;
+        for (sql, expected) in [
+            ("begin;", Intent::Begin(Begin::Deferred)),
+            ("BEGIN TRANSACTION one", Intent::Begin(Begin::Deferred)),
+            ("BEGIN /* now */ EXCLUSIVE TRANSACTION", Intent::Begin(Begin::Immediate)),
+            ("BEGIN READONLY;", Intent::Begin(Begin::ReadOnly)),
+            ("BEGIN TRANSACTION READONLY", Intent::Begin(Begin::ReadOnly)),
+            ("BEGIN WORK", Intent::MalformedControl),
+            ("COMMIT WORK", Intent::MalformedControl),
+            ("END", Intent::Commit),
+            ("rollback to savepoint \"a b\"", Intent::RollbackTo(text("a b"))),
+            ("PRAGMA Foreign_Keys", Intent::ForeignKeys(None)),
+            ("PRAGMA main.foreign_keys('ON');", Intent::ForeignKeys(Some(text("ON")))),
+            ("PRAGMA Analysis_Limit = +5", Intent::Setting(text("analysis_limit"), text("5"))),
+            ("PRAGMA recursive_triggers", Intent::Run(Access::Other)),
+            ("DELETE FROM t", Intent::Run(Access::Write)),
+        ] {
+            assert_eq!(Intent::of(sql), expected, "{sql}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The steps in which a database file is loaded, and their encoding.
+
+use bytes::Bytes;
+
+/// The leader's error for a step of an unknown load.
+pub(crate) const NO_SUCH_LOAD: &str = "what was being loaded was given up: begin it again";
+/// The leader's error if the database was written to after the copy was made.
+pub(crate) const CHANGED: &str =
+    "the database was changed while the text was run on a copy of it: load it again";
+
+/// A step of one load.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ReplacementStep {
+    /// A random number that the steps of one file share.
+    pub(crate) load: u64,
+    /// The action of this step.
+    pub(crate) part: Part,
+}
+
+/// What a step does.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Part {
+    /// Requests the leader's change mark and, unless the load is 0, a [hold](crate::serving::write::holds) on writes. Never
+    /// appended to the log.
+    ChangeMark,
+    /// Begins an empty file.
+    Begin,
+    /// Writes a chunk to the file.
+    Bytes {
+        /// The offset in the file, in bytes.
+        offset: u64,
+        /// The content of the chunk.
+        bytes: Bytes,
+    },
+    /// Replaces the database with the file.
+    Commit {
+        /// The file's length, in bytes.
+        length: u64,
+        /// The file's [checksum](super::checksum); older programs send none.
+        sum: Option<u64>,
+    },
+    /// Removes the file.
+    Abort,
+}
+
+impl ReplacementStep {
+    pub(crate) fn new(load: u64, part: Part) -> Self {
+        Self { load, part }
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct StepMessage {
+    #[prost(fixed64, tag = "1")]
+    load: u64,
+    #[prost(uint32, tag = "2")]
+    kind: u32,
+    /// The offset of a chunk, or the length of the file.
+    #[prost(uint64, tag = "3")]
+    place: u64,
+    #[prost(bytes = "bytes", tag = "4")]
+    bytes: Bytes,
+    #[prost(fixed64, optional, tag = "5")]
+    sum: Option<u64>,
+}
+
+const CHANGE_MARK: u32 = 1;
+const BEGIN: u32 = 2;
+const BYTES: u32 = 3;
+const COMMIT: u32 = 4;
+const ABORT: u32 = 5;
+
+impl From<ReplacementStep> for StepMessage {
+    fn from(ReplacementStep { load, part }: ReplacementStep) -> Self {
+        let sum = if let Part::Commit { sum, .. } = part { sum } else { None };
+        let (kind, place, bytes) = match part {
+            Part::ChangeMark => (CHANGE_MARK, 0, Bytes::new()),
+            Part::Begin => (BEGIN, 0, Bytes::new()),
+            Part::Bytes { offset, bytes } => (BYTES, offset, bytes),
+            Part::Commit { length, .. } => (COMMIT, length, Bytes::new()),
+            Part::Abort => (ABORT, 0, Bytes::new()),
+        };
+        Self { load, kind, place, bytes, sum }
+    }
+}
+
+impl TryFrom<StepMessage> for ReplacementStep {
+    type Error = String;
+
+    fn try_from(message: StepMessage) -> Result<Self, String> {
+        let StepMessage { load, kind, place, bytes, sum } = message;
+        let part = match kind {
+            CHANGE_MARK => Part::ChangeMark,
+            BEGIN => Part::Begin,
+            BYTES => Part::Bytes { offset: place, bytes },
+            COMMIT => Part::Commit { length: place, sum },
+            ABORT => Part::Abort,
+            _ => return Err(format!("a step of kind {kind}")),
+        };
+        Ok(Self { load, part })
+    }
+}

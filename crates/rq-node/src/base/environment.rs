@@ -1,0 +1,102 @@
+//! The interfaces between a node and its machine: clock, randomness, files, network, and threads.
+//!
+//! A node uses the clock, randomness and the disk only through these. With the real ones it runs on
+//! threads and the machine's disk. With simulated ones a whole node runs on one thread from one
+//! seed, and a failing run can be repeated.
+
+use std::{fmt::Debug, sync::Arc};
+
+use rq_storage::{Execution, Files, RealFiles};
+use rq_transport::{Network, NoNetwork};
+
+/// The wall clock.
+pub trait Clock: Send + Sync + Debug {
+    /// Milliseconds since 1970. May step back, as on any machine.
+    fn now_ms(&self) -> i64;
+}
+
+/// The source of every random number of a node.
+pub trait Entropy: Send + Sync + Debug {
+    /// Fills the buffer with random bytes.
+    fn fill(&self, buffer: &mut [u8]);
+}
+
+/// The clock, randomness, files and network that a node uses. Simulations replace them.
+#[derive(Clone, Debug)]
+pub struct Environment {
+    /// The wall clock, read when an entry is proposed.
+    pub clock: Arc<dyn Clock>,
+    /// The source of entry seeds and of random IDs.
+    pub entropy: Arc<dyn Entropy>,
+    /// The files of log, vote and identity.
+    pub files: Arc<dyn Files>,
+    /// The file layer beneath SQLite; `None` is the machine's own.
+    pub database_files: Option<Arc<rq_sqlite::FaultDisk>>,
+    /// Whether flusher, applier and checkpointer have threads of their own or run inline.
+    pub execution: Execution,
+    /// The transport to the other nodes.
+    pub network: Arc<dyn Network>,
+    /// The newest rules by which entries are applied here: [`rq_sqlite::NEWEST_RULES`], except in tests.
+    pub rules: u32,
+    /// Identifies the machine's current boot. Without an ID, every start counts as a reboot.
+    pub boot_id: Option<String>,
+    /// Makes entries fail or crash the node.
+    #[cfg(test)]
+    pub(crate) world: Option<Arc<crate::testing::simulator::world::World>>,
+}
+
+impl Environment {
+    /// The machine's own clock, randomness and files, with threads; no network.
+    pub fn real() -> Self {
+        Self {
+            clock: Arc::new(SystemClock),
+            entropy: Arc::new(SystemEntropy),
+            files: Arc::new(RealFiles),
+            database_files: None,
+            execution: Execution::Threads,
+            network: Arc::new(NoNetwork),
+            rules: rq_sqlite::NEWEST_RULES,
+            boot_id: boot_id(),
+            #[cfg(test)]
+            world: None,
+        }
+    }
+}
+
+fn boot_id() -> Option<String> {
+    let id = if cfg!(target_os = "macos") {
+        std::process::Command::new("/usr/sbin/sysctl")
+            .args(["-n", "kern.bootsessionuuid"])
+            .output()
+            .ok()?
+            .stdout
+    } else {
+        std::fs::read("/proc/sys/kernel/random/boot_id").ok()?
+    };
+    Some(String::from_utf8(id).ok()?.trim().to_owned()).filter(|id| !id.is_empty())
+}
+
+/// The machine's wall clock.
+#[derive(Debug)]
+pub struct SystemClock;
+
+impl Clock for SystemClock {
+    fn now_ms(&self) -> i64 {
+        #[expect(clippy::disallowed_methods, reason = "this is the clock seam")]
+        let now = std::time::SystemTime::now();
+        match now.duration_since(std::time::UNIX_EPOCH) {
+            Ok(since) => i64::try_from(since.as_millis()).unwrap_or(i64::MAX),
+            Err(before) => i64::try_from(before.duration().as_millis()).map_or(i64::MIN, |ms| -ms),
+        }
+    }
+}
+
+/// The machine's randomness (`getrandom`).
+#[derive(Debug)]
+pub struct SystemEntropy;
+
+impl Entropy for SystemEntropy {
+    fn fill(&self, buffer: &mut [u8]) {
+        getrandom::fill(buffer).expect("the kernel gives random bytes");
+    }
+}

@@ -1,0 +1,16 @@
+//! Layer 1: the types, settings and counters that all other layers use.
+
+pub(crate) mod archiving;
+pub(crate) mod call_kind;
+pub(crate) mod command;
+pub(crate) mod disk_state;
+pub(crate) mod environment;
+pub(crate) mod error;
+pub(crate) mod identity;
+pub(crate) mod log_limit;
+pub(crate) mod observe;
+pub(crate) mod options;
+pub(crate) mod protobuf;
+pub(crate) mod request;
+pub(crate) mod threads;
+pub(crate) mod worker_permits;

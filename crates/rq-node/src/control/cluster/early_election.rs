@@ -1,0 +1,117 @@
+//! Replaces a leader whose process has exited, without waiting for its lease to expire.
+//!
+//! A follower starts an early election if all of these hold:
+//! 1. It has missed about two heartbeats.
+//! 2. A call to the leader fails before its timeout (the connection is refused or reset), or the node there is no
+//!    longer the leader. A leader that is merely slow or paused keeps its whole lease.
+//! 3. A majority of the voters report that they miss the heartbeats too.
+//! 4. It is the best candidate among them. Only one node runs, so the vote is not split.
+//!
+//! In all other cases, and if this election fails, `failover` starts the regular one.
+//!
+//! # Reads
+//! A firewall can refuse connections to a leader that still runs. Linearizable reads never rely on the lease. Weak reads
+//! do, so a leader serves them only while a quorum has responded more recently than condition 3 allows
+//! (`Consensus::leads_unchallenged`). Older versions do not, so all members must run this one.
+
+use std::{sync::Weak, time::Duration};
+
+use futures_util::future::join_all;
+use rq_sqlite::SESSIONS;
+
+use crate::{
+    base::disk_state::DiskState, control::cluster::Membership, replication::rpc::message::Metadata,
+};
+
+/// The pause between two checks while the leader is silent.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long to wait for the other voters' reports, plus two round trips.
+const REPORT_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Starts an early election whenever the leader has exited. Runs until the node stops.
+pub(crate) async fn watch(membership: Weak<Membership>) {
+    let mut has_exited = false;
+    loop {
+        let Some(node) = membership.upgrade() else { return };
+        if node.progress.is_stopping() || node.consensus.has_ended() {
+            return;
+        }
+        let delay = node.consensus.early_election_delay();
+        let since_contact = node.progress.time_since_leader_contact().unwrap_or(Duration::MAX);
+        let is_early = since_contact < node.consensus.timeouts().lease;
+        let pause = match node.consensus.silent_term() {
+            Some(term) if is_early && node.consensus.rules() >= SESSIONS => {
+                has_exited = has_exited || node.leader_has_exited().await;
+                if has_exited && node.is_best_candidate(term).await {
+                    tracing::info!(component = "store", "the leader is gone; starting an election");
+                    node.consensus.elect_early(term).await;
+                }
+                POLL_INTERVAL
+            }
+            _ => {
+                has_exited = false;
+                delay.checked_sub(since_contact).unwrap_or(delay).max(Duration::from_millis(1))
+            }
+        };
+        drop(node);
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Orders candidates: the one with the most of the log is first, because the others could not get its vote.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    last_log: (u64, u64),
+    priority: u64,
+    raft_id: u64,
+}
+
+impl From<&Metadata> for Rank {
+    fn from(report: &Metadata) -> Self {
+        Self {
+            last_log: report.last_log(),
+            priority: report.leader_priority,
+            raft_id: report.raft_id,
+        }
+    }
+}
+
+impl Membership {
+    /// Whether the leader refuses connections or no longer leads (condition 2 of the module documentation).
+    async fn leader_has_exited(&self) -> bool {
+        let Some(leader) = self.consensus.leader() else { return false };
+        let lease = self.consensus.timeouts().lease;
+        // The call's own timeout is never reached, so that it cannot be mistaken for a refusal.
+        let probe = self.client.metadata(&leader.raft_addr, lease * 2);
+        let response = tokio::time::timeout(lease, probe).await;
+        response.is_ok_and(|response| !response.is_ok_and(|metadata| metadata.leads))
+    }
+
+    /// Whether a majority of the voters misses the leader, and this node is their best candidate (conditions 3 and 4).
+    async fn is_best_candidate(&self, term: u64) -> bool {
+        let mut voters = self.consensus.members();
+        voters.retain(|member| member.voter);
+        let known = [Some(self.cluster.raft_id), self.consensus.leader_state().leader];
+        let timeout = REPORT_TIMEOUT + self.consensus.round_trips(2);
+        let others = voters.iter().filter(|voter| !known.contains(&Some(voter.raft_id)));
+        let reports = others.map(|voter| async move {
+            let address = self.cluster.address(voter.raft_id, &voter.peer.raft_addr);
+            let report = self.client.metadata(&address, timeout).await.ok()?;
+            (report.raft_id == voter.raft_id && report.silent_term == Some(term)).then_some(report)
+        });
+        let reports: Vec<Metadata> = join_all(reports).await.into_iter().flatten().collect();
+        let last_log = self.log.state().last.map_or((0, 0), |last| (last.term, last.index));
+        let own_rank = Rank {
+            last_log,
+            priority: self.options.leader_priority,
+            raft_id: self.cluster.raft_id,
+        };
+        let votes = 1 + reports.iter().filter(|report| report.last_log() <= last_log).count();
+        let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
+        votes > voters.len() / 2
+            && rivals.all(|rival| Rank::from(rival) < own_rank)
+            && self.progress.disk() != DiskState::Stuck
+            && !self.consensus.is_joint_consensus()
+            && self.consensus.silent_term() == Some(term)
+    }
+}

@@ -1,0 +1,40 @@
+//! Starts an election shortly after the leader's lease has expired.
+//!
+//! openraft's own timer would wait for up to a second lease (see `raft::timing`). This task starts a pre-vote after a
+//! random delay instead. The delay grows with the round-trip time, because candidates that start within one round trip
+//! of each other split the vote. Once any real election has begun, openraft's timer handles the retries.
+
+use std::sync::Weak;
+
+use crate::control::cluster::Membership;
+
+/// Starts a regular election whenever the leader is lost. Runs until the node stops.
+pub(crate) async fn watch(membership: Weak<Membership>) {
+    let mut is_due = false;
+    loop {
+        let Some(node) = membership.upgrade() else { return };
+        if node.progress.is_stopping() || node.consensus.has_ended() {
+            return;
+        }
+        let timeouts = *node.consensus.timeouts();
+        let pause = match node.progress.time_since_leader_contact() {
+            Some(since_contact) if since_contact < timeouts.lease => {
+                is_due = false;
+                timeouts.lease.saturating_sub(since_contact)
+            }
+            Some(since_contact) if since_contact < timeouts.lease * 2 => {
+                if std::mem::replace(&mut is_due, true) {
+                    node.consensus.challenge_leader().await;
+                }
+                node.random_below(timeouts.election_jitter + node.consensus.round_trips(3))
+            }
+            // No leader was heard yet, or openraft's timer has expired by now.
+            _ => {
+                is_due = false;
+                timeouts.lease
+            }
+        };
+        drop(node);
+        tokio::time::sleep(pause).await;
+    }
+}

@@ -1,0 +1,147 @@
+//! Watches Raft for changes of the leader and of members' addresses, and for Raft stopping.
+//!
+//! One task reads Raft's metrics whenever they change. It makes no decisions: it logs changes, and records how long
+//! this node has been the leader and where members can be reached.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak, atomic::Ordering},
+    time::Duration,
+};
+
+use rq_sync::lock;
+
+use crate::{
+    base::observe::status::Member,
+    control::cluster::Membership,
+    replication::raft::{Peer, consensus::LeaderState},
+};
+
+/// How long storing this node's new address may take.
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Reacts to changes of the leader and the membership, until the node or its Raft stops.
+pub(crate) async fn observe(membership: Weak<Membership>) {
+    let Some(mut changes) = membership.upgrade().map(|membership| membership.consensus.changes())
+    else {
+        return;
+    };
+    let mut observed = ObservedState::default();
+    loop {
+        match membership.upgrade() {
+            Some(membership) if !membership.consensus.has_ended() => observed.update(&membership),
+            Some(membership) => return report_raft_stopped(&membership),
+            None => return,
+        }
+        if !changes.next_throttled().await {
+            return;
+        }
+    }
+}
+
+/// The state seen last, to detect changes.
+#[derive(Default)]
+struct ObservedState {
+    state: Option<LeaderState>,
+    leader: Option<Member>,
+    /// The members' addresses, by Raft id.
+    addresses: BTreeMap<u64, String>,
+}
+
+impl ObservedState {
+    fn update(&mut self, membership: &Arc<Membership>) {
+        let state = membership.consensus.leader_state();
+        if self.state == Some(state) {
+            return;
+        }
+        self.state = Some(state);
+        membership.record_leadership(&state);
+        self.record_address_changes(membership);
+        let leader = membership.consensus.leader();
+        if leader != self.leader {
+            membership.metrics.leader_changes.add(1);
+            log_leader(membership, leader.as_ref());
+            self.leader = leader;
+            if state.leads {
+                let membership = Arc::clone(membership);
+                tokio::spawn(async move { membership.refresh_addresses().await });
+            }
+        }
+    }
+
+    /// Stores the new addresses of members that have moved. Without this, existing connections would keep dialling the
+    /// old ones.
+    fn record_address_changes(&mut self, membership: &Membership) {
+        let members = membership.consensus.members().into_iter();
+        let addresses = members.map(|member| (member.raft_id, member.peer.raft_addr)).collect();
+        let before = std::mem::replace(&mut self.addresses, addresses);
+        for (id, address) in &self.addresses {
+            if before.get(id).is_some_and(|before| before != address) {
+                membership.cluster.record_address(*id, address);
+            }
+        }
+    }
+}
+
+impl Membership {
+    fn record_leadership(&self, state: &LeaderState) {
+        let mut leadership = lock(&self.leadership);
+        match *leadership {
+            // This node was the leader until now, so its last contact with a leader is now.
+            Some(_) if !state.leads => {
+                *leadership = None;
+                self.progress.record_leader_contact(None, None);
+            }
+            None if !state.leads => {}
+            Some((term, _)) if term == state.term => {}
+            _ => *leadership = Some((state.term, tokio::time::Instant::now())),
+        }
+    }
+
+    /// Updates this node's entry in the membership if it is outdated. Must be called on the leader.
+    pub(crate) async fn refresh_addresses(&self) {
+        let members = self.consensus.members();
+        let Some(own) = members.iter().find(|member| member.raft_id == self.cluster.raft_id) else {
+            return;
+        };
+        let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
+        if own.peer == peer {
+            return;
+        }
+        let deadline = tokio::time::Instant::now() + ADDRESS_TIMEOUT;
+        let store = async {
+            self.record_downgrades(deadline).await?;
+            self.consensus.update_peer(self.cluster.raft_id, peer, deadline).await
+        };
+        if let Err(error) = store.await {
+            tracing::warn!(component = "store", "could not store this node's new address: {error}");
+        }
+    }
+}
+
+fn report_raft_stopped(membership: &Membership) {
+    let Some(reason) = membership.consensus.view().exit_reason else { return };
+    let is_intentional = membership.is_retired.load(Ordering::Acquire)
+        || membership.progress.stop_reason().is_some();
+    if !membership.progress.is_stopping() && !is_intentional {
+        membership.progress.set_stopped(reason);
+    }
+}
+
+fn log_leader(membership: &Membership, leader: Option<&Member>) {
+    match leader {
+        Some(member) if member.id == membership.cluster.name => tracing::info!(
+            component = "store",
+            "this node (ID={}, addr={}) is now Leader",
+            member.id,
+            member.raft_addr
+        ),
+        Some(member) => tracing::info!(
+            component = "store",
+            "node {} at {} is now Leader",
+            member.id,
+            member.raft_addr
+        ),
+        None => tracing::info!(component = "store", "Leader is now unknown"),
+    }
+}

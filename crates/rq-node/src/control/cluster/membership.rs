@@ -1,0 +1,481 @@
+//! Changes the membership: joins, removals, promotions and leadership transfers. All of these run on the leader; other
+//! nodes forward such requests (`rpc::forward`).
+//!
+//! # Rules
+//! - A node ID has one member. A node that joins with a known node ID but a new Raft ID has lost its disk: it becomes a
+//!   new member that replaces the old one, unless the old one is still reachable.
+//! - A new member starts as a non-voter, so that joining never reduces availability. Unless it is a read replica, the
+//!   leader's maintenance task promotes it once it has caught up.
+//! - A voter stays a voter and a read replica stays a read replica, whatever flags the node restarts with, until an
+//!   operator changes it.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use crate::{
+    Error,
+    base::disk_state::DiskState,
+    control::cluster::Membership,
+    replication::{
+        raft::{Peer, change::RaftMember},
+        rpc::message::{Joined, Newcomer, RpcResponse},
+    },
+};
+
+/// How long a change of the membership may take to be committed.
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for probing a member that is being replaced, or the target of a leadership transfer.
+const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for a leadership transfer.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The maximum length of a node ID or address, in bytes.
+const ID_BYTES_MAX: usize = 1024;
+/// The maximum length of an API URL, in bytes.
+const URL_BYTES_MAX: usize = 4096;
+
+impl Membership {
+    /// Adds a newcomer to the cluster. `may` says which nodes the caller's permissions allow to join.
+    ///
+    /// # Errors
+    /// This node is not the leader, or the new node cannot belong to this cluster.
+    pub(crate) async fn join(
+        &self,
+        newcomer: Newcomer,
+        may: JoinPermission,
+    ) -> Result<RpcResponse, Error> {
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        let cluster = self.cluster.id().ok_or(Error::LeaderNotFound)?;
+        check_newcomer(&newcomer, &cluster, self.consensus.rules())?;
+        let is_present = |member: &RaftMember| {
+            member.raft_id == newcomer.raft_id && member.peer.raft_addr == newcomer.raft_addr
+        };
+        if !self.consensus.members().iter().any(is_present) {
+            self.client.resolve(&newcomer.raft_addr).await?;
+        }
+        let _one_at_a_time = self.joins.lock().await;
+        let deadline = Instant::now() + CHANGE_TIMEOUT;
+        let members = self.consensus.members();
+        let peer = newcomer.peer();
+        let same_address = members.iter().find(|member| {
+            member.peer.raft_addr == peer.raft_addr && member.peer.name != peer.name
+        });
+        if same_address.is_some() {
+            return Err(Error::Membership(format!(
+                "found duplicate address in configuration: {}",
+                peer.raft_addr
+            )));
+        }
+        // Checked here because openraft would keep the old name and still report success.
+        if let Some(other) = members
+            .iter()
+            .find(|member| member.raft_id == newcomer.raft_id && member.peer.name != peer.name)
+        {
+            return Err(Error::Membership(format!(
+                "node {} is already a member with the node ID {}",
+                peer.name, other.peer.name
+            )));
+        }
+        let known = members.iter().find(|member| member.peer.name == peer.name);
+        let votes = |known: &RaftMember| known.voter || !known.peer.replica;
+        if may == JoinPermission::Replicas && (!peer.replica || known.is_some_and(votes)) {
+            return Err(Error::Unauthorized("join".to_owned()));
+        }
+        match known {
+            Some(known) if known.raft_id == newcomer.raft_id => {
+                self.rejoin(known, &newcomer, peer, deadline).await
+            }
+            known => {
+                if let Some(known) = known {
+                    self.replace(known, &members, deadline).await?;
+                }
+                self.consensus.add(newcomer.raft_id, peer.clone(), deadline).await?;
+                self.metrics.joins.add(1);
+                tracing::info!(
+                    component = "store",
+                    "node with ID {}, at {}, joined successfully as {}",
+                    peer.name,
+                    peer.raft_addr,
+                    if peer.replica {
+                        "read replica"
+                    } else {
+                        "voter (promoted once it has caught up)"
+                    }
+                );
+                Ok(RpcResponse::Joined(Joined { cluster, already: false }))
+            }
+        }
+    }
+
+    /// Handles a join request of a node that is already a member, perhaps at a new address.
+    async fn rejoin(
+        &self,
+        known: &RaftMember,
+        newcomer: &Newcomer,
+        peer: Peer,
+        deadline: Instant,
+    ) -> Result<RpcResponse, Error> {
+        if let Some(reason) = self.find_duplicate(newcomer, &known.peer).await {
+            return Ok(RpcResponse::Excluded(reason));
+        }
+        if let Some(reason) = self.detect_lost_entries(newcomer).await {
+            return Ok(RpcResponse::Excluded(reason));
+        }
+        if !self.consensus.wait_for_committed_member(known.raft_id, deadline).await {
+            return Err(Error::OutcomeUnknown("the join was not committed in time".to_owned()));
+        }
+        let cluster = self.cluster.id().ok_or(Error::LeaderNotFound)?;
+        // Only an operator changes whether a member votes.
+        let peer = Peer { replica: known.peer.replica, ..peer };
+        // This replaces any address that the member announced before.
+        self.cluster.record_address(known.raft_id, &peer.raft_addr);
+        if peer == known.peer {
+            self.metrics.ignored_joins.add(1);
+            tracing::info!(
+                component = "store",
+                "node {} at {} already member of cluster, ignoring join request",
+                peer.name,
+                peer.raft_addr
+            );
+            return Ok(RpcResponse::Joined(Joined { cluster, already: true }));
+        }
+        if peer.raft_addr == known.peer.raft_addr && peer.api_url == known.peer.api_url {
+            tracing::info!(component = "store", "node {} now runs a different version", peer.name);
+        } else {
+            tracing::info!(
+                component = "store",
+                "node {} moved from {} to {}",
+                peer.name,
+                known.peer.raft_addr,
+                peer.raft_addr
+            );
+        }
+        self.record_downgrades(deadline).await?;
+        self.consensus.update_peer(known.raft_id, peer, deadline).await?;
+        Ok(RpcResponse::Joined(Joined { cluster, already: false }))
+    }
+
+    /// Removes the old member when a node that lost its disk rejoins with the same node ID.
+    async fn replace(
+        &self,
+        old: &RaftMember,
+        members: &[RaftMember],
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let name = &old.peer.name;
+        if let Some(address) = self.find_alive(old).await {
+            return Err(Error::Membership(format!(
+                "node {name} is a live member at {address}; node IDs must be unique"
+            )));
+        }
+        let voters = members.iter().filter(|member| member.voter).count();
+        if old.voter && voters == 1 {
+            return Err(Error::Membership(format!(
+                "node {name} is the only voter and has lost its data"
+            )));
+        }
+        tracing::info!(
+            component = "store",
+            "node {name} rejoined without its data; removing its previous membership"
+        );
+        self.metrics.removed_before_joins.add(1);
+        self.consensus.remove(old, deadline).await
+    }
+
+    /// The address at which a member responds, if any: the one in the membership, or one that it has announced since.
+    async fn find_alive(&self, member: &RaftMember) -> Option<String> {
+        let known = &member.peer.raft_addr;
+        if member.raft_id == self.cluster.raft_id {
+            return Some(known.clone());
+        }
+        let dialled = self.cluster.address(member.raft_id, known);
+        let addresses = BTreeSet::from([known.clone(), dialled]);
+        let probes = addresses.into_iter().map(|address| async move {
+            let metadata = self.client.metadata(&address, ALIVE_TIMEOUT).await.ok()?;
+            (metadata.raft_id == member.raft_id).then_some(address)
+        });
+        join_all(probes).await.into_iter().flatten().next()
+    }
+
+    /// Removes the member with this node ID. An unknown ID is not an error.
+    ///
+    /// # Errors
+    /// This node is not the leader, or the member is the last voter.
+    pub(crate) async fn remove_here(&self, name: &str) -> Result<(), Error> {
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        let _one_at_a_time = self.joins.lock().await;
+        let members = self.consensus.members();
+        match members.iter().find(|member| member.peer.name == name) {
+            Some(member) => self.remove_member(member, &members).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Removes a member. Called with `joins` held.
+    pub(super) async fn remove_member(
+        &self,
+        member: &RaftMember,
+        members: &[RaftMember],
+    ) -> Result<(), Error> {
+        let voters = members.iter().filter(|member| member.voter).count();
+        if member.voter && voters == 1 {
+            return Err(Error::Membership(
+                "need at least one voter in configuration: {[]}".to_owned(),
+            ));
+        }
+        self.consensus.remove(member, Instant::now() + CHANGE_TIMEOUT).await?;
+        tracing::info!(component = "store", "node {} removed successfully", member.peer.name);
+        Ok(())
+    }
+
+    /// Makes a member a voter or a read replica. The role is stored in the membership, so it overrides the node's
+    /// flags. The maintenance task promotes a new voter once it has caught up.
+    ///
+    /// # Errors
+    /// This node is not the leader, the node ID is unknown, or the member is the leader or needed for the quorum.
+    pub(crate) async fn set_vote_here(&self, name: &str, votes: bool) -> Result<(), Error> {
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        let _one_at_a_time = self.joins.lock().await;
+        let refuse = |reason: &str| Err(Error::Membership(format!("node {name} {reason}")));
+        let members = self.consensus.members();
+        let Some(member) = members.iter().find(|member| member.peer.name == name) else {
+            return refuse("is not in the cluster");
+        };
+        let loses_vote = member.voter && !votes;
+        if loses_vote && members.iter().filter(|member| member.voter).count() == 1 {
+            return refuse("is the only voter");
+        }
+        if loses_vote && member.raft_id == self.cluster.raft_id {
+            return refuse("is the leader: transfer leadership first");
+        }
+        // A newly elected leader has not received responses from all voters yet.
+        let (own, quorum_deadline) = (self.cluster.raft_id, Instant::now() + ALIVE_TIMEOUT);
+        let mut changes = self.consensus.changes();
+        while loses_vote
+            && !has_quorum_without(
+                &self.consensus.members(),
+                member.raft_id,
+                own,
+                self.unreachable_after(),
+            )
+        {
+            if !changes.next_before(quorum_deadline).await {
+                return refuse("is needed for the quorum: too many other voters are unreachable");
+            }
+        }
+        let deadline = Instant::now() + CHANGE_TIMEOUT;
+        // Store the role before demoting the member, or the maintenance task would promote it again.
+        if member.peer.replica == votes {
+            let peer = Peer { replica: !votes, ..member.peer.clone() };
+            self.consensus.update_peer(member.raft_id, peer, deadline).await?;
+        }
+        if loses_vote {
+            self.consensus.demote(member.raft_id, deadline).await?;
+        }
+        let now = if votes { "a voter (promoted once it has caught up)" } else { "a read replica" };
+        tracing::info!(component = "store", "node {name} is now {now}");
+        Ok(())
+    }
+
+    /// Transfers leadership, and waits until `target` is the leader, or any other node if there is no target.
+    ///
+    /// # Errors
+    /// Nothing was done if this node is not the leader, or no other node can take over. [`Error::OutcomeUnknown`] if no
+    /// node took over in time, or a node other than the target did; this node has stepped down by then.
+    pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        let to = self.successor(target).await?;
+        let term = self.consensus.view().term;
+        let deadline = Instant::now() + TRANSFER_TIMEOUT;
+        let mut changes = self.consensus.changes();
+        self.consensus.transfer(to.raft_id).await?;
+        loop {
+            let view = self.consensus.view();
+            if !view.leads
+                && view.term > term
+                && let Some(leader) = view.leader
+            {
+                if target.is_none_or(|target| leader.id == target) {
+                    return Ok(());
+                }
+                return Err(Error::OutcomeUnknown(format!(
+                    "leadership transfer to node {} failed: node {} was elected instead",
+                    to.peer.name, leader.id
+                )));
+            }
+            if !changes.next_before(deadline).await {
+                return Err(Error::OutcomeUnknown(format!(
+                    "leadership transfer to node {} timed out",
+                    to.peer.name
+                )));
+            }
+        }
+    }
+
+    /// Chooses the next leader: the target, or else the most up-to-date voter.
+    ///
+    /// # Errors
+    /// No suitable voter exists.
+    async fn successor(&self, target: Option<&str>) -> Result<RaftMember, Error> {
+        let refuse = |reason: &str| Err(Error::Membership(reason.to_owned()));
+        let mut members = self.consensus.members();
+        if let Some(target) = target {
+            if target == self.cluster.name {
+                return refuse("cannot step down to the current Leader");
+            }
+            let named = members.into_iter().find(|member| member.peer.name == target);
+            return match named {
+                None => refuse("node not found in cluster"),
+                Some(member) if !member.voter => refuse("node is not a voter"),
+                Some(member) => self.check_successor(&member).await.map(|()| member),
+            };
+        }
+        members.retain(|member| member.voter && member.raft_id != self.cluster.raft_id);
+        let farthest = members.into_iter().max_by_key(|member| {
+            // A voter that has not responded recently is the last choice.
+            (responded_recently(member), member.matched)
+        });
+        farthest.map_or_else(|| refuse("cannot find peer"), Ok)
+    }
+
+    /// Checks that the target of a leadership transfer is reachable and able to lead. A transfer to an unreachable
+    /// member would end in an election, which another node may win.
+    ///
+    /// # Errors
+    /// The reason why it cannot become the leader.
+    async fn check_successor(&self, member: &RaftMember) -> Result<(), Error> {
+        let Peer { name, raft_addr, .. } = &member.peer;
+        let refuse = |reason: &str| {
+            Err(Error::Membership(format!("node {name} cannot become the leader: {reason}")))
+        };
+        match self.client.metadata(raft_addr, ALIVE_TIMEOUT).await {
+            Ok(metadata) if metadata.raft_id != member.raft_id => {
+                refuse(&format!("a different node is running at {raft_addr}"))
+            }
+            Ok(metadata) if metadata.disk_state() == DiskState::Stuck => {
+                refuse("it has stopped, or its disk is not writable")
+            }
+            Ok(_) => Ok(()),
+            Err(error) => refuse(&format!("it is unreachable: {error}")),
+        }
+    }
+}
+
+/// Whether a member has responded to this leader within the last second.
+fn responded_recently(member: &RaftMember) -> bool {
+    member.since_response.is_some_and(|time| time < Duration::from_secs(1))
+}
+
+/// Which nodes a client's permissions allow to join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JoinPermission {
+    /// Any node.
+    Everybody,
+    /// Only read replicas, and not with the node ID of a voter, which they would replace.
+    Replicas,
+}
+
+/// Checks that a node can be a member of this cluster.
+///
+/// # Errors
+/// The reason for rejecting the node.
+fn check_newcomer(newcomer: &Newcomer, cluster: &str, rules: u32) -> Result<(), Error> {
+    validate_newcomer(newcomer)?;
+    if let Some(theirs) = &newcomer.cluster
+        && theirs != cluster
+    {
+        let name = &newcomer.name;
+        return Err(Error::Membership(format!(
+            "node {name} holds data of cluster {theirs}, but this is cluster {cluster}; list nodes of its own cluster \
+             in -join. Only if its data is no longer needed, start it with an empty data directory"
+        )));
+    }
+    check_rules(newcomer, rules)
+}
+
+/// Checks that a node has a node ID, a Raft ID and an address, and that no field is too long.
+///
+/// # Errors
+/// A field is missing or too long.
+pub(crate) fn validate_newcomer(newcomer: &Newcomer) -> Result<(), Error> {
+    let Newcomer { name, raft_id, raft_addr, api_url, cluster, .. } = newcomer;
+    let refuse = |reason: &str| Err(Error::Membership(reason.to_owned()));
+    if name.is_empty() || raft_addr.is_empty() || *raft_id == 0 {
+        return refuse("a joining node needs a node ID, a Raft ID and an address");
+    }
+    let cluster_bytes = cluster.as_ref().map_or(0, String::len);
+    if name.len().max(raft_addr.len()).max(cluster_bytes) > ID_BYTES_MAX {
+        return refuse(&format!("node IDs and addresses are limited to {ID_BYTES_MAX} bytes"));
+    }
+    if api_url.len() > URL_BYTES_MAX {
+        return refuse(&format!("a node's API URL is limited to {URL_BYTES_MAX} bytes"));
+    }
+    Ok(())
+}
+
+/// Checks that a node supports the cluster's current apply rules.
+///
+/// # Errors
+/// The node does not support the rules; the message says what to do.
+pub(crate) fn check_rules(newcomer: &Newcomer, rules: u32) -> Result<(), Error> {
+    if newcomer.rules >= rules {
+        return Ok(());
+    }
+    Err(Error::Membership(format!(
+        "node {} runs a version that is too old for this cluster (it supports apply rules up to {}, and the cluster \
+         uses {rules}): install the version of rqd that the other nodes run",
+        newcomer.name, newcomer.rules
+    )))
+}
+
+/// Whether a majority of the voters would still be reachable after one of them is demoted.
+fn has_quorum_without(
+    members: &[RaftMember],
+    without: u64,
+    leader: u64,
+    unreachable_after: Duration,
+) -> bool {
+    let voters = members.iter().filter(|member| member.voter && member.raft_id != without);
+    let is_present = |member: &&RaftMember| {
+        member.raft_id == leader
+            || member.since_response.is_some_and(|unreachable| unreachable <= unreachable_after)
+    };
+    voters.clone().filter(is_present).count() > voters.count() / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_is_not_demoted_if_the_quorum_needs_it() {
+        let limit = Duration::from_secs(2);
+        let member = |raft_id, voter, unreachable: Option<u64>| RaftMember {
+            raft_id,
+            peer: Peer::default(),
+            voter,
+            matched: None,
+            since_response: unreachable.map(Duration::from_secs),
+        };
+        for (second, third, expected) in [
+            (Some(0), Some(1), true),
+            (Some(0), Some(9), false),
+            (Some(9), Some(0), true),
+            (Some(0), None, false),
+        ] {
+            let replica = member(4, false, Some(0));
+            let all =
+                [member(1, true, None), member(2, true, second), member(3, true, third), replica];
+            assert_eq!(has_quorum_without(&all, 2, 1, limit), expected, "{second:?} {third:?}");
+        }
+    }
+}

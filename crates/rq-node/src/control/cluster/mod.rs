@@ -1,0 +1,108 @@
+//! Cluster membership: bootstrap, joining, addresses, failover, and recovery from a lost quorum.
+
+pub(crate) mod address;
+pub(crate) mod bootstrap;
+pub(crate) mod candidates;
+pub(crate) mod early_election;
+pub(crate) mod excluded;
+pub(crate) mod failover;
+pub(crate) mod formation;
+pub(crate) mod inspection;
+pub(crate) mod latency;
+pub(crate) mod leader_watch;
+pub(crate) mod member_watch;
+pub(crate) mod membership;
+mod priority;
+pub(crate) mod quorum_watch;
+pub(crate) mod recovery;
+pub(crate) mod removed_leader;
+pub(crate) mod settings;
+mod upgrade;
+
+use std::{
+    sync::{Arc, Mutex, atomic::AtomicBool},
+    time::Duration,
+};
+
+use rq_security::Credentials;
+use rq_storage::Log;
+use rq_sync::lock;
+
+use crate::{
+    base::{
+        environment::Environment, identity::Cluster, log_limit::LogLimit,
+        observe::metrics::Metrics, options::Options,
+    },
+    replication::{
+        raft::{Peer, consensus::Consensus},
+        rpc::client::Client,
+    },
+    state_machine::{apply::incoming_loads::IncomingLoads, progress::Progress},
+};
+
+/// Makes this node a member of a cluster, and manages the members while this node is the leader.
+pub(crate) struct Membership {
+    /// A random number per process. It distinguishes this node from one that runs on a copy of its data directory.
+    pub(crate) process: u64,
+    /// The nodes that want to bootstrap a cluster with this one.
+    pub(crate) candidates: candidates::Candidates,
+    /// The credentials that this node joined with.
+    pub(crate) join_credentials: Mutex<Option<Credentials>>,
+    /// Whether this node is still trying to join or to bootstrap with others.
+    pub(crate) is_joining: AtomicBool,
+    /// Locked on the leader while a node joins or is removed.
+    pub(crate) joins: tokio::sync::Mutex<()>,
+    /// The term and start time of this node's leadership, while it is the leader.
+    pub(crate) leadership: Mutex<Option<(u64, tokio::time::Instant)>>,
+    /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
+    pub(crate) is_retired: AtomicBool,
+
+    pub(crate) incoming_loads: Arc<IncomingLoads>,
+    pub(crate) log: Log,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) log_limit: Arc<LogLimit>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) environment: Environment,
+}
+
+impl Membership {
+    /// How long this node has been the leader; zero if it is not.
+    fn leadership_duration(&self) -> Duration {
+        lock(&self.leadership).map_or(Duration::ZERO, |(_, begin)| begin.elapsed())
+    }
+
+    pub(crate) fn own_peer(&self) -> Peer {
+        Peer {
+            name: self.cluster.name.clone(),
+            raft_addr: self.options.raft_addr.clone(),
+            api_url: self.options.api_url.clone(),
+            replica: self.options.replica,
+            rules: self.rules(),
+        }
+    }
+
+    fn new_cluster_id(&self) -> String {
+        crate::base::identity::new_cluster_id(&self.environment)
+    }
+
+    /// The time, in milliseconds since 1970.
+    fn now_ms(&self) -> i64 {
+        self.environment.clock.now_ms()
+    }
+
+    /// The newest apply rules that this node supports.
+    fn rules(&self) -> u32 {
+        self.environment.rules
+    }
+
+    /// A random duration below `limit`.
+    fn random_below(&self, limit: Duration) -> Duration {
+        let mut bytes = [0; 4];
+        self.environment.entropy.fill(&mut bytes);
+        limit.mul_f64(f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX))
+    }
+}

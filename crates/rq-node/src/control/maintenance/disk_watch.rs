@@ -1,0 +1,262 @@
+//! Watches this node's disk, and transfers leadership if the disk is full or does not respond.
+//!
+//! | the disk | this node | while it leads |
+//! |---|---|---|
+//! | has room | stands for election | |
+//! | is below the floor of free space: clients' writes are refused | stands, because reads need a leader | hands over to a member that has room |
+//! | takes nothing: the log waits for space, applying stands still, nothing becomes durable, or the database must be repaired | stands only if nobody else does for a while | hands over to any member that fares better |
+//!
+//! Disks of one cluster tend to fill up together. Leadership only goes to a member whose disk is in a better state, so
+//! it stays where it is if all are equal.
+//!
+//! This is a task of its own because the cluster's other background tasks wait for entries to be committed, which a
+//! disk that does not respond may prevent.
+
+use std::{sync::Weak, time::Duration};
+
+use futures_util::future::join_all;
+use rq_storage::LogState;
+use tokio::time::Instant;
+
+use crate::{
+    base::disk_state::DiskState, control::maintenance::Maintainer,
+    replication::raft::change::RaftMember,
+};
+
+/// How often the disk is checked. This plus the election timeout must leave time to elect another leader.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A member that responded this recently can become the leader.
+const RECENT: Duration = Duration::from_secs(1);
+/// A member that lags by at most this many entries can become the leader: the missing entries are in flight.
+const CLOSE_ENTRIES: u64 = 64;
+/// Timeout for a member to report its disk state. Short, because the hung disk has delayed writes already.
+const DISK_STATE_TIMEOUT: Duration = Duration::from_millis(400);
+/// The minimum time between two leadership transfers. Short, because leadership may return to a node whose disk hangs
+/// again a moment later.
+const TRANSFER_PAUSE: Duration = Duration::from_secs(1);
+/// The pause doubles with each transfer, up to this. Otherwise two nodes whose disks hang in turn would keep passing
+/// leadership back and forth, and each election delays writes too.
+const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// If this much time has passed since the last pause ended, the next one is short again.
+const TRANSFER_BACKOFF_RESET: Duration = Duration::from_secs(5);
+/// The time between two searches for a member with a healthier disk.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
+/// After this many election timeouts without a leader, a node runs for leader whatever the state of its disk.
+const LEADERLESS_ELECTIONS: u32 = 4;
+/// A disk that writes at least this fast is not stuck. Otherwise a large entry would depose each leader in turn.
+const SLOW_DISK_BYTES_PER_MS: u64 = 8 << 10;
+
+/// Monitors the disk, and transfers leadership if another voter's disk is healthier. Runs until the node stops.
+pub(crate) async fn watch(maintainer: Weak<Maintainer>) {
+    let mut watch = DiskWatch::default();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let Some(node) = maintainer.upgrade() else { return };
+        if node.progress.is_stopping() {
+            return;
+        }
+        node.check_disk(&mut watch).await;
+    }
+}
+
+/// The observed state of the disk, and the actions taken.
+#[derive(Default)]
+struct DiskWatch {
+    flushes: u64,
+    /// When the disk counts as stuck, unless one of the pending writes becomes durable.
+    flush_deadline: Option<Instant>,
+    last_state: DiskState,
+    elections_disabled: bool,
+    leaderless_since: Option<Instant>,
+    handovers: TransferBackoff,
+}
+
+/// Rate limit for leadership transfers.
+#[derive(Default)]
+struct TransferBackoff {
+    last: Option<Instant>,
+    /// The minimum time from the last transfer to the next.
+    pause: Duration,
+    /// The time of the last unsuccessful search for a successor.
+    last_search: Option<Instant>,
+}
+
+impl TransferBackoff {
+    fn is_due(&self, now: Instant) -> bool {
+        self.last.is_none_or(|last| now >= last + self.pause)
+            && self.last_search.is_none_or(|last_search| now >= last_search + SEARCH_INTERVAL)
+    }
+
+    /// Records a transfer.
+    fn record(&mut self, now: Instant) {
+        let forgotten = |last| now >= last + self.pause + TRANSFER_BACKOFF_RESET;
+        self.pause = if self.last.is_none_or(forgotten) {
+            TRANSFER_PAUSE
+        } else {
+            (self.pause * 2).min(TRANSFER_PAUSE_MAX)
+        };
+        self.last = Some(now);
+    }
+}
+
+impl DiskWatch {
+    /// Whether a write has been waiting for the disk for longer than `limit`, plus an allowance for its size.
+    fn is_stuck(&mut self, state: &LogState, limit: Duration) -> bool {
+        let now = Instant::now();
+        let deadline =
+            now + limit + Duration::from_millis(state.unflushed_bytes / SLOW_DISK_BYTES_PER_MS);
+        if state.unflushed_bytes == 0 || state.flushes != self.flushes {
+            self.flushes = state.flushes;
+            self.flush_deadline = (state.unflushed_bytes > 0).then_some(deadline);
+            return false;
+        }
+        now > *self.flush_deadline.get_or_insert(deadline)
+    }
+
+    /// Whether there has been no leader for longer than `limit`.
+    fn is_leaderless(&mut self, leader_known: bool, limit: Duration) -> bool {
+        if leader_known {
+            self.leaderless_since = None;
+            return false;
+        }
+        self.leaderless_since.get_or_insert_with(Instant::now).elapsed() > limit
+    }
+
+    /// Logs a change of the disk's state once.
+    fn log_state_change(&mut self, state: DiskState) {
+        if std::mem::replace(&mut self.last_state, state) == state {
+            return;
+        }
+        match state {
+            DiskState::Healthy => {
+                tracing::info!(component = "store", "this node can write again");
+            }
+            DiskState::Short => tracing::warn!(
+                component = "store",
+                "free space is below -limit-free-space: writes are refused, reads continue"
+            ),
+            DiskState::Stuck => tracing::warn!(
+                component = "store",
+                "this node cannot write its log or its database; it will not run for leader while another can"
+            ),
+        }
+    }
+}
+
+impl Maintainer {
+    async fn check_disk(&self, watch: &mut DiskWatch) {
+        let election = self.options.timing.election_timeout;
+        let stuck = watch.is_stuck(&self.log.state(), election);
+        let state = if stuck || self.progress.is_unwritable() || self.progress.is_outvoted() {
+            DiskState::Stuck
+        } else if self.progress.is_short_of_space() {
+            DiskState::Short
+        } else {
+            DiskState::Healthy
+        };
+        self.progress.set_disk(state);
+        if !self.progress.is_outvoted() {
+            watch.log_state_change(state);
+        }
+        let leader_known = self.consensus.leader().is_some();
+        let leaderless = watch.is_leaderless(leader_known, election * LEADERLESS_ELECTIONS);
+        let elections_disabled = state == DiskState::Stuck && !leaderless;
+        if elections_disabled != watch.elections_disabled {
+            watch.elections_disabled = elections_disabled;
+            self.consensus.set_elections_enabled(!elections_disabled);
+        }
+        let now = Instant::now();
+        let due = watch.handovers.is_due(now);
+        if state == DiskState::Healthy || !due || !self.consensus.leads() {
+            return;
+        }
+        let Some(to) = self.healthier_voter(state).await else {
+            watch.handovers.last_search = Some(now);
+            return;
+        };
+        watch.handovers.record(now);
+        let reason = if self.progress.is_outvoted() {
+            "this node's database has diverged"
+        } else if self.progress.is_apply_stalled() {
+            "entries cannot be applied here"
+        } else {
+            "this node's disk is full or unresponsive"
+        };
+        tracing::warn!(
+            component = "store",
+            "transferring leadership to node {}: {reason}",
+            to.peer.name
+        );
+        let term = self.consensus.term();
+        match self.consensus.transfer(to.raft_id).await {
+            // Only if the disk is stuck: otherwise entries already proposed may still complete.
+            Ok(()) if state == DiskState::Stuck => self.consensus.mark_transferred(term),
+            Ok(()) => {}
+            Err(error) => {
+                tracing::warn!(component = "store", "the leadership transfer failed: {error}");
+            }
+        }
+    }
+
+    /// The voter whose disk is in the best state, if that is better than this node's; among equals, the one with the
+    /// most of the log. Voters that lag are left out: they cannot be elected, and trying would only cost an election.
+    async fn healthier_voter(&self, own_state: DiskState) -> Option<RaftMember> {
+        let last = self.log.state().last.map_or(0, |last| last.index);
+        let others = self.consensus.members().into_iter().filter(|member| {
+            member.voter
+                && member.raft_id != self.cluster.raft_id
+                && member.since_response.is_some_and(|elapsed| elapsed < RECENT)
+                && member.matched.is_some_and(|matched| matched + CLOSE_ENTRIES >= last)
+        });
+        let probes = others.map(|member| async move {
+            let response = self.client.metadata(&member.peer.raft_addr, DISK_STATE_TIMEOUT).await;
+            match response {
+                Ok(metadata) if metadata.raft_id == member.raft_id => {
+                    (metadata.disk_state(), member)
+                }
+                // A member that is alive but does not report its disk may still be better than one whose disk is stuck.
+                _ => (DiskState::Short, member),
+            }
+        });
+        let responses = join_all(probes).await.into_iter();
+        let better = responses.filter(|(disk, _)| *disk < own_state);
+        let best = better.min_by_key(|(disk, member)| (*disk, std::cmp::Reverse(member.matched)));
+        best.map(|(_, member)| member)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The times, in seconds, at which a node that always wants to transfer leadership does so.
+    fn handovers(handovers: &mut TransferBackoff, begin: Instant, until: u64) -> Vec<u64> {
+        let due = (0..until).filter(|second| {
+            let now = begin + Duration::from_secs(*second);
+            let is_due = handovers.is_due(now);
+            if is_due {
+                handovers.record(now);
+            }
+            is_due
+        });
+        due.collect()
+    }
+
+    #[test]
+    fn leadership_transfers_back_off_until_a_quiet_period() {
+        let (mut history, begin) = (TransferBackoff::default(), Instant::now());
+        assert_eq!(handovers(&mut history, begin, 40), [0, 1, 3, 7, 15, 25, 35]);
+        let later = begin + Duration::from_secs(35) + TRANSFER_PAUSE_MAX + TRANSFER_BACKOFF_RESET;
+        assert_eq!(handovers(&mut history, later, 4), [0, 1, 3]);
+    }
+
+    #[test]
+    fn a_node_that_regains_leadership_transfers_it_again_at_once() {
+        let (mut history, begin) = (TransferBackoff::default(), Instant::now());
+        for second in (0..100).step_by(7) {
+            let now = begin + Duration::from_secs(second);
+            assert!(history.is_due(now), "after {second} s");
+            history.record(now);
+        }
+    }
+}

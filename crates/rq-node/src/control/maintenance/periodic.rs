@@ -1,0 +1,398 @@
+//! Periodic maintenance: checkpoints, snapshots and log purging, free space, VACUUM and optimize.
+//!
+//! | what | when | where |
+//! |---|---|---|
+//! | checkpoint | the WAL is beyond [`CHECKPOINT_WAL_BYTES`], or space can be reclaimed | a thread of its own |
+//! | stop if the database or its WAL was removed | every [`CHECKPOINT_INTERVAL`] | the same thread |
+//! | free space, state of the log | every [`POLL_INTERVAL`] | another thread |
+//! | snapshot (make durable, purge) | `-raft-snap*`, or the log is too large | a task |
+//! | VACUUM, optimize | `-auto-vacuum-int`, `-auto-optimize-int` | the same task, through the log |
+//! | end of an upgrade | all members know newer rules than the database has | the same task, through the log |
+//!
+//! With inline execution there is no thread: the task does its work as well, in simulated time.
+//!
+//! # Invariants
+//! - Nothing here delays a write by more than the last step of a checkpoint does, unless writes outrun the disk.
+//! - Nothing is purged that the database does not hold durably (`apply::durability`).
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use rq_sql::Statement;
+use rq_sqlite::{Maintenance, OLDEST_RULES};
+use rq_storage::{Execution, Health, Log};
+
+use crate::{
+    Error, Request,
+    base::{
+        observe::metrics::milliseconds,
+        options::{Limits, Snapshots},
+        threads::PeriodicThread,
+    },
+    control::maintenance::Maintainer,
+    state_machine::{
+        apply::unlogged::UnloggedMarker,
+        engine::Engine,
+        progress::{CurrentEntry, Progress},
+    },
+};
+
+/// A checkpoint runs when the WAL is larger than this.
+const CHECKPOINT_WAL_BYTES: u64 = 16 * 1024 * 1024;
+/// How often the size of the WAL is checked.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(20);
+/// How often free space and the state of the log are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A partly received database is removed if nothing more of it arrives for this long.
+const ABANDONED_AFTER: Duration = Duration::from_secs(600);
+/// How often the task checks for work that is due.
+const TASK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Starts the threads that checkpoint the WAL and watch the disk (with threads), and the task.
+///
+/// # Errors
+/// A thread could not be started.
+pub(crate) fn start(maintainer: &Arc<Maintainer>) -> std::io::Result<Vec<PeriodicThread>> {
+    let mut threads = Vec::new();
+    if maintainer.execution == Execution::Threads {
+        // Two threads, because the last step of a checkpoint waits for the statement being applied, and the disk must
+        // still be watched meanwhile.
+        let checkpoints = CheckpointTask::new(maintainer);
+        let checkpoint = move || checkpoints.start_maintenance();
+        threads.push(PeriodicThread::start("rq-checkpoint", CHECKPOINT_INTERVAL, checkpoint)?);
+        let disk = DiskPoller::new(maintainer);
+        threads.push(PeriodicThread::start("rq-disk", POLL_INTERVAL, move || disk.poll_disk())?);
+    }
+    tokio::spawn(MaintenanceTask::new(maintainer).run(Arc::downgrade(maintainer)));
+    Ok(threads)
+}
+
+/// Checkpoints the WAL when it is due.
+struct CheckpointTask {
+    parts: Arc<Engine>,
+    progress: Arc<Progress>,
+    limits: Limits,
+}
+
+impl CheckpointTask {
+    fn new(maintainer: &Arc<Maintainer>) -> Self {
+        let (parts, progress) = (Arc::clone(&maintainer.engine), Arc::clone(&maintainer.progress));
+        Self { parts, progress, limits: maintainer.options.limits }
+    }
+
+    fn start_maintenance(&self) {
+        if let Some(reason) = self.parts.lost_file() {
+            return self.progress.set_stopped(reason);
+        }
+        self.parts.checkpoint_if_due(self.limits.wal_bytes_max, CHECKPOINT_WAL_BYTES);
+        let wal_growth_max = self.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
+        self.parts.reclaim_space(wal_growth_max, self.progress.is_short_of_space());
+        self.parts.close_idle_readers();
+    }
+}
+
+/// Watches free space and the state of the log.
+struct DiskPoller {
+    parts: Arc<Engine>,
+    log: Log,
+    progress: Arc<Progress>,
+}
+
+impl DiskPoller {
+    fn new(maintainer: &Arc<Maintainer>) -> Self {
+        let (parts, progress) = (Arc::clone(&maintainer.engine), Arc::clone(&maintainer.progress));
+        Self { parts, log: maintainer.log.clone(), progress }
+    }
+
+    fn poll_disk(&self) {
+        self.log.poll();
+        self.progress.set_log_waits_for_space(self.log.health() == Health::WaitingForSpace);
+        if let Some(free) = self.parts.free_bytes() {
+            self.progress.set_free_bytes(free);
+        }
+    }
+}
+
+/// The state of the maintenance task.
+struct MaintenanceTask {
+    snapshots: Snapshots,
+    next_snapshot_check: tokio::time::Instant,
+    vacuum: Interval,
+    optimize: Interval,
+    /// The size of an unpurgeable log, in bytes, at which the next warning is logged.
+    next_warning_bytes: u64,
+    /// The last entry that was logged as slow.
+    slow_entry: u64,
+    /// The state of `Loads::purge_unlogged`.
+    unlogged: Option<(UnloggedMarker, u64)>,
+    /// Whether the database is known to have left the oldest rules.
+    is_upgraded: bool,
+    /// The checkpoint and disk tasks, if execution is inline and they have no threads.
+    inline: Option<(CheckpointTask, DiskPoller)>,
+}
+
+impl MaintenanceTask {
+    fn new(maintainer: &Arc<Maintainer>) -> Self {
+        let now = tokio::time::Instant::now();
+        Self {
+            snapshots: maintainer.options.snapshots,
+            next_snapshot_check: now + maintainer.options.snapshots.interval,
+            vacuum: Interval::new(maintainer.options.auto_vacuum_interval, now),
+            optimize: Interval::new(maintainer.options.auto_optimize_interval, now),
+            next_warning_bytes: 0,
+            slow_entry: 0,
+            unlogged: None,
+            is_upgraded: false,
+            inline: (maintainer.execution == Execution::Inline)
+                .then(|| (CheckpointTask::new(maintainer), DiskPoller::new(maintainer))),
+        }
+    }
+
+    async fn run(mut self, maintainer: std::sync::Weak<Maintainer>) {
+        loop {
+            tokio::time::sleep(TASK_INTERVAL).await;
+            let Some(maintainer) = maintainer.upgrade() else { return };
+            if maintainer.progress.is_stopping() {
+                return;
+            }
+            if let Some((checkpoints, disk)) = &self.inline {
+                disk.poll_disk();
+                checkpoints.start_maintenance();
+            }
+            maintainer.receiver.discard(ABANDONED_AFTER).await;
+            maintainer.loads.abort_abandoned().await;
+            if let Err(error) = maintainer.loads.purge_unlogged(&mut self.unlogged).await {
+                let sentence =
+                    format!("a new member waits until the log is purged of a load: {error}");
+                maintainer.log_limit.warn("store", &sentence);
+            }
+            self.warn_of_unpurgeable_log(&maintainer);
+            self.warn_of_slow_entry(&maintainer.progress);
+            if let Some(sentence) = maintainer.wal_holder() {
+                maintainer.log_limit.warn("db-checkpoint", &sentence);
+            }
+            self.snapshot_if_due(&maintainer).await;
+            self.maintain_if_due(&maintainer).await;
+            self.is_upgraded = self.is_upgraded || end_upgrade(&maintainer).await;
+        }
+    }
+
+    /// Logs once for each slow entry what it does, because the client that sent it may be gone.
+    fn warn_of_slow_entry(&mut self, progress: &Progress) {
+        let Some((CurrentEntry { index, command, .. }, time)) = progress.slow_entry() else {
+            return;
+        };
+        if std::mem::replace(&mut self.slow_entry, index) == index {
+            return;
+        }
+        let does = command.map_or_else(String::new, |command| format!(" ({})", command.excerpt()));
+        tracing::warn!(
+            component = "store",
+            "entry {index}{does} has been running for {} s, and later writes wait for it",
+            time.as_secs()
+        );
+    }
+
+    /// Warns when the log exceeds its limit and cannot be purged, and again each time it has doubled since.
+    fn warn_of_unpurgeable_log(&mut self, maintainer: &Maintainer) {
+        let Some(bytes) = maintainer.unpurgeable_log_bytes() else {
+            self.next_warning_bytes = 0;
+            return;
+        };
+        if bytes < self.next_warning_bytes {
+            return;
+        }
+        self.next_warning_bytes = bytes.saturating_mul(2);
+        tracing::warn!(
+            component = "store",
+            "the log has {bytes} bytes, {} are allowed, and it cannot be purged while nothing is applied here: it grows \
+             until the disk is full",
+            self.snapshots.log_bytes_max
+        );
+    }
+
+    async fn snapshot_if_due(&mut self, maintainer: &Maintainer) {
+        let log_bytes = maintainer.log.state().bytes_on_disk;
+        let forced = log_bytes > self.snapshots.log_bytes_max;
+        let now = tokio::time::Instant::now();
+        if now < self.next_snapshot_check && !forced {
+            return;
+        }
+        self.next_snapshot_check = now + self.snapshots.interval;
+        let durable = maintainer.progress.durable().map_or(0, |id| id.index);
+        let entries = maintainer.progress.applied().index.saturating_sub(durable);
+        let by_entries = self.snapshots.entries > 0 && entries >= self.snapshots.entries;
+        let by_wal = self.snapshots.wal_bytes > 0
+            && entries > 0
+            && maintainer.engine.wal_bytes() >= self.snapshots.wal_bytes;
+        if !(by_entries || by_wal || forced) {
+            return;
+        }
+        if by_wal && !by_entries {
+            maintainer.metrics.wal_snapshots.add(1);
+        }
+        if let Err(error) = maintainer.snapshot(None).await {
+            maintainer.metrics.snapshots_failed.add(1);
+            tracing::warn!(component = "snapshot", "failed to make a snapshot: {error}");
+        }
+    }
+
+    async fn maintain_if_due(&mut self, maintainer: &Maintainer) {
+        if !maintainer.consensus.leads() {
+            return;
+        }
+        let metrics = &maintainer.metrics;
+        // A vacuum would make a new database count as non-empty, and no backup could be restored into it at startup.
+        if self.vacuum.is_due() && !maintainer.loads.is_untouched().unwrap_or(false) {
+            let vacuum = Maintenance::Vacuum { page_size: None, auto_vacuum: None };
+            match timed(maintainer, vacuum).await {
+                Ok(took) => {
+                    metrics.auto_vacuums.add(1);
+                    metrics.auto_vacuum_duration.set(milliseconds(took));
+                    tracing::info!(component = "store", "database vacuumed in {took:?}");
+                }
+                Err(error) => {
+                    metrics.auto_vacuums_failed.add(1);
+                    tracing::warn!(component = "store", "failed to vacuum the database: {error}");
+                }
+            }
+        }
+        if self.optimize.is_due() {
+            match timed(maintainer, Maintenance::Optimize).await {
+                Ok(took) => {
+                    metrics.auto_optimizes.add(1);
+                    metrics.auto_optimize_duration.set(milliseconds(took));
+                    tracing::info!(component = "store", "database optimized in {took:?}");
+                }
+                Err(error) => {
+                    metrics.auto_optimizes_failed.add(1);
+                    tracing::warn!(component = "store", "failed to optimize the database: {error}");
+                }
+            }
+        }
+    }
+}
+
+/// Proposes an entry if the database waits for one to leave the oldest rules: an idle cluster would have no backups
+/// otherwise. Returns whether it has left them.
+async fn end_upgrade(maintainer: &Maintainer) -> bool {
+    if !maintainer.consensus.leads() || maintainer.consensus.rules() == OLDEST_RULES {
+        return false;
+    }
+    let has_old_rules = maintainer.engine.readers.has_old_rules();
+    if has_old_rules == Ok(true) {
+        let write = Request::execute(vec![Statement::new("SELECT 1")]);
+        // The next check shows whether the write succeeded.
+        drop(maintainer.writes.propose(write, None).await);
+    }
+    has_old_rules == Ok(false)
+}
+
+async fn timed(maintainer: &Maintainer, maintenance: Maintenance) -> Result<Duration, Error> {
+    maintainer.progress.admit_write()?;
+    let began = Instant::now();
+    let proposed = maintainer.writes.maintain(maintenance, None).await?;
+    let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
+        rq_sql::Outcome::Error(error) => Some(error.message.clone()),
+        _ => None,
+    });
+    match proposed.outcome.error.or(failed) {
+        Some(error) => Err(Error::Request(error)),
+        None => Ok(began.elapsed()),
+    }
+}
+
+impl Maintainer {
+    /// Makes the state machine durable and purges the log; false if nothing was applied since the last time.
+    ///
+    /// # Errors
+    /// A failed sync, or raft has stopped.
+    pub(crate) async fn snapshot(&self, trailing_logs: Option<u64>) -> Result<bool, Error> {
+        let began = Instant::now();
+        let applied = self.progress.applied();
+        if applied.index == 0 || self.consensus.view().snapshot.index >= applied.index {
+            return Ok(false);
+        }
+        // A repaired database is ahead of entries that the applier still reads from the log.
+        if self.progress.is_outvoted() {
+            return Ok(false);
+        }
+        let snapshot = self.consensus.snapshot(applied.index).await?;
+        let keep = trailing_logs.unwrap_or_else(|| self.trailing_logs());
+        let upto = snapshot.checked_sub(keep).map(|upto| match self.transfers.oldest_index() {
+            // A member that is receiving the database needs the entries after it. Keep them, unless the log is too
+            // large.
+            Some(sent) if !self.log_is_too_large() => upto.min(sent),
+            _ => upto,
+        });
+        // A load whose first entry is already purged was superseded by a snapshot, and a crash has left its file.
+        if let Some(purged) = self.log.state().purged {
+            self.engine.incoming_loads.forget_before(purged.index);
+        }
+        // Keep the entries of a database being loaded: after a restart it is loaded from its first one.
+        let loaded = self.engine.incoming_loads.needed_from().unwrap_or(u64::MAX);
+        if let Some(upto) = upto.map(|upto| upto.min(loaded)).filter(|upto| *upto > 0) {
+            self.consensus.purge(upto).await?;
+        }
+        self.metrics.snapshots.add(1);
+        self.metrics.snapshot_create_duration.set(milliseconds(began.elapsed()));
+        Ok(true)
+    }
+
+    /// The bytes of the log, if it is longer than it should be and cannot be purged, because nothing is applied.
+    pub(crate) fn unpurgeable_log_bytes(&self) -> Option<u64> {
+        let bytes = self.log.state().bytes_on_disk;
+        (bytes > self.options.snapshots.log_bytes_max && self.progress.is_apply_stalled())
+            .then_some(bytes)
+    }
+
+    /// A message about another process that may be preventing a WAL reset, if the WAL exceeds its limit.
+    pub(crate) fn wal_holder(&self) -> Option<String> {
+        let max = self.options.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
+        if self.engine.wal_bytes() <= max || !self.engine.is_wal_pinned() {
+            return None;
+        }
+        let process = self.engine.other_user()?;
+        Some(format!(
+            "the WAL has grown beyond {max} bytes because a read prevents its reset, and process {process} has the \
+             database open: end its transaction, or the WAL grows until the disk is full"
+        ))
+    }
+
+    /// Whether the log has grown to twice its limit.
+    fn log_is_too_large(&self) -> bool {
+        self.log.state().bytes_on_disk / 2 > self.options.snapshots.log_bytes_max
+    }
+
+    /// Number of entries to keep in the log before a snapshot: as configured, but at most half of the log's size limit.
+    fn trailing_logs(&self) -> u64 {
+        let state = self.log.state();
+        let entries = (state.next - state.first).max(1);
+        let entry_bytes = (state.bytes_on_disk / entries).max(1);
+        let affordable = self.options.snapshots.log_bytes_max / 2 / entry_bytes;
+        self.options.snapshots.trailing_entries.min(affordable)
+    }
+}
+
+/// A timer for periodic work.
+struct Interval {
+    every: Duration,
+    next: tokio::time::Instant,
+}
+
+impl Interval {
+    fn new(every: Duration, now: tokio::time::Instant) -> Self {
+        Self { every, next: now + every }
+    }
+
+    fn is_due(&mut self) -> bool {
+        let now = tokio::time::Instant::now();
+        if self.every.is_zero() || now < self.next {
+            return false;
+        }
+        self.next = now + self.every;
+        true
+    }
+}

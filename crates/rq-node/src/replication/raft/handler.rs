@@ -1,0 +1,252 @@
+//! Receives Raft requests from other members, checks that they are meant for this node, and passes them to openraft.
+//!
+//! # Invariants
+//! - openraft never gets a request from another cluster, or for another incarnation (Raft ID) of this node. Both occur
+//!   in practice: an address may be reassigned to a new node, and a cluster may be recovered without a member that
+//!   returns later.
+//! - openraft never gets a request that conflicts with an applied entry (`divergence`), or any request after the node
+//!   has stopped participating in the cluster.
+//! - The body of a request is decoded only after its header is admitted.
+//! - A node without a cluster durably adopts the first cluster that sends a request to its Raft ID, before it responds.
+//!   This is safe because the Raft ID is random, and known only to nodes that this node has contacted.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use openraft::{
+    EntryPayload,
+    errors::{Infallible, RaftError},
+    raft::{AppendEntriesRequest, AppendEntriesResponse::HigherVote},
+    rt::WatchReceiver as _,
+    type_config::alias::EntryOf,
+};
+
+use rq_storage::{Log, RECORD_HEADER_BYTES};
+
+use super::{
+    Raft, TypeConfig,
+    acknowledged::exclusion_reason,
+    divergence,
+    wire::{Header, RaftRequest, RaftResponse, RawRequest},
+};
+use crate::{
+    base::{identity::Cluster, log_limit::LogLimit},
+    replication::raft::log_capacity::has_capacity,
+    state_machine::progress::Progress,
+};
+
+/// Handles the Raft requests of other members.
+pub(crate) struct RaftHandler {
+    raft: Raft,
+    cluster: Arc<Cluster>,
+    progress: Arc<Progress>,
+    log: Log,
+    log_limit: LogLimit,
+}
+
+impl RaftHandler {
+    pub(crate) fn new(
+        raft: Raft,
+        cluster: Arc<Cluster>,
+        progress: Arc<Progress>,
+        log: Log,
+    ) -> Self {
+        Self { raft, cluster, progress, log, log_limit: LogLimit::default() }
+    }
+
+    /// Handles one request, and returns the encoded response.
+    pub(crate) async fn handle(&self, request: Bytes) -> Bytes {
+        let response = match RawRequest::decode(request) {
+            Ok(raw) => match admit(&self.cluster, &raw.header) {
+                Ok(()) => self.dispatch(raw).await,
+                Err(reason) => {
+                    self.detect_earlier_incarnation(&raw.header);
+                    let from = raw.header.from;
+                    self.log_limit.warn(
+                        "raft",
+                        &format!("rejected a request from member {from:016x}: {reason}"),
+                    );
+                    RaftResponse::Refused(reason)
+                }
+            },
+            Err(reason) => self.reject_malformed(&reason),
+        };
+        response.encode()
+    }
+
+    fn reject_malformed(&self, reason: &str) -> RaftResponse {
+        self.log_limit.warn("raft", &format!("received a malformed request: {reason}"));
+        RaftResponse::Refused(format!("malformed request: {reason}"))
+    }
+
+    async fn dispatch(&self, raw: RawRequest) -> RaftResponse {
+        let Header { leads, acknowledged, .. } = raw.header;
+        if let Some(reason) = self.progress.stop_reason() {
+            return RaftResponse::Refused(format!(
+                "the node no longer participates in the cluster: {reason}"
+            ));
+        }
+        let request = match raw.open() {
+            Ok(request) => request,
+            Err(reason) => return self.reject_malformed(&reason),
+        };
+        match request {
+            RaftRequest::Append(request) if self.is_diverged_from(&request) => {
+                RaftResponse::Refused("it has diverged from the cluster".to_owned())
+            }
+            RaftRequest::Append(request) if self.has_lost_entries(&request, acknowledged) => {
+                RaftResponse::Refused("it has lost entries that it had acknowledged".to_owned())
+            }
+            RaftRequest::Append(request)
+                if !has_capacity(&self.log, client_bytes(&request)).await =>
+            {
+                self.progress.record_rejected_entries(request.leader_commit.map(|id| id.index()));
+                RaftResponse::Refused("its disk is full".to_owned())
+            }
+            RaftRequest::Append(request) => {
+                let entries_last = request.entries.last().map(|entry| entry.log_id.index());
+                let committed = request.leader_commit.map(|id| id.index());
+                let response = self.raft.append_entries(request).await;
+                let is_accepted =
+                    matches!(&response, Ok(response) if !matches!(response, HigherVote(_)));
+                // A heartbeat from a leader that has lost its quorum does not count as contact with the cluster.
+                if is_accepted && leads {
+                    self.progress.record_leader_contact(entries_last, committed);
+                }
+                response.map_or_else(refusal_response, RaftResponse::Append)
+            }
+            RaftRequest::Vote(request) => {
+                self.raft.vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)
+            }
+            RaftRequest::PreVote(request) => {
+                self.raft.pre_vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)
+            }
+            RaftRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
+            {
+                Ok(result) => RaftResponse::Transfer(result.map_err(|error| error.to_string())),
+                Err(fatal) => {
+                    RaftResponse::Refused(format!("Raft is not running on that node: {fatal}"))
+                }
+            },
+        }
+    }
+}
+
+impl RaftHandler {
+    /// Whether a current leader has a different entry at the last applied index. If so, stops the node and its Raft.
+    fn is_diverged_from(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
+        let applied = self.progress.applied();
+        if !divergence::contradicts(request, applied) || self.is_from_deposed_leader(request) {
+            return false;
+        }
+        self.progress.set_stopped(divergence::stop_reason(applied));
+        self.stop_raft();
+        true
+    }
+
+    /// Detects that this node has lost its data: a leader addresses it by its node ID, but with the Raft ID of an
+    /// earlier data directory.
+    fn detect_earlier_incarnation(&self, header: &Header) {
+        let own = &self.cluster;
+        if !header.leads || header.name != own.name || header.to == own.raft_id {
+            return;
+        }
+        if own.is(&header.cluster) {
+            return;
+        }
+        self.progress.record_earlier_incarnation(&header.cluster);
+        let members = self.raft.metrics().borrow_watched().membership_config.clone();
+        let mut members = members.membership().nodes().map(|(id, _)| *id);
+        let founded_alone = members.next() == Some(own.raft_id) && members.next().is_none();
+        if founded_alone
+            && self.progress.set_excluded(&earlier_incarnation(&own.name, &header.cluster))
+        {
+            self.progress.reject_all_reads();
+            self.stop_raft();
+        }
+    }
+
+    /// Whether this node lacks entries that it had `acknowledged` to the leader. If so, excludes the node from the
+    /// cluster.
+    fn has_lost_entries(
+        &self,
+        request: &AppendEntriesRequest<TypeConfig>,
+        acknowledged: Option<u64>,
+    ) -> bool {
+        let Some(acknowledged) = acknowledged else { return false };
+        let log = self.log.state();
+        let last_indexes = [log.last, log.purged].map(|end| end.map_or(0, |end| end.index));
+        // After a snapshot is installed, the database is briefly ahead of the log.
+        let reach = last_indexes[0].max(last_indexes[1]).max(self.progress.applied().index);
+        if reach >= acknowledged || self.is_from_deposed_leader(request) {
+            return false;
+        }
+        self.progress.set_excluded(&exclusion_reason(reach, acknowledged));
+        self.stop_raft();
+        true
+    }
+
+    /// Whether the sender was deposed, so that its request proves nothing. Call this after comparing the entries, not
+    /// before: this node's durable vote is never older than the term that committed an applied entry, and a new leader
+    /// gets that vote before it replaces anything in the log here.
+    fn is_from_deposed_leader(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
+        request.vote.leader_id.term < self.log.vote().map_or(0, |vote| vote.term)
+    }
+
+    fn stop_raft(&self) {
+        let raft = self.raft.clone();
+        tokio::spawn(async move { drop(raft.shutdown().await) });
+    }
+}
+
+/// The message for a node whose node ID is a member of `cluster`, but whose data directory is new.
+pub(crate) fn earlier_incarnation(name: &str, cluster: &str) -> String {
+    format!(
+        "node {name} is a member of cluster {cluster}, but its data directory is new: on its own it would become a \
+         second, separate database. Start it with an empty data directory and with -join, so that it gets its data \
+         from the other nodes; or remove {name} from that cluster, or give this node another -node-id"
+    )
+}
+
+/// Checks that a request is meant for this node.
+///
+/// # Errors
+/// The reason for rejecting the request.
+pub(crate) fn admit(own: &Cluster, header: &Header) -> Result<(), String> {
+    let Header { cluster, to, .. } = header;
+    if *to != own.raft_id {
+        return Err(format!(
+            "the request is for Raft ID {to:016x}, but this is node {} with Raft ID {:016x}",
+            own.name, own.raft_id
+        ));
+    }
+    // Make the cluster ID final first, because from here on Raft may vote or store entries for that cluster.
+    if own.settle_if_matches(cluster) {
+        return Ok(());
+    }
+    if cluster.is_empty() {
+        return Err("the request has no valid cluster ID".to_owned());
+    }
+    own.settle(cluster, false).map_err(|reason| {
+        format!(
+            "{reason}. One of the two nodes was recovered without the other; the one that was left out must rejoin \
+             with an empty data directory"
+        )
+    })?;
+    tracing::info!(component = "store", "this node now belongs to cluster {cluster}");
+    Ok(())
+}
+
+/// The bytes of client writes in a request. Raft's own entries are not counted, as they are small and always accepted.
+fn client_bytes(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
+    let bytes = |entry: &EntryOf<TypeConfig>| match &entry.payload {
+        EntryPayload::Normal(payload) => payload.bytes().len() + RECORD_HEADER_BYTES,
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    };
+    request.entries.iter().map(bytes).sum::<usize>() as u64
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "used as a function on errors")]
+fn refusal_response(error: RaftError<TypeConfig, Infallible>) -> RaftResponse {
+    RaftResponse::Refused(format!("Raft is not running on that node: {error}"))
+}

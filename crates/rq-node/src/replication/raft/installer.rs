@@ -1,0 +1,125 @@
+//! Installs a database received from another member as a Raft snapshot, unless Raft no longer needs it.
+
+use std::{fs, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use openraft::{
+    rt::WatchReceiver as _,
+    storage::{Snapshot, SnapshotMeta},
+};
+use rq_sqlite::Arrival;
+
+use super::{
+    Raft, divergence, log_id, membership,
+    state_machine::DurableFile,
+    wire::{Header, decode_vote, encode_vote},
+};
+use crate::{
+    base::identity::Cluster,
+    replication::{raft::handler::admit, snapshot::Installer},
+    state_machine::{parking::Parking, progress::Progress},
+};
+
+/// How often to check whether the node has stopped while it waits for entries to be applied.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Installs snapshots from other members.
+pub(crate) struct SnapshotInstaller {
+    raft: Raft,
+    cluster: Arc<Cluster>,
+    progress: Arc<Progress>,
+    parking: Arc<Parking>,
+}
+
+impl SnapshotInstaller {
+    pub(crate) fn new(
+        raft: Raft,
+        cluster: Arc<Cluster>,
+        progress: Arc<Progress>,
+        parking: Arc<Parking>,
+    ) -> Self {
+        Self { raft, cluster, progress, parking }
+    }
+}
+
+impl Installer for SnapshotInstaller {
+    fn admit(&self, header: &[u8]) -> Result<(), String> {
+        admit(&self.cluster, &Header::decode(header)?)
+    }
+
+    fn install(
+        &self,
+        closing: Bytes,
+        arrival: Arrival,
+    ) -> BoxFuture<'static, Result<Bytes, String>> {
+        let (raft, progress) = (self.raft.clone(), Arc::clone(&self.progress));
+        let parking = Arc::clone(&self.parking);
+        Box::pin(async move {
+            let path = arrival.path.clone();
+            let installed = install(&raft, &progress, &parking, &closing, arrival).await;
+            // The file remains if Raft ignored the snapshot, because there is a new leader or this node is already
+            // ahead of it.
+            if let Err(error) = fs::remove_file(&path)
+                && error.kind() != std::io::ErrorKind::NotFound
+            {
+                tracing::warn!(
+                    component = "snapshot",
+                    "{} could not be removed: {error}",
+                    path.display()
+                );
+            }
+            installed
+        })
+    }
+}
+
+async fn install(
+    raft: &Raft,
+    progress: &Progress,
+    parking: &Parking,
+    closing: &[u8],
+    arrival: Arrival,
+) -> Result<Bytes, String> {
+    let vote = decode_vote(closing)?;
+    let applied = arrival.state.applied.ok_or("the snapshot contains no entries")?;
+    // openraft assumes that a leader has no entries of terms after its own.
+    if applied.term > vote.leader_id.term {
+        return Err(format!(
+            "the snapshot contains an entry of term {}, but its sender is the leader of term {}",
+            applied.term, vote.leader_id.term
+        ));
+    }
+    wait_applied(raft, progress, parking).await;
+    let own = progress.applied();
+    if divergence::is_contradicted_by_database(own, applied) {
+        let reason = divergence::stop_reason(own);
+        progress.set_stopped(reason.clone());
+        drop(super::consensus::shut_down(raft).await);
+        return Err(reason);
+    }
+    let meta = SnapshotMeta {
+        last_log_id: Some(log_id(applied)),
+        last_membership: membership::stored(arrival.state.membership.as_ref())?,
+    };
+    let snapshot = Snapshot { meta, snapshot: DurableFile::Received(arrival) };
+    let installed = raft.install_full_snapshot(vote, snapshot).await;
+    let response =
+        installed.map_err(|fatal| format!("Raft is not running on that node: {fatal}"))?;
+    tracing::info!(component = "snapshot", "received a snapshot up to index {}", applied.index);
+    Ok(encode_vote(&response.vote))
+}
+
+/// Waits until the applier has caught up with the entries that openraft considers applied. Otherwise the installation
+/// would be queued after them, and openraft does not store, vote or respond until an installation is done. A
+/// parked applier installs at once.
+async fn wait_applied(raft: &Raft, progress: &Progress, parking: &Parking) {
+    let metrics = raft.metrics();
+    while !progress.is_stopping() && progress.stop_reason().is_none() {
+        let expected = metrics.borrow_watched().last_applied.map_or(0, |id| id.index());
+        if progress.applied().index >= expected || parking.parked().is_some() {
+            return;
+        }
+        drop(progress.wait_applied(expected, STOP_CHECK_INTERVAL).await);
+    }
+}

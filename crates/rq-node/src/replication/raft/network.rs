@@ -1,0 +1,555 @@
+//! Sends openraft's requests to the other members over the node's [`Network`].
+//!
+//! Log entries have their own lane, with several requests in flight and responses in order. Heartbeats and votes use
+//! another lane, so that neither delays the other. Snapshots are sent by `snapshot`.
+//!
+//! openraft's own timeout for an append is one heartbeat interval, which a large entry on a slow link would always
+//! exceed. Here an append may take [`APPEND_TIMEOUT`] plus the time that its bytes need on a slow link. Heartbeats
+//! detect a follower that has failed.
+
+use std::{
+    collections::VecDeque,
+    io,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::{
+    Stream, StreamExt as _,
+    future::BoxFuture,
+    stream::{BoxStream, FuturesOrdered},
+};
+use openraft::{
+    EntryPayload, RaftNetworkFactory, RaftNetworkV2,
+    errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
+    network::RPCOption,
+    raft::{
+        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
+        StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+        VoteResponse,
+    },
+    type_config::alias::{EntryOf, LogIdOf, SnapshotOf, VoteOf},
+};
+
+use rq_sqlite::WalSize;
+use rq_transport::{Call, CallError, Lane, Network};
+
+use super::{
+    Peer, TypeConfig,
+    acknowledged::Acknowledgements,
+    latency::Latencies,
+    state_machine::DurableFile,
+    wire::{Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
+};
+use crate::{
+    base::{identity::Cluster, log_limit::LogLimit},
+    replication::snapshot::{Refusal, SnapshotSource, TransferError, Transfers},
+    state_machine::apply::incoming_loads::IncomingLoads,
+};
+
+/// The timeout of an append, excluding the transfer time of its bytes.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+/// The slowest link supported, in bytes per second. An append may take as long as this link needs for all bytes in
+/// flight.
+const SLOWEST_LINK: u64 = 256 * 1024;
+/// The pause before a snapshot is offered again to a node that rejected it. It is long because an operator must
+/// intervene.
+const REFUSED_PAUSE: Duration = Duration::from_secs(3);
+/// The pause before a snapshot is retried while a database load is in progress.
+const LOADING_PAUSE: Duration = Duration::from_millis(500);
+/// Append requests in flight to one follower. The bytes of each are bounded by the log's reader.
+const APPENDS_IN_FLIGHT: usize = 8;
+/// The limit instead of [`APPENDS_IN_FLIGHT`] while the requests in flight have less than [`SMALL_APPENDS_BYTES`]
+/// together. Each entry of a full write pipeline takes two requests: one carries it, and one reports its commit.
+const SMALL_APPENDS_IN_FLIGHT: usize = 32;
+const SMALL_APPENDS_BYTES: u64 = 1024 * 1024;
+
+/// Creates connections to members.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    network: Arc<dyn Network>,
+    cluster: Arc<Cluster>,
+    /// The leader lease. It is also the timeout for votes, because an election is over by then.
+    lease: Duration,
+    latencies: Arc<Latencies>,
+    transfers: Arc<Transfers>,
+    wal: WalSize,
+    incoming_loads: Arc<IncomingLoads>,
+    log_limit: Arc<LogLimit>,
+    acknowledged: Arc<Acknowledgements>,
+    /// Returns whether this node is the leader with a valid lease; set once Raft runs.
+    leads: Arc<OnceLock<LeadershipCheck>>,
+}
+
+/// Returns whether this node is the leader with a valid lease.
+pub(super) type LeadershipCheck = Box<dyn Fn() -> bool + Send + Sync>;
+
+impl std::fmt::Debug for Connector {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connector").field("cluster", &self.cluster).finish_non_exhaustive()
+    }
+}
+
+/// A connection to one member.
+#[derive(Clone, Debug)]
+pub(crate) struct Connection {
+    connector: Connector,
+    to: u64,
+    peer: Peer,
+    /// The lane for append requests: the ordered lane for log entries, or the control lane for heartbeats.
+    append_lane: Lane,
+}
+
+impl Connector {
+    pub(crate) fn new(
+        network: Arc<dyn Network>,
+        cluster: Arc<Cluster>,
+        transfers: Arc<Transfers>,
+        wal: WalSize,
+        incoming_loads: Arc<IncomingLoads>,
+    ) -> Self {
+        Self {
+            network,
+            cluster,
+            lease: Duration::from_secs(1),
+            latencies: Arc::default(),
+            transfers,
+            wal,
+            incoming_loads,
+            log_limit: Arc::default(),
+            acknowledged: Arc::default(),
+            leads: Arc::default(),
+        }
+    }
+
+    /// The cell for the function that returns whether this node is the leader. Until it is set, the result is false.
+    pub(super) fn leads(&self) -> Arc<OnceLock<LeadershipCheck>> {
+        Arc::clone(&self.leads)
+    }
+
+    /// What the members have acknowledged to this node.
+    pub(super) fn acknowledged(&self) -> Arc<Acknowledgements> {
+        Arc::clone(&self.acknowledged)
+    }
+
+    /// The measured latencies of the members.
+    pub(super) fn latencies(&self) -> Arc<Latencies> {
+        Arc::clone(&self.latencies)
+    }
+
+    /// Sets the leader lease, from which the timeouts for heartbeats and votes are derived.
+    pub(super) fn with_lease(self, lease: Duration) -> Self {
+        Self { lease, ..self }
+    }
+
+    /// This node's Raft id.
+    pub(super) fn raft_id(&self) -> u64 {
+        self.cluster.raft_id
+    }
+}
+
+impl RaftNetworkFactory<TypeConfig> for Connector {
+    type Network = Connection;
+
+    async fn new_client(&mut self, target: u64, node: &Peer) -> Connection {
+        let (connector, peer) = (self.clone(), node.clone());
+        Connection { connector, to: target, peer, append_lane: Lane::Append }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Connection {
+        let client = self.new_client(target, node).await;
+        Connection { append_lane: Lane::Control, ..client }
+    }
+}
+
+impl Connection {
+    /// The address to dial, which changes if the member has moved.
+    fn address(&self) -> String {
+        self.connector.cluster.address(self.to, &self.peer.raft_addr)
+    }
+
+    fn header(&self) -> Header {
+        Header {
+            cluster: self.connector.cluster.id().unwrap_or_default(),
+            to: self.to,
+            name: self.peer.name.clone(),
+            from: self.connector.raft_id(),
+            leads: self.connector.leads.get().is_some_and(|leads| leads()),
+            acknowledged: None,
+        }
+    }
+
+    /// The last entry that this member has acknowledged to this node as the leader of `term`.
+    fn acknowledged(&self, term: u64) -> Option<u64> {
+        self.connector.acknowledged.last_index(self.to, term)
+    }
+
+    /// How long to wait for the response to a heartbeat. The next heartbeat is sent only afterwards, so this must be
+    /// shorter than the lease, or a follower with a slow disk would start an election. A member that is farther away
+    /// gets more time, so that it is not considered unreachable.
+    fn heartbeat_timeout(&self) -> Duration {
+        let latency = self.connector.latencies.of(&self.peer.name, 1);
+        let round_trip = latency.map_or(Duration::ZERO, |latency| latency.round_trip);
+        (self.connector.lease / 2).max(round_trip * 2)
+    }
+
+    /// Sends a request and returns the decoded response.
+    fn call(
+        &self,
+        lane: Lane,
+        request: RaftRequest,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<RaftResponse, RPCError<TypeConfig>>> + Send + use<> {
+        let (peer, log_limit) = (self.peer.clone(), Arc::clone(&self.connector.log_limit));
+        let acknowledged = match &request {
+            RaftRequest::Append(request) => self.acknowledged(request.vote.leader_id.term),
+            _ => None,
+        };
+        let header = Header { acknowledged, ..self.header() };
+        let (to, request) = (self.address(), request.encode(header));
+        let call = Call { to, lane, request, timeout, revocable: false };
+        let response = self.connector.network.call(call);
+        async move { decode_response(&peer, response.await, &log_limit) }
+    }
+}
+
+/// Converts a response or a network error to openraft's result.
+fn decode_response(
+    peer: &Peer,
+    response: Result<Bytes, CallError>,
+    log_limit: &LogLimit,
+) -> Result<RaftResponse, RPCError<TypeConfig>> {
+    let unreachable = |reason: &str| {
+        RPCError::Unreachable(Unreachable::new(&io::Error::other(format!(
+            "{}: {reason}",
+            peer.name
+        ))))
+    };
+    match response.map(RaftResponse::decode) {
+        Ok(Ok(RaftResponse::Refused(reason))) => {
+            log_limit.warn("raft", &format!("{peer} rejected this node's request: {reason}"));
+            Err(unreachable(&reason))
+        }
+        Ok(Ok(response)) => Ok(response),
+        Ok(Err(error)) => Err(unreachable(&format!("malformed response: {error}"))),
+        Err(CallError::NotSent(reason)) => Err(unreachable(&reason)),
+        Err(CallError::NoResponse(reason)) => Err(RPCError::Network(NetworkError::new(
+            &io::Error::other(format!("{}: {reason}", peer.name)),
+        ))),
+    }
+}
+
+/// The error for a response of the wrong type.
+fn mismatch(peer: &Peer) -> RPCError<TypeConfig> {
+    let error = io::Error::other(format!("{peer} sent a response of the wrong type"));
+    RPCError::Unreachable(Unreachable::new(&error))
+}
+
+impl RaftNetworkV2<TypeConfig> for Connection {
+    type SnapshotData = DurableFile;
+
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let bytes = request.entries.iter().map(size).sum();
+        append(self, request, bytes).await
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        _option: RPCOption,
+    ) -> BoxFuture<'s, Result<AppendStream<'s>, RPCError<TypeConfig>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let pipeline = Pipeline {
+            connection: self,
+            input: input.fuse(),
+            in_flight: FuturesOrdered::new(),
+            bytes: VecDeque::new(),
+            confirmed_index: None,
+            has_ended: false,
+        };
+        let responses: AppendStream<'s> =
+            Box::pin(futures_util::stream::unfold(pipeline, |mut pipeline| async move {
+                pipeline.next().await.map(|response| (response, pipeline))
+            }));
+        Box::pin(std::future::ready(Ok(responses)))
+    }
+
+    async fn vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let timeout = self.connector.lease;
+        match self.call(Lane::Control, RaftRequest::Vote(request), timeout).await? {
+            RaftResponse::Vote(response) => Ok(response),
+            _ => Err(mismatch(&self.peer)),
+        }
+    }
+
+    // Overridden because the default grants every pre-vote, even for an unreachable peer.
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let timeout = self.connector.lease;
+        match self.call(Lane::Control, RaftRequest::PreVote(request), timeout).await? {
+            RaftResponse::Vote(response) => Ok(response),
+            _ => Err(mismatch(&self.peer)),
+        }
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: VoteOf<TypeConfig>,
+        snapshot: SnapshotOf<TypeConfig, DurableFile>,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let unreachable = |reason: &str| {
+            let error = io::Error::other(format!("{}: {reason}", self.peer.name));
+            StreamingError::Unreachable(Unreachable::new(&error))
+        };
+        let DurableFile::Own(readers) = snapshot.snapshot else {
+            return Err(unreachable("only the current database can be sent"));
+        };
+        let connector = &self.connector;
+        if connector.incoming_loads.needed_from().is_some() {
+            let reason = format!(
+                "the snapshot for {} is postponed until the current load has finished",
+                self.peer
+            );
+            connector.log_limit.log_info("snapshot", &reason);
+            tokio::time::sleep(LOADING_PAUSE).await;
+            return Err(unreachable(&reason));
+        }
+        let snapshot_source = SnapshotSource {
+            readers,
+            wal: connector.wal.clone(),
+            incoming_loads: Arc::clone(&connector.incoming_loads),
+            header: self.header().encode(),
+            term: vote.leader_id.term,
+            closing: encode_vote(&vote),
+        };
+        let sending = format!("sending a snapshot to {}", self.peer);
+        connector.log_limit.log_info("snapshot", &sending);
+        let to = self.address();
+        let mut cancel = std::pin::pin!(cancel);
+        let sent =
+            connector.transfers.send(&connector.network, &to, snapshot_source, &mut cancel).await;
+        match sent {
+            Ok(sent) => {
+                tracing::info!(
+                    component = "snapshot",
+                    "sent a snapshot to {} up to index {}: {} of {} pages, rounds: {}",
+                    self.peer,
+                    sent.applied.index,
+                    sent.pages_sent,
+                    sent.page_count,
+                    sent.rounds
+                );
+                let vote = decode_vote(&sent.response).map_err(|error| unreachable(&error))?;
+                Ok(SnapshotResponse::new(vote))
+            }
+            Err(TransferError::Cancelled) => Err(ReplicationClosed::new("cancelled").into()),
+            Err(TransferError::Refused { refusal: Refusal::NotAdmitted, reason }) => {
+                let name = &self.peer.name;
+                let refused = format!("node {name} rejected the snapshot, retrying: {reason}");
+                connector.log_limit.warn("snapshot", &refused);
+                tokio::select! {
+                    biased;
+                    closed = &mut cancel => Err(closed.into()),
+                    () = tokio::time::sleep(REFUSED_PAUSE) => Err(unreachable(&reason)),
+                }
+            }
+            Err(error) => {
+                tracing::warn!(
+                    component = "snapshot",
+                    "sending a snapshot to {} failed, will resume later: {error}",
+                    self.peer.name
+                );
+                Err(unreachable(&error.to_string()))
+            }
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let timeout = self.connector.lease;
+        match self.call(Lane::Control, RaftRequest::Transfer(request), timeout).await? {
+            RaftResponse::Transfer(Ok(())) => Ok(Ok(())),
+            RaftResponse::Transfer(Err(reason)) => {
+                let error = io::Error::other(format!("{}: {reason}", self.peer));
+                Err(RPCError::Network(NetworkError::new(&error)))
+            }
+            _ => Err(mismatch(&self.peer)),
+        }
+    }
+}
+
+type AppendStream<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+type Range = (Option<LogIdOf<TypeConfig>>, Option<LogIdOf<TypeConfig>>);
+
+/// Sends one append request.
+fn append(
+    connection: &Connection,
+    request: AppendEntriesRequest<TypeConfig>,
+    bytes_in_flight: u64,
+) -> impl Future<Output = Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>>> + Send + use<>
+{
+    let lane = connection.append_lane;
+    let peer = connection.peer.clone();
+    let timeout = match lane {
+        Lane::Control => connection.heartbeat_timeout(),
+        _ => APPEND_TIMEOUT + Duration::from_secs(bytes_in_flight / SLOWEST_LINK),
+    };
+    let term = request.vote.leader_id.term;
+    let previous = request.prev_log_id.map(|id| id.index());
+    let last = request.entries.last().map(|entry| entry.log_id.index()).or(previous);
+    // Read before the request is sent: the member must still have what it had acknowledged by then.
+    let acknowledged_index = connection
+        .acknowledged(term)
+        .filter(|acknowledged_index| previous.is_some_and(|at| at <= *acknowledged_index));
+    let (to, connector) = (connection.to, connection.connector.clone());
+    let may_apply = request.entries.is_empty() || connector.incoming_loads.unlogged.permits(to);
+    let response = may_apply.then(|| connection.call(lane, RaftRequest::Append(request), timeout));
+    async move {
+        let Some(response) = response else {
+            let reason = format!(
+                "{peer} lacks the chunks of a load, and will get a snapshot after the load"
+            );
+            connector.log_limit.log_info("snapshot", &reason);
+            return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
+        };
+        let RaftResponse::Append(response) = response.await? else { return Err(mismatch(&peer)) };
+        let confirmed_index = match &response {
+            AppendEntriesResponse::Success => last,
+            AppendEntriesResponse::PartialSuccess(matched) => matched.map(|id| id.index()),
+            AppendEntriesResponse::Conflict
+                if let Some(acknowledged_index) = acknowledged_index =>
+            {
+                return Err(lost_entries_error(&peer, acknowledged_index, &connector.log_limit));
+            }
+            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
+        };
+        if let Some(confirmed_index) = confirmed_index {
+            connector.acknowledged.record(to, term, confirmed_index);
+        }
+        Ok(response)
+    }
+}
+
+/// The error for a member that lacks entries it had acknowledged, and runs an older version that does not detect this.
+/// The member is reported to openraft as unreachable. Otherwise openraft would resend the same entries in a tight loop,
+/// and count the member's heartbeat responses.
+fn lost_entries_error(
+    peer: &Peer,
+    acknowledged_index: u64,
+    log_limit: &LogLimit,
+) -> RPCError<TypeConfig> {
+    let reason = format!(
+        "{peer} has lost entries that it had acknowledged, up to index {acknowledged_index}, and does not count towards the quorum: \
+         stop it, and let it join with an empty data directory"
+    );
+    log_limit.warn("raft", &reason);
+    RPCError::Unreachable(Unreachable::new(&io::Error::other(reason)))
+}
+
+/// The approximate size of an entry on the wire.
+fn size(entry: &EntryOf<TypeConfig>) -> u64 {
+    match &entry.payload {
+        EntryPayload::Normal(payload) => payload.bytes().len() as u64 + 16,
+        EntryPayload::Blank | EntryPayload::Membership(_) => 256,
+    }
+}
+
+/// The append requests in flight to one follower.
+struct Pipeline<'s, S> {
+    connection: &'s mut Connection,
+    input: futures_util::stream::Fuse<S>,
+    in_flight: FuturesOrdered<
+        BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>,
+    >,
+    /// The bytes of each request in flight.
+    bytes: VecDeque<u64>,
+    /// The last entry that the follower has confirmed.
+    confirmed_index: Option<u64>,
+    /// Set after any response other than success: nothing more is sent, and the stream ends.
+    has_ended: bool,
+}
+
+impl<S> Pipeline<'_, S>
+where
+    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
+{
+    /// Sends requests while the pipeline has capacity, and returns the next response.
+    async fn next(
+        &mut self,
+    ) -> Option<Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>> {
+        if self.has_ended {
+            return None;
+        }
+        loop {
+            let are_small = self.bytes.iter().sum::<u64>() < SMALL_APPENDS_BYTES;
+            let limit = if are_small { SMALL_APPENDS_IN_FLIGHT } else { APPENDS_IN_FLIGHT };
+            let has_capacity = self.in_flight.len() < limit && !self.input.is_done();
+            if self.in_flight.is_empty() && !has_capacity {
+                return None;
+            }
+            tokio::select! {
+                biased;
+                Some(response) = self.in_flight.next(), if !self.in_flight.is_empty() => {
+                    self.bytes.pop_front();
+                    self.has_ended = !matches!(response, Ok(Ok(_)));
+                    return Some(self.in_order(response));
+                }
+                request = self.input.next(), if has_capacity => {
+                    if let Some(request) = request {
+                        self.send(request);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Handles a request that overtook an earlier one. The follower reports a gap, which is filled by the time the
+    /// response is read. Unchanged, that response would tell openraft that the follower has lost entries.
+    fn in_order(
+        &mut self,
+        response: Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>,
+    ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+        match &response {
+            Ok(Ok(Some(id))) => self.confirmed_index = self.confirmed_index.max(Some(id.index())),
+            Ok(Err(StreamAppendError::Conflict(at)))
+                if self.confirmed_index >= Some(at.index()) =>
+            {
+                let reason = format!("{}: requests arrived out of order", self.connection.peer);
+                return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
+            }
+            _ => {}
+        }
+        response
+    }
+
+    fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) {
+        let last = request.entries.last().map(|entry| entry.log_id);
+        let range: Range = (request.prev_log_id, last.or(request.prev_log_id));
+        self.bytes.push_back(request.entries.iter().map(size).sum());
+        let response = append(self.connection, request, self.bytes.iter().sum());
+        self.in_flight.push_back(Box::pin(async move {
+            let response = response.await?;
+            let (previous, last) = range;
+            Ok(response.into_stream_result(previous, last))
+        }));
+    }
+}

@@ -1,0 +1,175 @@
+//! Sends RPCs to other nodes, and classifies failures as not done or outcome unknown.
+
+use std::{sync::Arc, time::Duration};
+
+use rq_mount_protocol::Action;
+use rq_security::Credentials;
+use rq_transport::{Call, CallError, Lane, Network};
+
+use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
+use crate::{Error, base::identity::Cluster};
+
+/// The timeout for resolving another node's host name. It is shorter than the timeout of the join request that causes
+/// it.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The timeout for metadata requests, announcements and bootstrap proposals. A slower node counts as absent until the
+/// next attempt.
+pub(crate) const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Sends RPCs on behalf of this node or of a client.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    network: Arc<dyn Network>,
+    cluster: Arc<Cluster>,
+}
+
+impl Client {
+    pub(crate) fn new(network: Arc<dyn Network>, cluster: Arc<Cluster>) -> Self {
+        Self { network, cluster }
+    }
+
+    /// Sends one request, without retries.
+    ///
+    /// # Errors
+    /// The peer's error, if it returns one. [`Error::Unreachable`] if nothing was sent. If the request was sent but no
+    /// response arrived, [`Error::OutcomeUnknown`] for a request with side effects, otherwise [`Error::Unreachable`].
+    pub(crate) async fn call(
+        &self,
+        to: &str,
+        operation: RpcRequest,
+        credentials: Option<Credentials>,
+        timeout: Duration,
+    ) -> Result<RpcResponse, Error> {
+        let has_effect = operation.has_effect();
+        let (lane, revocable) = (operation.lane(), operation.accesses_data());
+        let (cluster, time_left) = (self.cluster.id(), Some(timeout));
+        let request = Envelope { cluster, credentials, time_left, operation }.encode();
+        if request.len() > lane.request_bytes_max() {
+            let (bytes, max) = (request.len() as u64, lane.request_bytes_max() as u64);
+            return Err(Error::TooLarge { bytes, max });
+        }
+        let call = Call { to: to.to_owned(), lane, request, timeout, revocable };
+        let lost = |reason: String| {
+            if has_effect { Error::OutcomeUnknown(reason) } else { Error::Unreachable(reason) }
+        };
+        match self.network.call(call).await {
+            Ok(bytes) => match RpcResponse::decode(bytes) {
+                Ok(RpcResponse::Failed(error)) => Err(error.into()),
+                Ok(response) => Ok(response),
+                Err(reason) => Err(lost(format!("{to}: malformed response: {reason}"))),
+            },
+            // The network's error text already contains the address.
+            Err(CallError::NotSent(reason)) => Err(Error::Unreachable(reason)),
+            Err(CallError::NoResponse(reason)) => Err(lost(reason)),
+        }
+    }
+
+    /// Checks that another node's host name resolves on this machine.
+    ///
+    /// # Errors
+    /// Resolution fails or times out.
+    pub(crate) async fn resolve(&self, address: &str) -> Result<(), Error> {
+        let resolving = tokio::time::timeout(RESOLVE_TIMEOUT, self.network.resolve(address));
+        let reason = match resolving.await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(reason)) => reason,
+            Err(_) => "timed out".to_owned(),
+        };
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        Err(Error::Membership(format!("failed to resolve {host}: {reason}")))
+    }
+
+    /// Requests a node's metadata.
+    ///
+    /// # Errors
+    /// The node is unreachable.
+    pub(crate) async fn metadata(&self, to: &str, timeout: Duration) -> Result<Metadata, Error> {
+        match self.call(to, RpcRequest::Metadata(()), None, timeout).await? {
+            RpcResponse::Metadata(metadata) => Ok(metadata),
+            other => Err(unexpected(to, &other)),
+        }
+    }
+}
+
+/// The error for a response of the wrong type.
+pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
+    let kind = match response {
+        RpcResponse::Metadata(_) => "metadata",
+        RpcResponse::Results(_) => "results",
+        RpcResponse::Transaction(_) => "the state of a transaction",
+        RpcResponse::Session(_) => "the response of a session",
+        RpcResponse::Status(_) => "its status",
+        RpcResponse::Mount(_) => "the reply for a mount",
+        RpcResponse::Index(_) => "an index",
+        RpcResponse::Changes(_) => "changes",
+        RpcResponse::Joined(_) => "a membership",
+        RpcResponse::Done(()) => "an acknowledgement",
+        RpcResponse::Excluded(_) => "an exclusion",
+        RpcResponse::Removed(()) => "a removal notice",
+        RpcResponse::Failed(_) => "an error",
+    };
+    Error::OutcomeUnknown(format!("{to} unexpectedly responded with {kind}"))
+}
+
+impl RpcRequest {
+    /// Whether the request may have side effects, so that a lost response leaves its outcome unknown.
+    pub(crate) fn has_effect(&self) -> bool {
+        match self {
+            Self::Execute(_)
+            | Self::Unified(_)
+            | Self::Tagged(_)
+            | Self::Transaction(_)
+            | Self::Session(_)
+            | Self::Mount(_)
+            | Self::Join(_)
+            | Self::Bootstrap(_)
+            | Self::Load(_)
+            | Self::DirectLoad(_)
+            | Self::Remove(_)
+            | Self::StepDown(_)
+            | Self::SetVote(_) => true,
+            Self::Metadata(())
+            | Self::Query(_)
+            | Self::ReadIndex(())
+            | Self::EndTransaction(_)
+            | Self::Barrier(())
+            | Self::Revoke(_)
+            | Self::Status(_)
+            | Self::Statements(_)
+            | Self::Notify(_)
+            | Self::Archived(_)
+            | Self::Changes(_)
+            | Self::Repair(_) => false,
+        }
+    }
+
+    /// Whether the request reads or writes data. Such a request is cancelled when its sender stops waiting; membership
+    /// changes have their own timeouts.
+    pub(crate) fn accesses_data(&self) -> bool {
+        matches!(
+            self,
+            Self::Execute(_)
+                | Self::Query(_)
+                | Self::Unified(_)
+                | Self::Tagged(_)
+                | Self::Transaction(_)
+                | Self::Session(_)
+                | Self::Mount(_)
+                | Self::ReadIndex(())
+        )
+    }
+
+    fn lane(&self) -> Lane {
+        match self {
+            Self::Metadata(()) | Self::ReadIndex(()) => Lane::Control,
+            // Leases must not wait for a large commit to be transferred.
+            Self::Mount(call)
+                if !matches!(call.action, Some(Action::Commit(_) | Action::Lock(_))) =>
+            {
+                Lane::Control
+            }
+            _ => Lane::Service,
+        }
+    }
+}

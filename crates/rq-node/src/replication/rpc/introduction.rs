@@ -1,0 +1,171 @@
+//! The messages in which nodes describe themselves: [`Newcomer`] when joining, and [`Metadata`] on request.
+//!
+//! Field numbers are never reused. Optional fields are absent in the messages of versions that do not know them.
+
+use std::collections::BTreeMap;
+
+use rq_sqlite::{Budget, SESSIONS, Settings};
+
+use crate::{
+    base::disk_state::DiskState, replication::raft::Peer, state_machine::parking::ParkingReport,
+};
+
+/// A node that wants to join or bootstrap a cluster.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct Newcomer {
+    /// The node ID.
+    #[prost(string, tag = "1")]
+    pub(crate) name: String,
+    /// The Raft ID.
+    #[prost(fixed64, tag = "2")]
+    pub(crate) raft_id: u64,
+    /// The advertised internode address.
+    #[prost(string, tag = "3")]
+    pub(crate) raft_addr: String,
+    /// The advertised URL of the HTTP API.
+    #[prost(string, tag = "4")]
+    pub(crate) api_url: String,
+    /// Whether the node joins as a read replica.
+    #[prost(bool, tag = "5")]
+    pub(crate) replica: bool,
+    /// Always 1. The first release rejects any other value.
+    #[prost(sint64, required, default = "1", tag = "6")]
+    pub(crate) epoch: i64,
+    /// The newest apply rules that the node supports.
+    #[prost(uint32, tag = "7")]
+    pub(crate) rules: u32,
+    /// The cluster that the node already belongs to, if it holds data.
+    #[prost(string, optional, tag = "8")]
+    pub(crate) cluster: Option<String>,
+    /// A random number that identifies the node's process.
+    #[prost(fixed64, optional, tag = "9")]
+    pub(crate) process: Option<u64>,
+}
+
+impl Newcomer {
+    /// The node's entry for the membership.
+    pub(crate) fn peer(&self) -> Peer {
+        let Self { name, raft_addr, api_url, replica, rules, .. } = self.clone();
+        Peer { name, raft_addr, api_url, replica, rules }
+    }
+}
+
+/// The identity and state that a node reports to other nodes.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct Metadata {
+    /// The node ID.
+    #[prost(string, tag = "1")]
+    pub(crate) name: String,
+    /// The Raft ID.
+    #[prost(fixed64, tag = "2")]
+    pub(crate) raft_id: u64,
+    /// The cluster ID, if the node belongs to a cluster.
+    #[prost(string, optional, tag = "3")]
+    pub(crate) cluster: Option<String>,
+    /// The advertised URL of the HTTP API.
+    #[prost(string, tag = "4")]
+    pub(crate) api_url: String,
+    /// The version of the HTTP API that the node implements.
+    #[prost(string, tag = "5")]
+    pub(crate) version: String,
+    /// The last index that the node knows to be committed.
+    #[prost(uint64, tag = "6")]
+    pub(crate) commit_index: u64,
+    /// Whether the node is the leader.
+    #[prost(bool, tag = "7")]
+    pub(crate) leads: bool,
+    /// The term of the last log entry.
+    #[prost(uint64, tag = "8")]
+    pub(crate) last_term: u64,
+    /// The index of the last log entry.
+    #[prost(uint64, tag = "9")]
+    pub(crate) last_index: u64,
+    /// The [`DiskState`], as a number.
+    #[prost(uint32, tag = "10")]
+    pub(crate) disk: u32,
+    // Tags 11 and 12 are retired.
+    /// A random number that identifies the node's process; absent if the node no longer participates in its cluster.
+    #[prost(fixed64, optional, tag = "13")]
+    pub(crate) process: Option<u64>,
+    /// The SQL settings that the node writes into log entries while it is the leader.
+    #[prost(message, optional, tag = "14")]
+    pub(crate) settings: Option<SettingsMessage>,
+    /// The free disk space, in bytes.
+    #[prost(uint64, optional, tag = "15")]
+    pub(crate) free_bytes: Option<u64>,
+    /// The ID of another local process that has the node's database open.
+    #[prost(uint32, optional, tag = "16")]
+    pub(crate) database_user: Option<u32>,
+    /// The last index whose CDC records were delivered; see [`Changes`](crate::state_machine::cdc::Changes).
+    #[prost(uint64, optional, tag = "17")]
+    pub(crate) changes_delivered: Option<u64>,
+    /// The database checksums of the latest consistency checks, by log index.
+    #[prost(btree_map = "uint64, fixed64", tag = "18")]
+    pub(crate) checks: BTreeMap<u64, u64>,
+    /// Whether the node was started to bootstrap a cluster together with others.
+    #[prost(bool, tag = "19")]
+    pub(crate) bootstraps: bool,
+    /// The node's wall clock, in milliseconds since 1970.
+    #[prost(sint64, optional, tag = "20")]
+    pub(crate) clock_ms: Option<i64>,
+    /// The node's term, if it has missed the heartbeats of that term's leader for long enough for an early election.
+    #[prost(uint64, optional, tag = "21")]
+    pub(crate) silent_term: Option<u64>,
+    /// The node's leadership priority.
+    #[prost(uint64, tag = "22")]
+    pub(crate) leader_priority: u64,
+    /// The index of the last entry that the node has applied.
+    #[prost(uint64, tag = "23")]
+    pub(crate) applied_index: u64,
+    /// What the node knows about failing entries.
+    #[prost(message, optional, boxed, tag = "40")]
+    pub(crate) parking: Option<Box<ParkingReport>>,
+    /// The newest apply rules that the node supports.
+    #[prost(uint32, optional, tag = "41")]
+    pub(crate) rules: Option<u32>,
+}
+
+impl Metadata {
+    /// The term and index of the last log entry, in the order in which elections compare them.
+    pub(crate) fn last_log(&self) -> (u64, u64) {
+        (self.last_term, self.last_index)
+    }
+
+    /// An upper bound of the apply rules that the node supports, as it would announce them.
+    pub(crate) fn newest_rules(&self) -> u32 {
+        // The first release reports no settings, and announces no rules.
+        self.rules.unwrap_or(if self.settings.is_some() { SESSIONS } else { 0 })
+    }
+
+    /// The state of the node's disk.
+    pub(crate) fn disk_state(&self) -> DiskState {
+        DiskState::from_number(self.disk)
+    }
+}
+
+/// The wire format of [`Settings`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(crate) struct SettingsMessage {
+    #[prost(bool, tag = "1")]
+    foreign_keys: bool,
+    #[prost(uint64, tag = "2")]
+    steps: u64,
+    #[prost(uint64, tag = "3")]
+    pages: u64,
+    #[prost(uint64, tag = "4")]
+    memory: u64,
+}
+
+impl From<Settings> for SettingsMessage {
+    fn from(settings: Settings) -> Self {
+        let Settings { foreign_keys, budget: Budget { steps, pages, memory } } = settings;
+        Self { foreign_keys, steps, pages, memory }
+    }
+}
+
+impl From<SettingsMessage> for Settings {
+    fn from(message: SettingsMessage) -> Self {
+        let SettingsMessage { foreign_keys, steps, pages, memory } = message;
+        Self { foreign_keys, budget: Budget { steps, pages, memory } }
+    }
+}

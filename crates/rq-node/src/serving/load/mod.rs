@@ -1,0 +1,458 @@
+//! Replaces the database on all nodes with one that a client sends, of any size.
+//!
+//! # The walk of a file
+//! 1. The node that receives the file converts it to this program's settings (`rq_sqlite::adopt`). An SQL script is run on a
+//!    copy of the database, and the copy is then treated like a received file.
+//! 2. The file is sent in [`ReplacementStep`]s: begin, chunks, commit. The first and last go through the log. So do the chunks,
+//!    unless all members accept them directly from this node (`direct`). Each other node writes them durably to a file
+//!    beside its database (`apply::incoming_loads`). Meanwhile the node that received the file verifies it.
+//! 3. If it is valid, the last step makes each node replace its database with that file, in the same way as with a
+//!    snapshot from another member (`apply`). Until then reads and writes continue as usual.
+//!
+//! So a load is replicated, replayed and purged like any other entry. Besides the database it needs the file's size on
+//! disk, and twice that if the log keeps the chunks until the end.
+//!
+//! # Rules
+//! - Steps may be repeated, even to another leader: a chunk has a fixed offset in the file, and a load ends only once.
+//!   If the response to the last step is lost, the sender learns from its own applier how the load has ended (`steps`).
+//! - The last step names the file's length and `sum`. A node whose file differs stops, because it would diverge from
+//!   the others.
+//! - During a load, no member is sent the whole database, not even by a transfer that was in progress, and the load's
+//!   entries are not purged from the log. A member that got the database in the middle would lack the beginning of the
+//!   file.
+//! - A SQL script runs on a copy, and writes wait meanwhile (`write::holds`). If a write happens anyway, for example
+//!   under a new leader, the script is run again, up to [`SCRIPT_ATTEMPTS`] times. On an idle cluster it starts while
+//!   it is still being uploaded (`script`).
+
+mod direct;
+mod initial;
+mod script;
+mod steps;
+
+use std::{
+    fs::File,
+    io,
+    path::Path,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
+use rq_sqlite::{AdoptError, OLDEST_RULES, Readers, ScriptError};
+use rq_storage::Log;
+use thiserror::Error;
+
+use self::direct::DirectTransfer;
+pub use self::script::ScriptRun;
+use crate::{
+    CopyError, Error, Route,
+    base::{
+        command::{
+            checksum,
+            step::{CHANGED, Part, ReplacementStep},
+        },
+        environment::Environment,
+        identity::Cluster,
+        observe::metrics::Metrics,
+        options::Options,
+    },
+    replication::{
+        raft::consensus::Consensus,
+        rpc::client::{CONTACT_TIMEOUT, Client},
+    },
+    serving::{
+        read::Reads,
+        write::{Writes, holds},
+    },
+    state_machine::{
+        apply::incoming_loads::IncomingLoads,
+        backup::{DatabaseCopier, ScratchFile},
+        progress::Progress,
+    },
+};
+
+/// Chunk size in bytes: large enough for efficient disk writes, small enough for other writes to get in between.
+const CHUNK_BYTES: usize = 8 * checksum::BLOCK_BYTES;
+/// Maximum number of chunks in flight.
+const CHUNKS_IN_FLIGHT: usize = 3;
+/// How long the leader may take for one step; the last one puts the file in place.
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+/// Interval of keep-alive steps while the file of a load is being verified.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a script may block writes, plus one second for each megabyte of the script and of the database.
+const SCRIPT_TIME: Duration = Duration::from_secs(300);
+/// How many times a script is run if concurrent writes invalidate its copy.
+const SCRIPT_ATTEMPTS: usize = 3;
+
+/// The content that replaces the database.
+#[derive(Debug)]
+pub enum Replacement {
+    /// A SQLite file.
+    Database(ScratchFile),
+    /// The result of running a SQL script on the current database: the script, its timeout, and a run that has already
+    /// started.
+    Script(ScratchFile, Option<Duration>, Option<ScriptRun>),
+}
+
+/// The progress of a load, for the waiting client.
+#[derive(Debug, Default)]
+pub struct LoadProgress {
+    sent: AtomicU64,
+    /// The size of the load; zero until the size is known.
+    total: AtomicU64,
+}
+
+impl LoadProgress {
+    /// The bytes sent and the total; `None` until the total is known.
+    pub fn bytes(&self) -> Option<(u64, u64)> {
+        match self.total.load(Ordering::Relaxed) {
+            0 => None,
+            total => Some((self.sent.load(Ordering::Relaxed), total)),
+        }
+    }
+}
+
+/// Why the database was not replaced. It is unchanged, except after [`Error::OutcomeUnknown`].
+#[derive(Debug, Error)]
+pub enum ReplacementError {
+    /// The cluster rejected the load.
+    #[error(transparent)]
+    Node(#[from] Error),
+    /// The working copy cannot be created, for example because the disk is full.
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    /// The file cannot be used.
+    #[error(transparent)]
+    Adopt(#[from] AdoptError),
+    /// The script failed.
+    #[error(transparent)]
+    Script(#[from] ScriptError),
+    /// The script timed out.
+    #[error(
+        "the SQL script did not finish within {0:?}, and was blocking writes: split it, or allow more time with db_timeout (in rqctl: --timeout)"
+    )]
+    TooSlow(Duration),
+    /// The file cannot be read.
+    #[error("reading the file: {0}")]
+    Read(#[from] io::Error),
+    /// A member lacks disk space for the new database.
+    #[error("node {node} has {free} MB free on its disk and needs {needed} MB for this")]
+    NoRoom {
+        /// The node ID of the member that lacks space.
+        node: String,
+        /// The node's free space in MB.
+        free: u64,
+        /// The space that the node needs, in MB.
+        needed: u64,
+    },
+    /// A member cannot replace its database, because another program uses it.
+    #[error(
+        "process {process} on the machine of node {node} has the database open: stop it, and load again"
+    )]
+    InUse {
+        /// The node ID of the member.
+        node: String,
+        /// The ID of the process that has the database open.
+        process: u32,
+    },
+}
+
+impl ReplacementError {
+    /// Whether the cause is a lack of disk space, on this node or another.
+    pub fn is_disk_full(&self) -> bool {
+        match self {
+            Self::NoRoom { .. } | Self::Node(Error::DiskFull { .. }) => true,
+            Self::Copy(error) => error.is_out_of_space(),
+            Self::Script(error) | Self::Adopt(AdoptError::Script(error)) => error.is_disk_full(),
+            Self::Read(error) | Self::Adopt(AdoptError::Io(error)) => {
+                matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Aborts a load that has failed or whose client has gone, or ends a hold. If the abort does not reach the leader, the
+/// leader expires the load or hold after a timeout.
+struct AbortOnDrop {
+    loads: Arc<Loads>,
+    load: u64,
+    /// The route for aborting the load; `None` once the load is complete.
+    route: Option<Route>,
+}
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        let Some(route) = self.route.take() else { return };
+        let (loads, step) = (Arc::clone(&self.loads), ReplacementStep::new(self.load, Part::Abort));
+        tokio::spawn(async move { loads.step(step, &route).await });
+    }
+}
+
+/// A database file converted to this program's settings.
+struct AdoptedFile {
+    file: ScratchFile,
+    /// Whether the whole file has been checked.
+    is_checked: bool,
+    /// Whether this node installs the file as its database instead of writing a copy. If so, the file can be sent only
+    /// once, because afterwards it may be the live database.
+    is_kept: bool,
+}
+
+impl AdoptedFile {
+    /// Starts verifying the file, unless it has been verified.
+    fn check(&self) -> impl Future<Output = Result<(), ReplacementError>> + use<> {
+        let path = self.file.path().to_owned();
+        let check = move || rq_sqlite::check_file(&path);
+        let checking = (!self.is_checked).then(|| tokio::task::spawn_blocking(check));
+        async move {
+            let Some(checking) = checking else { return Ok(()) };
+            Ok(checking.await.map_err(|_| Error::ShuttingDown)??)
+        }
+    }
+}
+
+/// Sends databases to all members.
+pub(crate) struct Loads {
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) incoming_loads: Arc<IncomingLoads>,
+    pub(crate) readers: Readers,
+    pub(crate) copier: DatabaseCopier,
+    pub(crate) log: Log,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) client: Client,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) environment: Environment,
+}
+
+impl Loads {
+    /// See [`crate::Node::replace_database`].
+    pub(crate) async fn replace_database(
+        self: &Arc<Self>,
+        replacement: Replacement,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        self.progress.check_open()?;
+        if self.consensus.rules() == OLDEST_RULES {
+            return Err(Error::Request(
+                "this cluster has not finished upgrading: run the newer version on all nodes first"
+                    .to_owned(),
+            )
+            .into());
+        }
+        let (script, limit, early) = match replacement {
+            Replacement::Database(file) => {
+                let adopted = self.adopt(file).await?;
+                return self.send(&adopted, None, route, progress).await;
+            }
+            Replacement::Script(script, limit, early) => (script, limit, early),
+        };
+        let load = crate::base::identity::random(&self.environment);
+        let _release = AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
+        let hold = ReplacementStep::new(load, Part::ChangeMark);
+        self.step(hold.clone(), route).await?;
+        let mut run = pin!(self.run_on_copy(&script, limit, early, route, progress));
+        tokio::select! {
+            done = &mut run => done,
+            // The load's last step may be in progress: only the run knows the outcome.
+            _ = self.repeat(hold, holds::RENEWAL, route) => run.await,
+        }
+    }
+
+    async fn run_on_copy(
+        self: &Arc<Self>,
+        script: &ScratchFile,
+        limit: Option<Duration>,
+        mut early: Option<ScriptRun>,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        let mut attempt = 1;
+        loop {
+            let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), route).await?;
+            let mut run = match early.take().filter(|early| early.mark == mark) {
+                Some(early) => early,
+                None => self.begin_run(script.path(), mark).await?,
+            };
+            let megabytes = (run.copy.bytes + std::fs::metadata(script.path())?.len()) >> 20;
+            let limit = limit.unwrap_or(SCRIPT_TIME + Duration::from_secs(megabytes));
+            let ran = tokio::time::timeout(limit, run.finish()).await;
+            ran.map_err(|_| ReplacementError::TooSlow(limit))??;
+            let adopted = self.adopt(run.copy.into_file()).await?;
+            match self.send(&adopted, Some(mark), route, progress).await {
+                Err(ReplacementError::Node(Error::Request(reason)))
+                    if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
+                {
+                    attempt += 1;
+                }
+                sent => return sent,
+            }
+        }
+    }
+
+    async fn adopt(&self, file: ScratchFile) -> Result<AdoptedFile, ReplacementError> {
+        let copier = self.copier.clone();
+        blocking(move || {
+            let adopted = copier.new_file();
+            let is_checked = rq_sqlite::adopt(file.path(), adopted.path())?;
+            Ok(AdoptedFile { file: adopted, is_checked, is_kept: true })
+        })
+        .await
+    }
+
+    /// Sends a database to all members and, if it is valid, replaces the current one with it.
+    async fn send(
+        self: &Arc<Self>,
+        adopted: &AdoptedFile,
+        unless_changed: Option<u64>,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        let path = adopted.file.path();
+        let length = std::fs::metadata(path)?.len();
+        let is_alone = adopted.is_kept && self.consensus.is_alone();
+        self.examine_members(if is_alone { 0 } else { length }).await?;
+        let load = crate::base::identity::random(&self.environment);
+        let mut unfinished =
+            AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
+        let checking = adopted.check();
+        if adopted.is_kept {
+            let own = path.to_owned();
+            blocking::<_, ReplacementError>(move || Ok(rq_sqlite::sync_adopted(&own)?)).await?;
+            self.incoming_loads.expect(load, path);
+        }
+        let begun = self.step(ReplacementStep::new(load, Part::Begin), route).await?;
+        // A single chunk is not worth a purge of the log.
+        let direct = if length > CHUNK_BYTES as u64 {
+            Some(self.open_direct(load, begun).await)
+        } else {
+            None
+        };
+        progress.sent.store(0, Ordering::Relaxed);
+        progress.total.store(length, Ordering::Relaxed);
+        let sending = self.send_chunks(load, path, direct.as_ref(), route, progress).err_into();
+        let sum = self.check_during(sending, checking, load, route).await?;
+        let last = ReplacementStep::new(load, Part::Commit { length, sum: Some(sum) });
+        let done = self.commit(last, unless_changed, route).await?;
+        unfinished.route = None;
+        Ok(done)
+    }
+
+    /// Verifies a file while `work` computes its checksum, and returns the checksum.
+    async fn check_during(
+        &self,
+        work: impl Future<Output = Result<u64, ReplacementError>>,
+        checking: impl Future<Output = Result<(), ReplacementError>>,
+        load: u64,
+        route: &Route,
+    ) -> Result<u64, ReplacementError> {
+        // An idle load is aborted, and verification may take long, so keep the load alive.
+        let nothing = ReplacementStep::new(load, Part::Bytes { offset: 0, bytes: Bytes::new() });
+        tokio::select! {
+            ready = future::try_join(work, checking) => Ok(ready?.0),
+            error = self.repeat(nothing, KEEP_ALIVE_INTERVAL, route) => Err(error.into()),
+        }
+    }
+
+    /// Repeats a step as a keep-alive. Returns only on an error.
+    async fn repeat(&self, step: ReplacementStep, interval: Duration, route: &Route) -> Error {
+        loop {
+            tokio::time::sleep(interval).await;
+            if let Err(error) = self.step(step.clone(), route).await {
+                return error;
+            }
+        }
+    }
+
+    /// Checks that all members have disk space for a file, and that no other program uses their databases. Otherwise a
+    /// member could apply nothing from the load on, until an operator intervenes.
+    async fn examine_members(&self, length: u64) -> Result<(), ReplacementError> {
+        // The chunks may be stored twice: in the log, and in the file beside the database.
+        let needed = length.saturating_mul(2).saturating_add(self.options.limits.free_bytes_min);
+        for member in self.consensus.members() {
+            let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
+            // An unreachable member catches up later.
+            let Ok(metadata) = self.client.metadata(&address, CONTACT_TIMEOUT).await else {
+                continue;
+            };
+            let node = member.peer.name;
+            if let Some(free) = metadata.free_bytes.filter(|free| *free < needed) {
+                let (free, needed) = (free >> 20, (needed >> 20) + 1);
+                return Err(ReplacementError::NoRoom { node, free, needed });
+            }
+            if let Some(process) = metadata.database_user {
+                return Err(ReplacementError::InUse { node, process });
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends all chunks of a file, and returns its checksum.
+    async fn send_chunks(
+        &self,
+        load: u64,
+        path: &Path,
+        direct: Option<&DirectTransfer>,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, Error> {
+        let failed =
+            |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
+        if direct.is_some_and(DirectTransfer::is_alone) && self.incoming_loads.is_whole(load) {
+            let file = self.environment.files.open(path).map_err(failed)?;
+            let summed = tokio::task::spawn_blocking(move || checksum::of_file(&*file)).await;
+            return summed.map_err(|_| Error::ShuttingDown)?.map_err(failed);
+        }
+        let offsets = (0..std::fs::metadata(path).map_err(failed)?.len()).step_by(CHUNK_BYTES);
+        let chunks = stream::iter(offsets).map(|offset| async move {
+            let bytes = chunk(path.to_owned(), offset).await.map_err(failed)?;
+            let (count, sum) = (bytes.len() as u64, checksum::of_chunk(offset, &bytes));
+            let step = ReplacementStep::new(load, Part::Bytes { offset, bytes });
+            match direct {
+                Some(direct) if self.send_direct(direct, &step).await => {}
+                _ => drop(self.step(step, route).await?),
+            }
+            progress.sent.fetch_add(count, Ordering::Relaxed);
+            Ok(sum)
+        });
+        chunks
+            .buffer_unordered(CHUNKS_IN_FLIGHT)
+            .try_fold(0, |all, sum| future::ok(all + sum))
+            .await
+    }
+}
+
+async fn chunk(path: std::path::PathBuf, offset: u64) -> io::Result<Bytes> {
+    let read = move || {
+        use std::os::unix::fs::FileExt as _;
+        let (file, mut bytes) = (File::open(path)?, vec![0; CHUNK_BYTES]);
+        let mut filled = 0;
+        while filled < bytes.len() {
+            match file.read_at(&mut bytes[filled..], offset + filled as u64)? {
+                0 => break,
+                count => filled += count,
+            }
+        }
+        bytes.truncate(filled);
+        Ok(bytes.into())
+    };
+    tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
+}
+
+async fn blocking<T, E>(work: impl FnOnce() -> Result<T, E> + Send + 'static) -> Result<T, E>
+where
+    T: Send + 'static,
+    E: From<Error> + Send + 'static,
+{
+    tokio::task::spawn_blocking(work).await.map_err(|_| Error::ShuttingDown)?
+}

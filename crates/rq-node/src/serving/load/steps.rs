@@ -1,0 +1,170 @@
+//! Proposes the steps of a load through the current leader.
+
+use std::time::{Duration, Instant};
+
+use super::{Loads, STEP_TIMEOUT};
+use crate::{
+    Error, Route,
+    base::command::step::{NO_SUCH_LOAD, Part, ReplacementStep},
+    replication::rpc::{
+        client::unexpected,
+        message::{LoadStep, RpcRequest, RpcResponse},
+    },
+    state_machine::apply::incoming_loads::LoadOutcome,
+};
+
+/// How long a step is retried while no leader accepts it.
+const STEP_RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+/// A load is aborted if none of its steps arrives for this long.
+const ABANDONED_AFTER: Duration = Duration::from_secs(180);
+/// The timeout that replaces [`ABANDONED_AFTER`] while a new member is waiting for the load to finish.
+const ABANDONED_SOONER: Duration = Duration::from_secs(30);
+/// The time between two attempts.
+const STEP_RETRY: Duration = Duration::from_millis(200);
+
+impl Loads {
+    /// Sends a step that is harmless if it is executed twice, or executed although this call fails.
+    pub(super) async fn step(&self, step: ReplacementStep, route: &Route) -> Result<u64, Error> {
+        self.retry_step(step, None, route).await.0
+    }
+
+    /// Sends the last step of a load. An error means that the database was not replaced, unless it says otherwise.
+    pub(super) async fn commit(
+        &self,
+        step: ReplacementStep,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> Result<u64, Error> {
+        let load = step.load;
+        let error = match self.retry_step(step, unless_changed, route).await {
+            (Err(error), true) => error,
+            (certain, _) => return certain,
+        };
+        // An attempt without a response may have committed the load. Once an abort is applied here, this node knows
+        // whether it did.
+        if let Ok(index) = self.step(ReplacementStep::new(load, Part::Abort), route).await {
+            drop(self.progress.wait_applied(index, STEP_TIMEOUT).await);
+        }
+        match self.incoming_loads.load_outcome(load) {
+            Some(LoadOutcome::Committed(index)) => {
+                self.writes.leases.wait_until_visible(index, None).await;
+                Ok(index)
+            }
+            Some(LoadOutcome::Aborted) if matches!(error, Error::Request(_)) => Err(error),
+            Some(LoadOutcome::Aborted) => Err(Error::Request(NO_SUCH_LOAD.to_owned())),
+            None => Err(Error::OutcomeUnknown(
+                "no response to the last step of the load: check whether the database has the new data".to_owned(),
+            )),
+        }
+    }
+
+    /// Sends a step to the current leader, and retries until it responds or the timeout expires. Also returns whether
+    /// the outcome of an attempt was unknown.
+    async fn retry_step(
+        &self,
+        step: ReplacementStep,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> (Result<u64, Error>, bool) {
+        let (began, mut is_in_doubt) = (Instant::now(), false);
+        loop {
+            let result = if self.consensus.leads() {
+                self.step_here(step.clone(), unless_changed).await
+            } else {
+                self.forward_step(step.clone(), unless_changed, route).await
+            };
+            is_in_doubt |= matches!(result, Err(Error::OutcomeUnknown(_)));
+            if !result.as_ref().is_err_and(may_be_repeated) || began.elapsed() >= STEP_RETRY_TIMEOUT
+            {
+                return (result, is_in_doubt);
+            }
+            tokio::time::sleep(STEP_RETRY).await;
+        }
+    }
+
+    /// Executes a step on this node, which must be the leader.
+    ///
+    /// # Errors
+    /// This node is not the leader, or the step is invalid.
+    pub(crate) async fn step_here(
+        &self,
+        step: ReplacementStep,
+        unless_changed: Option<u64>,
+    ) -> Result<u64, Error> {
+        // Aborting a load frees disk space.
+        if step.part == Part::Abort {
+            self.writes.batcher.holds.release(step.load);
+        } else {
+            self.progress.admit_write()?;
+        }
+        if step.part == Part::ChangeMark {
+            if !self.consensus.leads() {
+                return Err(self.consensus.not_leader(&self.cluster));
+            }
+            if step.load != 0 {
+                self.writes.batcher.holds.renew(step.load);
+            }
+            let mark = self.writes.batcher.change_mark();
+            // The mark includes writes that are still in flight. Once a later entry is applied, a copy contains them.
+            self.writes.batcher.step(ReplacementStep::new(step.load, Part::Abort), None).await?;
+            return Ok(mark);
+        }
+        let is_commit = matches!(step.part, Part::Commit { .. });
+        let proposed = self.writes.batcher.step(step, unless_changed).await?;
+        if is_commit {
+            self.writes.leases.wait_until_visible(proposed.index, None).await;
+        }
+        match proposed.outcome.error {
+            None => Ok(proposed.index),
+            Some(reason) => Err(Error::Request(reason)),
+        }
+    }
+
+    async fn forward_step(
+        &self,
+        step: ReplacementStep,
+        unless_changed: Option<u64>,
+        route: &Route,
+    ) -> Result<u64, Error> {
+        let leader = self.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        let request = RpcRequest::Load(LoadStep { step: step.into(), unless_changed });
+        let response =
+            self.client.call(&leader.raft_addr, request, route.credentials.clone(), STEP_TIMEOUT);
+        match response.await? {
+            RpcResponse::Index(index) => Ok(index),
+            other => Err(unexpected(&leader.raft_addr, &other)),
+        }
+    }
+
+    /// Aborts abandoned loads, if this node is the leader.
+    pub(crate) async fn abort_abandoned(&self) {
+        if !self.consensus.leads() {
+            return;
+        }
+        let members = self.consensus.members();
+        let is_awaited =
+            members.iter().any(|member| !self.incoming_loads.unlogged.permits(member.raft_id));
+        for load in self.incoming_loads.abandoned_loads(if is_awaited {
+            ABANDONED_SOONER
+        } else {
+            ABANDONED_AFTER
+        }) {
+            tracing::warn!(component = "store", "aborting a load: its sender has stopped sending");
+            drop(self.writes.batcher.step(ReplacementStep::new(load, Part::Abort), None).await);
+        }
+    }
+}
+
+fn may_be_repeated(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::NotLeader { .. }
+            | Error::LeaderNotFound
+            | Error::OutcomeUnknown(_)
+            | Error::Unreachable(_)
+            | Error::NotReady
+            | Error::NotOpen
+            | Error::EnqueueTimeout
+            | Error::Overloaded
+    )
+}

@@ -1,0 +1,161 @@
+//! Serves mounts: their leases, the write lock, their commits, and the pages that they lack.
+//!
+//! # The walk of a transaction on a mount
+//! 1. The mount takes the write lock (`lock.rs`), and keeps it until another writer needs it.
+//! 2. The application runs its transaction on the mount's copy.
+//! 3. The leader checks the position, the epoch and the pages, stamps the base, and proposes a page entry (`commit.rs`).
+//! 4. Every node writes the pages (`rq-sqlite/src/apply/pages.rs`), and the other mounts fetch them (`pages.rs`).
+//! 5. The leader responds once those mounts have confirmed the entry ([`crate::serving::leases`]).
+//!
+//! As for interactive transactions, correctness rests on the base check alone. The write lock only makes it likely to pass.
+
+mod commit;
+#[cfg(feature = "testing")]
+pub(crate) mod fuzzing;
+mod lock;
+pub(crate) mod pages;
+pub(crate) mod renewal;
+
+use std::{sync::Arc, time::Duration};
+
+use rq_mount_protocol::{Action, MountCall, MountReply, Origin, Outcome, Position, RejectionKind};
+use rq_sqlite::{EntryId, PageHistory, RULES_5};
+use tokio::sync::Notify;
+
+use crate::{
+    Error, Options,
+    base::identity::Cluster,
+    replication::{
+        raft::consensus::Consensus,
+        rpc::{
+            client::unexpected,
+            forward::{Leader, Route, Router},
+            message::{RpcRequest, RpcResponse},
+        },
+    },
+    serving::{
+        leases::{MountLeases, MountStatus},
+        read::Reads,
+        transaction::lock::WriteLock,
+        write::Writes,
+    },
+    state_machine::{engine::Engine, progress::Progress},
+};
+
+/// How long a call waits for this node to apply entries that are known to be committed.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Serves mounts; see the module documentation.
+pub(crate) struct Mounts {
+    pub(crate) leases: Arc<MountLeases>,
+    /// Notified when the registry may have to change.
+    pub(crate) registry_check: Arc<Notify>,
+    pub(crate) page_readers: pages::PageReaders,
+    pub(crate) write_lock: Arc<WriteLock>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) options: Arc<Options>,
+}
+
+impl Mounts {
+    /// Makes one attempt to run a call on the leader. The mount repeats a call that fails.
+    pub(crate) async fn call(&self, call: MountCall, route: &Route) -> Result<MountReply, Error> {
+        if let Some(rejection) = self.admit(&call.origin)? {
+            return Ok(MountReply { outcome: Some(rejection) });
+        }
+        let mut attempt = self.router.attempt(route);
+        let Leader::Remote(leader) = self.router.find_leader(&mut attempt).await? else {
+            return self.serve(call).await;
+        };
+        let response = self.router.call_leader(&leader, RpcRequest::Mount(call), &attempt);
+        match self.router.unless_replaced(Duration::ZERO, response).await? {
+            RpcResponse::Mount(reply) => Ok(reply),
+            other => Err(unexpected(&leader.raft_addr, &other)),
+        }
+    }
+
+    /// Checks that this node can serve the mount. An error sends the mount to another node.
+    fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
+        self.progress.check_open()?;
+        self.progress.admit_read()?;
+        if let Err(error) = self.options.check_own_database() {
+            return Ok(Some(rejected(error.to_string())));
+        }
+        let cluster = self.cluster.id().ok_or(Error::NotReady)?;
+        if !origin.cluster.is_empty() && origin.cluster != cluster {
+            let message =
+                format!("the node belongs to cluster {cluster}, not to {}", origin.cluster);
+            return Ok(Some(Outcome::rejected(RejectionKind::OtherCluster, message)));
+        }
+        if self.progress.is_outvoted() || self.progress.apply_fault().is_some() {
+            return Err(Error::NotReady);
+        }
+        if self.consensus.rules() >= RULES_5 {
+            return Ok(None);
+        }
+        self.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        Ok(Some(rejected(
+            "a mount needs rq 0.3.0 or later on every member of the cluster: finish the upgrade (rqctl status shows \
+             the versions)",
+        )))
+    }
+
+    /// Runs a call on this node, which must be the leader. Dropping the future is safe at any point.
+    pub(crate) async fn serve(&self, call: MountCall) -> Result<MountReply, Error> {
+        let MountCall { origin: Origin { mount, position, .. }, action } = call;
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        self.progress.wait_term(self.consensus.term(), CATCH_UP_TIMEOUT).await?;
+        self.leases.update(|table| table.confirm(mount, position.index));
+        let position = entry_id(position);
+        let outcome = match action {
+            Some(Action::Renew(renewal)) => self.renew(mount, position, &renewal).await?,
+            Some(Action::Confirm(())) => Outcome::Done(()),
+            Some(Action::Lock(wait_ms)) => {
+                self.lock(mount, Duration::from_millis(wait_ms.into())).await
+            }
+            Some(Action::AwaitRecall(())) => self.await_recall(mount).await,
+            Some(Action::Unlock(())) => self.unlock(mount),
+            Some(Action::Commit(commit)) => self.commit(mount, position, commit).await?,
+            Some(Action::Leave(())) => {
+                self.leases.update(|table| table.leave(mount));
+                self.registry_check.notify_one();
+                self.unlock(mount)
+            }
+            Some(Action::HandOver(host)) => self
+                .leases
+                .update(|table| table.hand_over(&host))
+                .map_or_else(rejected, Outcome::Done),
+            None => rejected("the leader does not know this request; upgrade the cluster first"),
+        };
+        Ok(MountReply { outcome: Some(outcome) })
+    }
+
+    /// Lists the mounts; empty unless this node is the leader.
+    pub(crate) fn status(&self) -> Vec<MountStatus> {
+        if !self.consensus.leads() {
+            return Vec::new();
+        }
+        let last_change = self.engine.readers.page_history(PageHistory::last_change);
+        let holder = self.lock_holder();
+        self.leases.with_table(|table| table.status(last_change, holder))
+    }
+}
+
+fn rejected(message: impl Into<String>) -> Outcome {
+    Outcome::rejected(RejectionKind::Other, message)
+}
+
+fn entry_id(Position { term, index }: Position) -> EntryId {
+    EntryId { term, index }
+}
+
+fn position_of(EntryId { term, index }: EntryId) -> Position {
+    Position { term, index }
+}

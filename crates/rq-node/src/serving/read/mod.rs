@@ -1,0 +1,424 @@
+//! Reads: first the consistency level is established, then the query runs on a reader connection.
+//!
+//! | level | what must hold before the query runs |
+//! |---|---|
+//! | none | nothing (on a node that does not lead: the freshness bound) |
+//! | weak | this node believes it leads, and has applied an entry of its own term |
+//! | linearizable | this node has applied everything up to a read index (see below) |
+//! | strong | an entry written for this purpose has gone through the log; all waiting reads share it. As linearizable while a transaction holds the write lock |
+//! | auto | as weak on a voter |
+//!
+//! The read index comes from the leader, which first confirms by a quorum that it is still the leader
+//! (`Router::read_index`). Other nodes ask the leader for it. All reads waiting on a node share one such round
+//! (`rounds`).
+//!
+//! # Where a query runs
+//! Most reads take microseconds, so a read starts on the async worker that received it, with an
+//! allowance of [`PERMIT_STEPS`] VM steps. If it needs more, its partial results are discarded and it
+//! starts over on a blocking thread (`long`), bounded only by its own limits. Dropping the future cancels a
+//! running read.
+
+pub(crate) mod archive;
+pub(crate) mod gather;
+pub(crate) mod long;
+pub(crate) mod rounds;
+pub(crate) mod running;
+pub(crate) mod snapshot;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use rq_sql::{
+    Outcome, ResultSink, Statement,
+    classify::{Kind, kind},
+};
+use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
+use rq_storage::Execution;
+
+use crate::{
+    Error, Level, Request, RequestKind, ServiceReport, TimedOutcome,
+    base::{
+        identity::Cluster,
+        observe::shapes::{CountingSink, Shapes},
+        options::Options,
+        worker_permits::{PERMIT_STEPS, WorkerPermits},
+    },
+    replication::raft::consensus::Consensus,
+    serving::read::{
+        archive::ArchiveReaders, gather::ResultCollector, long::LongRead, rounds::Rounds,
+        running::RunningReads,
+    },
+    state_machine::{
+        backup::{CopyError, CopyForm, DatabaseCopier, DatabaseCopy},
+        progress,
+    },
+};
+
+/// Default timeout for a leadership confirmation or a barrier. It equals rqlite's timeout for other nodes.
+pub(crate) const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a weak read waits for a new leader to apply its first entry.
+const NEW_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a read that waits for this node to catch up checks whether it still can.
+const ISOLATION_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Serves reads on this node.
+pub(crate) struct Reads {
+    /// Rounds that confirm leadership and return the index a linearizable read must see; see `Router::read_index`.
+    pub(crate) confirmations: Rounds<u64>,
+    /// Rounds that write an empty entry to the log and return its index, for strong reads.
+    pub(crate) barriers: Rounds<u64>,
+    pub(crate) archive_readers: Option<ArchiveReaders>,
+    /// The reads that take long.
+    pub(crate) running: Arc<RunningReads>,
+
+    pub(crate) readers: Readers,
+    pub(crate) permits: Arc<WorkerPermits>,
+    pub(crate) copier: DatabaseCopier,
+    pub(crate) shapes: Arc<Shapes>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<progress::Progress>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) execution: Execution,
+}
+
+impl Reads {
+    /// See [`crate::Node::check`].
+    pub(crate) async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
+        let explained = match kind(sql) {
+            Kind::Explain => sql.to_owned(),
+            _ => format!("EXPLAIN {sql}"),
+        };
+        let read = Request::query(vec![Statement::new(explained)], Level::None);
+        let message =
+            self.collect(read).await?.into_iter().find_map(|result| match result.outcome {
+                Outcome::Error(error) => Some(error.message),
+                Outcome::Empty | Outcome::Done { .. } | Outcome::Rows(_) => None,
+            });
+        Ok(message.filter(|message| {
+            ["syntax error", "incomplete input", "unrecognized token"]
+                .iter()
+                .any(|reason| message.contains(reason))
+        }))
+    }
+
+    /// Whether every statement may run on a reader. SQLite decides this on a reader connection: on this worker if one
+    /// is free, otherwise on a blocking thread that waits for one.
+    pub(crate) async fn are_all_reads(&self, read: Request) -> Result<(bool, Request), Error> {
+        if self.archive_readers.is_some() {
+            // The connections of an archive follower reject writes.
+            return Ok((true, read));
+        }
+        match classify(&self.readers, &read, Some(Instant::now())) {
+            Err(QueryError::NoConnectionInTime) => {}
+            are_all_reads => return Ok((are_all_reads.map_err(read_error)?, read)),
+        }
+        let deadline = self.deadline(&read);
+        if self.execution == Execution::Inline {
+            return Ok((classify(&self.readers, &read, deadline).map_err(read_error)?, read));
+        }
+        let readers = self.readers.clone();
+        let task = tokio::task::spawn_blocking(move || {
+            classify(&readers, &read, deadline).map(|are_all_reads| (are_all_reads, read))
+        });
+        task.await.map_err(|_| Error::ShuttingDown)?.map_err(read_error)
+    }
+
+    fn deadline(&self, read: &Request) -> Option<Instant> {
+        let own_limit = Some(self.options.limits.query_time_max).filter(|limit| !limit.is_zero());
+        let limit = match (read.timeout, own_limit) {
+            (Some(client_limit), Some(own)) => Some(client_limit.min(own)),
+            (client_limit, own) => client_limit.or(own),
+        };
+        limit.map(|limit| Instant::now() + limit)
+    }
+
+    /// Waits until a read on this node meets its consistency level. Finding the read index for a linearizable read may
+    /// take up to `wait_timeout`; for a query, up to its own `linearizable_timeout`.
+    pub(crate) async fn establish(
+        &self,
+        read: &Request,
+        wait_timeout: Duration,
+    ) -> Result<ServiceReport, Error> {
+        self.progress.admit_read()?;
+        if let Some(archive_readers) = &self.archive_readers {
+            return Box::pin(archive_readers.establish(read)).await;
+        }
+        if read.level != Level::None && self.progress.is_outvoted() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        let mut served = ServiceReport { level: read.level, index: None, served_by: None };
+        match read.level {
+            Level::None => {
+                self.check_freshness(read)?;
+            }
+            Level::Weak | Level::Auto => {
+                served.level = Level::Weak;
+                if !self.consensus.leads_unchallenged().await {
+                    return Err(self.consensus.not_leader(&self.cluster));
+                }
+                self.wait_for_own_term().await?;
+            }
+            // A node that no longer participates never catches up, or has diverged.
+            Level::Linearizable if self.progress.stop_reason().is_some() => {
+                return Err(self.consensus.not_leader(&self.cluster));
+            }
+            Level::Linearizable => match self.consensus.committed_by_only_voter() {
+                // A sole voter knows the commit index without a round.
+                Some(committed) => {
+                    self.wait_for_own_term().await?;
+                    if self.progress.applied().index < committed {
+                        self.progress.wait_applied(committed, read.linearizable_timeout).await?;
+                    }
+                }
+                None => self.catch_up(read, wait_timeout).await?,
+            },
+            Level::Strong => {
+                if !self.consensus.leads() {
+                    return Err(self.consensus.not_leader(&self.cluster));
+                }
+                let wait = read.timeout.unwrap_or(ROUND_TIMEOUT);
+                served.index = Some(wait_for_round(read, wait, self.barriers.join()).await?);
+            }
+        }
+        if let Some(index) = read.min_index {
+            self.progress.wait_applied(index, read.linearizable_timeout).await?;
+        }
+        Ok(served)
+    }
+
+    /// Waits until a new leader has applied everything its predecessor acknowledged.
+    async fn wait_for_own_term(&self) -> Result<(), Error> {
+        let applied = self.progress.wait_term(self.consensus.term(), NEW_LEADER_TIMEOUT);
+        match applied.await {
+            Err(Error::NotReady) if !self.consensus.leads() => {
+                Err(self.consensus.not_leader(&self.cluster))
+            }
+            applied => applied,
+        }
+    }
+
+    /// Waits until this node has applied everything up to the read index.
+    async fn catch_up(&self, read: &Request, wait_timeout: Duration) -> Result<(), Error> {
+        let wait_timeout = match read.kind {
+            RequestKind::Query if self.consensus.leads() => read.linearizable_timeout,
+            RequestKind::Query => read.linearizable_timeout.min(wait_timeout),
+            RequestKind::Execute | RequestKind::Unified => wait_timeout,
+        };
+        // On the leader the client's timeout is meant for the state machine, so the round gets a minimum time of its
+        // own: it takes about a heartbeat if there is a quorum.
+        let least = if self.consensus.leads() {
+            self.options.leader_response_timeout()
+        } else {
+            Duration::ZERO
+        };
+        let limit = wait_timeout.max(least);
+        let began = tokio::time::Instant::now();
+        // The round runs `Router::read_index`.
+        let index = wait_for_round(read, limit, self.confirmations.join()).await;
+        let index = match index {
+            Err(Error::DeadlineExceeded) if self.consensus.leader().is_none() => {
+                return Err(Error::LeaderNotFound);
+            }
+            index => index?,
+        };
+        if self.progress.applied().index >= index {
+            return Ok(());
+        }
+        let time_left = limit.saturating_sub(began.elapsed()).min(read.linearizable_timeout);
+        let deadline = tokio::time::Instant::now() + time_left;
+        loop {
+            let time_left = deadline.saturating_duration_since(tokio::time::Instant::now());
+            let applied =
+                self.progress.wait_applied(index, time_left.min(ISOLATION_POLL_INTERVAL)).await;
+            match applied {
+                Err(Error::WaitTimeout { .. }) if time_left > ISOLATION_POLL_INTERVAL => {}
+                end => return end,
+            }
+            if self.is_isolated() {
+                return Err(self.consensus.not_leader(&self.cluster));
+            }
+        }
+    }
+
+    /// Whether this node no longer learns of commits: it was removed, or the leader cannot reach it.
+    fn is_isolated(&self) -> bool {
+        let since_contact = self.progress.time_since_leader_contact();
+        !self.consensus.leads()
+            && since_contact
+                .is_none_or(|since_contact| since_contact > self.options.leader_response_timeout())
+    }
+
+    /// Rejects the read if this node cannot apply entries, or is not the leader and has not heard from it recently.
+    fn check_freshness(&self, read: &Request) -> Result<(), Error> {
+        let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
+            return Ok(());
+        };
+        if self.progress.apply_fault().is_some() {
+            return Err(Error::StaleRead);
+        }
+        if self.consensus.leads() {
+            return Ok(());
+        }
+        let fresh = self
+            .progress
+            .time_since_leader_contact()
+            .is_some_and(|since_contact| since_contact <= freshness);
+        if fresh && !(read.freshness_strict && self.progress.lags_by_more_than(freshness)) {
+            return Ok(());
+        }
+        tracing::debug!(component = "store", "no contact within {freshness:?}: stale read");
+        Err(Error::StaleRead)
+    }
+
+    /// Runs the query on a reader connection to its end, and returns its results.
+    pub(crate) async fn collect(&self, read: Request) -> Result<Vec<TimedOutcome>, Error> {
+        let mut gather = ResultCollector::new(&self.options.limits);
+        if let Some(long) = self.start(read, &mut gather).await? {
+            gather = long.finish(gather).await?;
+        }
+        Ok(gather.outcomes)
+    }
+
+    /// Runs the query on a reader connection. Returns the read instead if it takes too long for an async worker.
+    pub(crate) async fn start(
+        &self,
+        read: Request,
+        sink: &mut (dyn ResultSink + Send),
+    ) -> Result<Option<LongRead>, Error> {
+        let deadline = self.deadline(&read);
+        let cancel = CancelFlag::new();
+        let inline = self.execution == Execution::Inline;
+        let allowance = (!inline).then_some(PERMIT_STEPS);
+        // An archive's pages may come over the network, and an async worker must not wait for that.
+        let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
+        let permit =
+            if inline || archive_readers.is_some() { None } else { self.permits.take().await };
+        if inline || permit.is_some() {
+            let mut counting = CountingSink::new(&self.shapes, &read.statements, sink);
+            match self.readers.query(&query(&read, deadline, &cancel, allowance), &mut counting) {
+                Ok(QueryEnd::Done) => {
+                    counting.finish();
+                    return Ok(None);
+                }
+                Ok(QueryEnd::Yielded) => sink.reset(),
+                Err(error) => return Err(read_error(error)),
+            }
+        }
+        self.long_read(read).map(Some)
+    }
+
+    /// Prepares the query for a thread that may block.
+    pub(crate) fn long_read(&self, read: Request) -> Result<LongRead, Error> {
+        let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
+        let (readers, shapes) =
+            (archive_readers.unwrap_or(&self.readers).clone(), Arc::clone(&self.shapes));
+        let (deadline, cancel) = (self.deadline(&read), CancelFlag::new());
+        let _listing = self.running.add(&read, &cancel);
+        Ok(LongRead { readers, read, deadline, cancel, shapes, _listing })
+    }
+
+    /// Whether to forward a read that failed here to the leader. Not a linearizable read if there is no leader: it has
+    /// already waited for one as long as allowed.
+    pub(crate) fn should_forward(&self, read: &Request, error: &Error) -> bool {
+        let waited_for_leader =
+            read.level == Level::Linearizable && self.consensus.leader().is_none();
+        error.leader_is_elsewhere() && !waited_for_leader
+    }
+
+    /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.
+    pub(crate) fn resolve(&self, level: Level) -> Level {
+        match level {
+            Level::Auto if self.consensus.view().voter => Level::Weak,
+            Level::Auto => Level::None,
+            other => other,
+        }
+    }
+
+    /// See [`crate::Node::sync`].
+    pub(crate) async fn sync(&self, timeout: Duration) -> Result<(), Error> {
+        self.progress.check_open()?;
+        let began = Instant::now();
+        let index = tokio::time::timeout(timeout, self.confirmations.join())
+            .await
+            .map_err(|_| Error::DeadlineExceeded)??;
+        self.progress.wait_applied(index, timeout.saturating_sub(began.elapsed())).await
+    }
+
+    /// See [`crate::Node::copy_database`].
+    pub(crate) async fn copy_database(
+        &self,
+        form: CopyForm,
+        own: bool,
+        wait_timeout: Duration,
+    ) -> Result<DatabaseCopy, CopyError> {
+        self.progress.check_open()?;
+        self.options.check_own_database()?;
+        if !own && self.progress.is_outvoted() {
+            return Err(Error::NotReady.into());
+        }
+        if !own {
+            self.sync(wait_timeout).await?;
+        }
+        let copier = self.copier.clone();
+        if self.execution == Execution::Inline {
+            return copier.make(form);
+        }
+        copier.make_in_background(form, &self.progress).await
+    }
+}
+
+/// Waits for a round, for as long as the read's timeout and `limit` allow. The round itself continues for others.
+async fn wait_for_round(
+    read: &Request,
+    limit: Duration,
+    round: impl Future<Output = Result<u64, Error>>,
+) -> Result<u64, Error> {
+    let wait_timeout = read.timeout.map_or(limit, |timeout| timeout.min(limit));
+    tokio::time::timeout(wait_timeout, round).await.map_err(|_| Error::DeadlineExceeded)?
+}
+
+fn classify(
+    readers: &Readers,
+    read: &Request,
+    deadline: Option<Instant>,
+) -> Result<bool, QueryError> {
+    for statement in &read.statements {
+        match readers.classify(statement, deadline)? {
+            ReadOrWrite::Read => {}
+            ReadOrWrite::Write => return Ok(false),
+        }
+    }
+    Ok(true)
+}
+
+fn query<'a>(
+    read: &'a Request,
+    deadline: Option<Instant>,
+    cancel: &CancelFlag,
+    step_allowance: Option<u64>,
+) -> Query<'a> {
+    Query {
+        statements: &read.statements,
+        transaction: read.transaction,
+        deadline,
+        cancel: Some(cancel.clone()),
+        step_allowance,
+        session: read.session,
+        describes: read.describes,
+    }
+}
+
+fn read_error(error: QueryError) -> Error {
+    match error {
+        QueryError::NoConnectionInTime => Error::DeadlineExceeded,
+        QueryError::Closed => Error::NotOpen,
+        error @ (QueryError::Cancelled
+        | QueryError::TransactionOver
+        | QueryError::SnapshotClosed
+        | QueryError::Transaction(_)
+        | QueryError::Local(_)) => Error::Request(error.to_string()),
+    }
+}

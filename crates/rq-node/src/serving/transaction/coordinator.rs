@@ -1,0 +1,426 @@
+//! Drives an open transaction from its session's node: keeps the transcript, calls the leader, and resolves the commit.
+
+use std::sync::Arc;
+
+use rq_sql::{ErrorKind, Statement, access::Access};
+use rq_sqlite::{
+    Counters, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep, Transcript,
+};
+use rq_sync::lock;
+use tokio::time::Instant;
+
+use super::{
+    Transactions,
+    error::{self, SessionError},
+    listing::Listing,
+    outcome::{CommitState, TransactionOutcome},
+    protocol::{Action, DryRunPosition, LeaderCall, Reply},
+    result::{Output, RowSink, StatementOutput},
+};
+use crate::{
+    Error, Level, Request, Route, TransactionState,
+    base::{command::size, identity},
+    serving::read::snapshot::SnapshotRead,
+};
+
+/// How often a statement is tried again because other entries intervene or its snapshot is closed. Both are rare.
+const ATTEMPTS_MAX: usize = 16;
+/// The bytes that a statement takes in the transcript besides its text and its parameters.
+const STEP_BYTES: usize = 64;
+
+/// The permissions of a statement's sender, and the options with which the statement runs.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    /// The credentials, and the timeout for other nodes.
+    pub route: Route,
+    /// The level of reads outside a transaction. The snapshot of a transaction is linearizable unless this is none.
+    pub level: Level,
+    /// Whether the user has the permission to write.
+    pub may_write: bool,
+    /// Whether a transaction that begins now releases the write lock after every statement, so that a person can take
+    /// their time. Such a transaction reports no rowids, because they may change until it commits.
+    pub releases_lock: bool,
+    /// Whether a deferred BEGIN takes the write lock, for clients that cannot send BEGIN IMMEDIATE.
+    pub begins_immediately: bool,
+}
+
+/// The ways to begin a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Begin {
+    /// `BEGIN [DEFERRED]`.
+    Deferred,
+    /// `BEGIN IMMEDIATE`, or `EXCLUSIVE`, which is the same in WAL mode.
+    Immediate,
+    /// libSQL's `BEGIN [TRANSACTION] READONLY`.
+    ReadOnly,
+    /// A SAVEPOINT outside a transaction. Releasing that savepoint commits.
+    Savepoint,
+}
+
+/// An open transaction. Dropping the coordinator rolls the transaction back.
+pub(crate) struct Coordinator {
+    transactions: Arc<Transactions>,
+    listing: Arc<Listing>,
+    transcript: Transcript,
+    /// The encoded size of the transcript.
+    bytes: usize,
+    /// The number of parameters in the transcript.
+    parameters: usize,
+    /// The memory that the transcript takes.
+    pub(crate) memory_bytes: usize,
+    /// The index at which the transcript last ran.
+    valid_at: Option<u64>,
+    phase: Phase,
+    commit: CommitState,
+    /// The names of the open savepoints, outermost first.
+    pub(crate) savepoints: Vec<String>,
+    pub(crate) begin: Begin,
+    /// The session's counters after the last statement.
+    pub(crate) counters: Counters,
+}
+
+/// The phase of a transaction, which determines where its statements run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    /// Statements run on a snapshot of this node.
+    Reading,
+    /// The write lock was requested, but no response has arrived.
+    Locking,
+    /// Statements run on the leader.
+    Locked,
+    /// A statement has written.
+    Written,
+}
+
+impl Coordinator {
+    /// Begins a transaction, without a snapshot or a lock. `settings` are the session's PRAGMA statements.
+    pub(crate) fn new(
+        transactions: Arc<Transactions>,
+        begin: Begin,
+        session: SessionState,
+        settings: Vec<Statement>,
+        caller: &Caller,
+    ) -> Result<Self, Error> {
+        transactions.writes.check_session_rules()?;
+        let id = identity::random(transactions.stamper.environment());
+        let user = caller.route.credentials.as_ref().map(|it| it.username().to_owned());
+        let mut this = Self {
+            listing: transactions.listings.add(id, user),
+            transactions,
+            transcript: Transcript::new(id, session, caller.releases_lock),
+            bytes: 0,
+            parameters: 0,
+            memory_bytes: 0,
+            commit: CommitState::NoneOutstanding,
+            valid_at: None,
+            phase: Phase::Reading,
+            savepoints: Vec::new(),
+            begin,
+            counters: session.counters,
+        };
+        for setting in settings {
+            this.record_unchecked(setting);
+        }
+        Ok(this)
+    }
+
+    /// Takes the write lock now, for BEGIN IMMEDIATE.
+    pub(crate) async fn lock(&mut self, caller: &Caller) -> Result<(), SessionError> {
+        self.listing.begin_statement("BEGIN IMMEDIATE", TransactionState::Writing);
+        let result = self.call(Action::Lock, caller).await;
+        lock(&self.listing.activity).idle_since = Some(Instant::now());
+        result.map(drop)
+    }
+
+    /// Runs a statement; `access` is `None` for one that controls savepoints. Takes `sink` if it passes rows to it.
+    pub(crate) async fn run(
+        &mut self,
+        statement: Statement,
+        access: Option<Access>,
+        caller: &Caller,
+        sink: &mut Option<RowSink>,
+    ) -> Result<StatementOutput, SessionError> {
+        self.check_size(&statement)?;
+        let writes = access == Some(Access::Write);
+        if writes && self.begin == Begin::ReadOnly {
+            let message = "attempt to write a readonly database: the transaction is READONLY";
+            return Err(SessionError::statement(ErrorKind::ReadOnly, message));
+        }
+        let on_leader = writes || self.phase >= Phase::Locked;
+        let state = if on_leader { TransactionState::Writing } else { TransactionState::Reading };
+        let listing = Arc::clone(&self.listing);
+        listing.begin_statement(&statement.sql, state);
+        let run = async {
+            match access {
+                _ if on_leader => self.run_on_leader(statement, access, caller).await,
+                Some(_) => self.read(statement, false, caller, sink.take()).await,
+                None => {
+                    self.record_unchecked(statement);
+                    Ok(StatementOutput::default())
+                }
+            }
+        };
+        let result = tokio::select! {
+            biased;
+            () = listing.abort_signal.notified() => Err(error::aborted_by_operator()),
+            result = run => result,
+        };
+        lock(&listing.activity).idle_since = Some(Instant::now());
+        result
+    }
+
+    /// Compiles a statement that is not a PRAGMA, and returns its columns.
+    pub(crate) async fn describe(
+        &mut self,
+        sql: &str,
+        caller: &Caller,
+    ) -> Result<StatementOutput, SessionError> {
+        if self.phase < Phase::Locked {
+            return self.read(Statement::new(sql), true, caller, None).await;
+        }
+        self.call_for_result(Action::Describe(sql.to_owned()), caller).await?.result.try_into()
+    }
+
+    /// Whether the transaction has a snapshot or a dry run, in which the schema may differ from the current one.
+    pub(crate) fn has_started(&self) -> bool {
+        self.valid_at.is_some()
+    }
+
+    /// Whether a COMMIT may have taken effect, so that the transaction must not continue.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.commit == CommitState::InDoubt
+    }
+
+    /// Aborts the transaction for `reason`.
+    pub(crate) fn end(self, reason: String) -> TransactionOutcome {
+        self.commit.outcome(reason)
+    }
+
+    /// Commits. If the future is dropped, the transaction may be left [in doubt](Self::is_in_doubt).
+    pub(crate) async fn commit(&mut self, caller: &Caller) -> Result<(), SessionError> {
+        if self.listing.is_aborted() {
+            return Err(error::aborted_by_operator());
+        }
+        // A transaction without writes is serialized where its results were last valid.
+        if self.phase == Phase::Written {
+            self.call(Action::Commit, caller).await?;
+            debug_assert_eq!(self.commit, CommitState::Committed);
+        }
+        self.transactions.metrics.transactions.committed.add(1);
+        Ok(())
+    }
+
+    /// Appends a statement whose result does not depend on the database, without running it yet.
+    fn record_unchecked(&mut self, statement: Statement) {
+        let step = self.transactions.stamper.step(statement);
+        self.record(RecordedStep { step, digest: None, rowid: None, has_effect: true });
+    }
+
+    fn record(&mut self, record: RecordedStep) {
+        (self.bytes, self.parameters) = self.size_with(&record.step.statement);
+        self.memory_bytes += memory_bytes(&record.step.statement);
+        self.transcript.push(record);
+    }
+
+    /// The bytes and the parameters of the transcript with one more statement.
+    fn size_with(&self, statement: &Statement) -> (usize, usize) {
+        (self.bytes + size(statement) + STEP_BYTES, self.parameters + statement.parameters.len())
+    }
+
+    /// Checks the transaction against the size limits of one request, because it becomes one log entry.
+    fn check_size(&self, statement: &Statement) -> Result<(), SessionError> {
+        let limits = &self.transactions.options.limits;
+        let (bytes, parameters) = self.size_with(statement);
+        let limit = if self.transcript.steps().len() >= limits.statements_max {
+            format!("{} statements (-limit-statements)", limits.statements_max)
+        } else if bytes > limits.request_bytes_max {
+            format!("{} bytes of SQL and parameters", limits.request_bytes_max)
+        } else if parameters > limits.parameters_max {
+            format!("{} parameters", limits.parameters_max)
+        } else {
+            return Ok(());
+        };
+        let message = format!(
+            "statement not run: its transaction would have more than {limit}; commit, and continue in a new one"
+        );
+        Err(SessionError::statement(ErrorKind::TooBig, message))
+    }
+
+    async fn run_on_leader(
+        &mut self,
+        statement: Statement,
+        access: Option<Access>,
+        caller: &Caller,
+    ) -> Result<StatementOutput, SessionError> {
+        let step = self.transactions.stamper.step(statement);
+        let StepResult { mut result, has_effect, .. } =
+            self.call_for_result(Action::Run(step), caller).await?;
+        // A query writes if it calls a function that does.
+        if access == Some(Access::Write) || (access == Some(Access::Query) && has_effect) {
+            self.phase = Phase::Written;
+        }
+
+        if let Some(details) = result.details.as_mut().filter(|_| self.transcript.hides_rowids) {
+            details.last_insert_id = None;
+        }
+        result.try_into()
+    }
+
+    async fn call_for_result(
+        &mut self,
+        action: Action,
+        caller: &Caller,
+    ) -> Result<StepResult, SessionError> {
+        let result = self.call(action, caller).await?;
+        Ok(result.ok_or_else(|| Error::Request("the leader returned no result".to_owned()))?)
+    }
+
+    /// Calls the leader until `action` is done. A statement that has run is appended to the transcript.
+    async fn call(
+        &mut self,
+        action: Action,
+        caller: &Caller,
+    ) -> Result<Option<StepResult>, SessionError> {
+        debug_assert_eq!(self.commit, CommitState::NoneOutstanding);
+        let mut sends_transcript = self.phase < Phase::Locked;
+        self.phase = self.phase.max(Phase::Locking);
+        for _ in 0..ATTEMPTS_MAX {
+            let call = LeaderCall {
+                id: self.transcript.id,
+                node: self.transactions.cluster.name.clone(),
+                fingerprint: self.transcript.fingerprint(),
+                transcript: sends_transcript.then(|| self.transcript.clone()),
+                valid_at: self.valid_at,
+                releases_lock: self.transcript.hides_rowids,
+                accepts_stamp: true,
+                action: action.clone(),
+            };
+            let reply = match action {
+                Action::Commit => self.send_commit(call, &caller.route).await?,
+                _ => Box::pin(self.transactions.call(call, self.may_wait(), &caller.route)).await?,
+            };
+            match reply {
+                Reply::SendTranscript => sends_transcript = true,
+                Reply::Rebased(position) => self.record_position(position),
+                Reply::Done(position, result) => {
+                    self.record_position(position);
+                    if let (Action::Run(mut step), Some(result)) = (action, &result) {
+                        if let Some(stamp) = position.stamp {
+                            step.clock_ms = stamp.clock_ms;
+                            step.seed = stamp.seed;
+                        }
+                        self.record(result.record(step));
+                    }
+                    return Ok(result);
+                }
+                Reply::Committed => return Ok(None),
+            }
+        }
+        Err(Error::Overloaded.into())
+    }
+
+    /// Sends one COMMIT. If the leader's response is lost, takes the outcome from the log.
+    async fn send_commit(
+        &mut self,
+        call: LeaderCall,
+        route: &Route,
+    ) -> Result<Reply, SessionError> {
+        self.commit = CommitState::InDoubt;
+        let mut reply = Box::pin(self.transactions.call(call, self.may_wait(), route)).await;
+        if let Err(SessionError::Node(Error::OutcomeUnknown(_))) = reply {
+            let base = self.valid_at.unwrap_or_default();
+            let lookup = self.transactions.find_outcome(self.transcript.id, base, route.timeout);
+            reply = match Box::pin(lookup).await {
+                // A new entry would fail in the same way.
+                TransactionOutcome::NotCommitted(_)
+                    if self.transactions.engine.parking.is_skipped(base + 1) =>
+                {
+                    Err(Error::Request(crate::state_machine::parking::SKIPPED.to_owned()).into())
+                }
+                TransactionOutcome::NotCommitted(_) => Ok(Reply::SendTranscript),
+                outcome => outcome.commit_result().map(|()| Reply::Committed),
+            };
+        }
+        self.commit = match reply {
+            Ok(Reply::Committed) => CommitState::Committed,
+            Err(SessionError::Node(Error::OutcomeUnknown(_))) => CommitState::InDoubt,
+            _ => CommitState::NoneOutstanding,
+        };
+        reply
+    }
+
+    /// Whether the next call must acquire the write lock.
+    fn may_wait(&self) -> bool {
+        self.phase < Phase::Locked || self.transcript.hides_rowids
+    }
+
+    /// Records the base and the counters of the leader's dry run, and releases the local snapshot.
+    fn record_position(&mut self, DryRunPosition { base, counters, .. }: DryRunPosition) {
+        self.valid_at = Some(base);
+        self.counters = counters;
+        self.phase = self.phase.max(Phase::Locked);
+        lock(&self.listing.activity).snapshot = None;
+    }
+
+    /// Runs a statement on the snapshot, or only `describes` it.
+    async fn read(
+        &mut self,
+        statement: Statement,
+        describes: bool,
+        caller: &Caller,
+        sink: Option<RowSink>,
+    ) -> Result<StatementOutput, SessionError> {
+        let step: TransactionStep = self.transactions.stamper.step(statement);
+        let mut output = Output::new(0, &self.transactions.options.limits, sink);
+        for _ in 0..ATTEMPTS_MAX {
+            let snapshot = self.snapshot(caller).await?;
+            let reads = &self.transactions.reads;
+            let read;
+            (output, read) = reads.read_snapshot(snapshot, step.clone(), describes, output).await?;
+            match read {
+                SnapshotRead::Ran(step) => self.record(step),
+                SnapshotRead::Described => {}
+                SnapshotRead::Closed => {
+                    lock(&self.listing.activity).snapshot = None;
+                    continue;
+                }
+            }
+            return output.finish();
+        }
+        Err(Error::Overloaded.into())
+    }
+
+    /// The transaction's snapshot. If it has none, or lost it, begins one and revalidates the transcript on it.
+    async fn snapshot(&mut self, caller: &Caller) -> Result<Arc<Snapshot>, SessionError> {
+        if let Some(snapshot) = lock(&self.listing.activity).snapshot.clone() {
+            return Ok(snapshot);
+        }
+        let reads = &self.transactions.reads;
+        if self.valid_at.is_some() {
+            self.transactions.metrics.transactions.revalidations.add(1);
+        } else if caller.level != Level::None {
+            let timeout = caller.route.timeout;
+            let barrier = Request::query(Vec::new(), Level::Linearizable);
+            reads.establish(&Request { linearizable_timeout: timeout, ..barrier }, timeout).await?;
+        }
+        let snapshot = reads.snapshot(self.transcript.clone(), self.valid_at).await?;
+        let snapshot = Arc::new(snapshot.ok_or_else(error::conflict)?);
+        self.valid_at = Some(snapshot.index());
+        lock(&self.listing.activity).snapshot = Some(Arc::clone(&snapshot));
+        Ok(snapshot)
+    }
+}
+
+impl Drop for Coordinator {
+    fn drop(&mut self) {
+        self.transactions.listings.remove(self.transcript.id);
+        if self.phase != Phase::Reading && self.commit != CommitState::Committed {
+            self.transactions.release(self.transcript.id);
+        }
+    }
+}
+
+/// The memory that a statement takes in a transcript, in bytes.
+pub(crate) fn memory_bytes(statement: &Statement) -> usize {
+    size(statement) + size_of::<RecordedStep>() + size_of_val(statement.parameters.as_slice())
+}

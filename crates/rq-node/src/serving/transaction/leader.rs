@@ -1,0 +1,279 @@
+//! Handles the calls of interactive transactions on the leader.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use rq_security::Credentials;
+use rq_sql::ErrorKind;
+use rq_sqlite::{
+    CancelFlag, DryRunError, EntryTransaction, LocalKind, StepResult, Writer, versioned_extensions,
+};
+
+use super::{
+    Transactions,
+    error::{self, SessionError, StatementError},
+    lock::{AbortReason, Claimant, LockUseGuard},
+    protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
+    writer_use::WriterUse,
+};
+use crate::{
+    Error, Level, Request,
+    base::{
+        command::{Stamper, Work},
+        observe::metrics::Metrics,
+    },
+    serving::read::ROUND_TIMEOUT,
+};
+
+/// How often a running statement checks whether it keeps a committed entry from being applied.
+const PREEMPTION_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The outcome of running a transaction's call on the writer connection.
+enum WriterOutcome {
+    Reply(Reply),
+    Error(SessionError),
+    /// The dry run is rolled back, and this entry must be proposed to commit it.
+    Propose(EntryTransaction),
+    /// The writer does not have the rules or the extensions of the next entry yet.
+    Unprepared,
+}
+
+/// The inputs that [`advance`] needs on the applier's thread.
+struct WriterContext {
+    cancel: CancelFlag,
+    /// The rules of the next entry.
+    rules: u32,
+    /// A transaction that has been revalidated for this long in total is aborted instead of revalidated again.
+    revalidation_max: Duration,
+    writer_use: Arc<WriterUse>,
+    stamper: Arc<Stamper>,
+    metrics: Arc<Metrics>,
+}
+
+impl Transactions {
+    /// Handles a call. Dropping the future is safe at any point.
+    pub(crate) async fn serve(
+        &self,
+        call: LeaderCall,
+        credentials: Option<&Credentials>,
+    ) -> Result<Reply, SessionError> {
+        self.writes.admit()?;
+        self.writes.check_session_rules()?;
+        let LeaderCall { id, releases_lock, .. } = call;
+        let user = credentials.map(|it| it.username().to_owned());
+        let _in_use = self.take_lock(Claimant { id, user, node: call.node.clone() }).await?;
+        let shapes = match &call.action {
+            Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
+            Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
+        };
+        let reply = self.run(call).await;
+        if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
+            self.writes.count(&shapes, std::slice::from_ref(result));
+        }
+        let keeps_lock = match &reply {
+            Ok(Reply::SendTranscript | Reply::Rebased(_)) => true,
+            Ok(Reply::Done(..)) | Err(SessionError::Statement(_)) => !releases_lock,
+            Ok(Reply::Committed) | Err(SessionError::Aborted(_) | SessionError::Node(_)) => false,
+        };
+        if !keeps_lock {
+            self.lock.release(id);
+        }
+        reply
+    }
+
+    /// Releases the write lock and the dry run of a transaction that has ended.
+    pub(crate) async fn release_here(&self, id: u64) {
+        self.writer_use.interrupt(id);
+        self.lock.release(id);
+        let end = move |writer: &mut Writer| {
+            if writer.dry_run().is_some_and(|transcript| transcript.id == id) {
+                // After a failure the next entry tries again, and reports it.
+                drop(writer.end_dry_run());
+            }
+        };
+        self.engine.applier.borrow_writer(end).await;
+    }
+
+    /// Takes the write lock, unless the claimant has it already. All acknowledged writes are applied here afterwards.
+    pub(crate) async fn take_lock(
+        &self,
+        claimant: Claimant,
+    ) -> Result<LockUseGuard<'_>, SessionError> {
+        self.writes.leases.wait_until_reconnected().await;
+        let holds = &self.writes.batcher.holds;
+        let limits = self.options.transactions;
+        let id = claimant.id;
+        // A script that is being loaded would be rejected if this transaction committed meanwhile.
+        if holds.is_held() {
+            self.lock.release(id);
+            holds.wait_until_released(limits.lock_wait).await?;
+        }
+        if let Some(in_use) = self.lock.enter(id) {
+            return Ok(in_use);
+        }
+        let mut in_use = None;
+        if self.lock.abort_reason(id).is_none() {
+            // The transaction must see every write that was acknowledged before this call, also by a newer leader.
+            let barrier = Request::query(Vec::new(), Level::Linearizable);
+            let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
+            self.reads.establish(&barrier, ROUND_TIMEOUT).await?;
+            self.lock.admit_waiter()?;
+            in_use = self.lock.acquire(claimant).await;
+        }
+        let Some(abort) = self.lock.abort_reason(id) else {
+            return in_use.ok_or_else(|| error::lock_timeout(limits.lock_wait));
+        };
+        self.lock.release(id);
+        Err(match abort {
+            AbortReason::HeldTooLong => error::held_too_long(limits.lock_hold),
+            AbortReason::Operator => error::aborted_by_operator(),
+        })
+    }
+
+    /// Executes the action of a call that holds the write lock.
+    async fn run(&self, call: LeaderCall) -> Result<Reply, SessionError> {
+        let interrupter = self.writer_use.begin(call.id);
+        let context = WriterContext {
+            cancel: interrupter.0.clone(),
+            rules: self.consensus.rules(),
+            revalidation_max: self.options.transactions.lock_hold,
+            writer_use: Arc::clone(&self.writer_use),
+            stamper: Arc::clone(&self.stamper),
+            metrics: Arc::clone(&self.metrics),
+        };
+        let work = move |writer: &mut Writer| advance(writer, call, &context);
+        let advance = tokio::select! {
+            biased;
+            advance = self.engine.applier.borrow_writer(work) => advance.ok_or(Error::ShuttingDown)?,
+            index = self.blocked_entry() => {
+                drop(interrupter);
+                self.progress.wait_applied(index, ROUND_TIMEOUT).await?;
+                return Ok(Reply::SendTranscript);
+            }
+        };
+        match advance {
+            Ok(WriterOutcome::Reply(reply)) => Ok(reply),
+            Ok(WriterOutcome::Error(error)) => Err(error),
+            Ok(WriterOutcome::Propose(transaction)) => self.propose(transaction).await,
+            Ok(WriterOutcome::Unprepared) => {
+                let empty = rq_sqlite::EntryRequest {
+                    mode: rq_sqlite::Mode::Execute,
+                    transaction: false,
+                    statements: Vec::new(),
+                };
+                self.writes.batcher.propose_locked(Work::Batch(vec![empty]), 0).await?;
+                Ok(Reply::SendTranscript)
+            }
+            Err(DryRunError::Conflict) => Err(error::conflict()),
+            Err(DryRunError::RowidChanged) => Err(error::rowid_changed()),
+            Err(DryRunError::Violation(error)) => {
+                Err(SessionError::Statement(StatementError::of(*error)))
+            }
+            // In every other case of an interruption, nobody waits for the reply.
+            Err(DryRunError::Interrupted) => Err(error::aborted_by_operator()),
+            Err(DryRunError::Aborted(error)) => {
+                Err(SessionError::Aborted(StatementError::of(*error)))
+            }
+            Err(DryRunError::Local(fault)) => {
+                self.engine.durability.record_failure(&fault);
+                Err(match fault.kind {
+                    LocalKind::DiskFull => self.progress.disk_full().into(),
+                    _ => Error::Request(fault.to_string()).into(),
+                })
+            }
+        }
+    }
+
+    /// Waits until a committed entry needs the writer, and returns its index. Membership changes and barriers do not
+    /// take the write lock. They end the dry run in any case, and linearizable reads wait for them.
+    async fn blocked_entry(&self) -> u64 {
+        loop {
+            tokio::time::sleep(PREEMPTION_INTERVAL).await;
+            let index = self.consensus.view().commit_index;
+            if index > self.progress.applied().index {
+                return index;
+            }
+        }
+    }
+
+    async fn propose(&self, transaction: EntryTransaction) -> Result<Reply, SessionError> {
+        let sizes =
+            transaction.steps.iter().map(|(step, _)| crate::base::command::size(&step.statement));
+        let bytes = sizes.sum();
+        let base = transaction.base;
+        let id = transaction.id;
+        let entry =
+            self.writes.batcher.propose_locked(Work::Transaction(transaction), bytes).await?;
+        let follows_base = entry.index == base + 1;
+        debug_assert!(
+            follows_base || entry.outcome.error.is_some(),
+            "a commit takes effect only after its base"
+        );
+        match entry.outcome.error {
+            None => {
+                self.lock.release(id);
+                self.writes.leases.wait_until_visible(entry.index, None).await;
+                Ok(Reply::Committed)
+            }
+            Some(_) if !follows_base => Ok(Reply::SendTranscript),
+            Some(reason) => {
+                Err(SessionError::Aborted(StatementError::new(ErrorKind::Other, reason)))
+            }
+        }
+    }
+}
+
+/// Opens the dry run of a call if necessary, and executes the call's action. Runs on the applier's thread.
+fn advance(
+    writer: &mut Writer,
+    call: LeaderCall,
+    context: &WriterContext,
+) -> Result<WriterOutcome, DryRunError> {
+    let WriterContext { cancel, rules, revalidation_max, writer_use, stamper, metrics } = context;
+    if writer.dry_run().is_none_or(|open| open.fingerprint() != call.fingerprint) {
+        if !writer.can_dry_run(*rules, versioned_extensions()) {
+            return Ok(WriterOutcome::Unprepared);
+        }
+        let Some(transcript) = call.transcript else {
+            return Ok(WriterOutcome::Reply(Reply::SendTranscript));
+        };
+        if writer_use.revalidation_time(call.id) >= *revalidation_max {
+            let error = error::revalidated_too_long(*revalidation_max);
+            return Ok(WriterOutcome::Error(error));
+        }
+        let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
+        metrics.transactions.revalidations.add(revalidates.into());
+        let settings = stamper.settings(stamper.free_bytes());
+        let start = Instant::now();
+        writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
+        writer_use.add_revalidation(call.id, start.elapsed());
+    }
+    let mut stamp = None;
+    let result = match call.action {
+        Action::Run(mut step) => {
+            // The caller's clock was read before the wait for the lock.
+            if call.accepts_stamp {
+                step = stamper.step(step.statement);
+                step.clock_ms = step.clock_ms.max(writer.last_clock_ms());
+                stamp = Some(Stamp { clock_ms: step.clock_ms, seed: step.seed });
+            }
+            Some(writer.dry_run_step(step, cancel)?)
+        }
+        Action::Describe(sql) => {
+            let result = writer.dry_run_describe(&sql, cancel)?;
+            Some(StepResult { result, digest: 0, rowid: None, has_effect: false })
+        }
+        Action::Commit if call.valid_at == Some(writer.base()) => {
+            return writer.finish_dry_run(cancel).map(WriterOutcome::Propose);
+        }
+        Action::Commit => return Ok(WriterOutcome::Reply(Reply::Rebased(position(writer)))),
+        Action::Lock => None,
+    };
+    Ok(WriterOutcome::Reply(Reply::Done(DryRunPosition { stamp, ..position(writer) }, result)))
+}
+
+fn position(writer: &Writer) -> DryRunPosition {
+    DryRunPosition { base: writer.base(), counters: writer.counters(), stamp: None }
+}

@@ -1,0 +1,404 @@
+//! The leader's write lock: one claimant, such as an interactive transaction, holds it alone, and ordinary writes share it.
+//!
+//! The lock keeps the database unchanged under a dry run, so that its commit succeeds. Correctness does not depend on
+//! it, so it can be taken from a holder that keeps others waiting: see [`TransactionLimits`].
+//!
+//! The queue is fair. Transactions wait in the order of their arrival, and only the first of them competes with
+//! ordinary writes. So all ordinary writes that wait when the lock is released go before the next transaction.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures_util::future::BoxFuture;
+use rq_sync::lock;
+use tokio::{
+    sync::{OwnedMutexGuard, OwnedRwLockWriteGuard, RwLock},
+    time::Instant,
+};
+
+use crate::{
+    Error,
+    base::{observe::metrics::Metrics, options::TransactionLimits},
+    serving::write::gate::{SharedLock, WriteGate},
+};
+
+/// How many aborted transactions are remembered. One that is forgotten is revalidated, which is just as safe.
+const ABORTED_MAX: usize = 1024;
+
+/// The write lock; see the module documentation.
+#[derive(Debug)]
+pub(crate) struct WriteLock {
+    /// The queue of transactions. Locked by the transaction that holds `gate` or is the next to acquire it.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    gate: Arc<RwLock<()>>,
+    state: Mutex<State>,
+    /// Notified when a writer begins to wait.
+    new_waiter: tokio::sync::Notify,
+    limits: TransactionLimits,
+    metrics: Arc<Metrics>,
+}
+
+/// A transaction that holds the lock or waits for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Claimant {
+    pub(crate) id: u64,
+    pub(crate) user: Option<String>,
+    /// The node ID of the node that has the claimant's session; empty for a mount.
+    pub(crate) node: String,
+}
+
+impl Claimant {
+    pub(crate) fn mount(id: u64) -> Self {
+        Self { id, user: None, node: String::new() }
+    }
+
+    pub(crate) fn is_mount(&self) -> bool {
+        self.node.is_empty()
+    }
+}
+
+/// Why the leader has aborted a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AbortReason {
+    /// The transaction held the lock for too long while others waited.
+    HeldTooLong,
+    /// An operator requested the abort.
+    Operator,
+}
+
+/// The holder of the write lock and its waiters.
+#[derive(Debug, Default)]
+pub(crate) struct LockStatus {
+    /// The holder, how long it has held the lock, and how long it has been idle.
+    pub(crate) holder: Option<(Claimant, Duration, Duration)>,
+    /// The waiting transactions, and how long each has waited.
+    pub(crate) transactions: Vec<(Claimant, Duration)>,
+    /// The number of ordinary writes that wait.
+    pub(crate) writes: usize,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    holder: Option<Holder>,
+    /// The waiters, by ticket number in order of arrival; `None` is an ordinary write.
+    waiting: BTreeMap<u64, (Option<Claimant>, Instant)>,
+    last_ticket: u64,
+    aborted: VecDeque<(u64, AbortReason)>,
+}
+
+#[derive(Debug)]
+struct Holder {
+    claimant: Claimant,
+    since: Instant,
+    /// The number of the holder's calls that are running.
+    calls: usize,
+    /// When the holder's last call ended.
+    idle_since: Instant,
+    /// When the holder first kept another write waiting. That write may have timed out and come back since.
+    contended_since: Option<Instant>,
+    // Dropped in this order, so that waiting writes get the gate before the next transaction asks for it.
+    _gate: OwnedRwLockWriteGuard<()>,
+    _turn: OwnedMutexGuard<()>,
+}
+
+/// A guard that prevents the write lock from being revoked while a call of its holder runs.
+pub(crate) struct LockUseGuard<'a> {
+    lock: &'a WriteLock,
+    id: u64,
+}
+
+/// An entry in the list of waiters, until dropped.
+struct Ticket<'a>(&'a WriteLock, u64);
+
+impl WriteLock {
+    pub(crate) fn new(limits: TransactionLimits, metrics: Arc<Metrics>) -> Self {
+        let (turn, gate, state, new_waiter) = Default::default();
+        Self { turn, gate, state, new_waiter, limits, metrics }
+    }
+
+    /// Checks that one more write or claimant may wait.
+    pub(crate) fn admit_waiter(&self) -> Result<(), Error> {
+        if lock(&self.state).waiting.len() >= self.limits.lock_waiters {
+            return Err(Error::Overloaded);
+        }
+        Ok(())
+    }
+
+    /// Marks the lock as in use for one more call; `None` unless this transaction holds it.
+    pub(crate) fn enter(&self, id: u64) -> Option<LockUseGuard<'_>> {
+        let mut state = lock(&self.state);
+        state.holder.as_mut().filter(|holder| holder.claimant.id == id)?.calls += 1;
+        Some(LockUseGuard { lock: self, id })
+    }
+
+    /// Acquires the write lock; `None` if the lock timeout expires first.
+    pub(crate) async fn acquire(&self, claimant: Claimant) -> Option<LockUseGuard<'_>> {
+        let exclusive = async {
+            let turn = Arc::clone(&self.turn).lock_owned().await;
+            (Arc::clone(&self.gate).write_owned().await, turn)
+        };
+        let (_gate, _turn) =
+            self.wait(Some(claimant.clone()), self.limits.lock_wait, exclusive).await?;
+        let id = claimant.id;
+        let since = Instant::now();
+        let mut state = lock(&self.state);
+        let contended_since = (!state.waiting.is_empty()).then_some(since);
+        debug_assert!(state.holder.is_none(), "the write lock has one holder");
+        state.holder = Some(Holder {
+            claimant,
+            since,
+            calls: 1,
+            idle_since: since,
+            contended_since,
+            _gate,
+            _turn,
+        });
+        Some(LockUseGuard { lock: self, id })
+    }
+
+    /// Releases the lock, if this transaction holds it.
+    pub(crate) fn release(&self, id: u64) {
+        lock(&self.state).holder.take_if(|holder| holder.claimant.id == id);
+    }
+
+    /// Waits until some writer waits for the lock.
+    pub(crate) async fn contention(&self) {
+        let new_waiter = self.new_waiter.notified();
+        if lock(&self.state).waiting.is_empty() {
+            new_waiter.await;
+        }
+    }
+
+    /// Whether a transaction holds the lock.
+    pub(crate) fn is_held(&self) -> bool {
+        let mut state = lock(&self.state);
+        self.forget_abandoned(&mut state);
+        state.holder.is_some()
+    }
+
+    /// Aborts a transaction at its next call; false if it neither holds the lock nor waits for it.
+    pub(crate) fn abort(&self, id: u64) -> bool {
+        let mut state = lock(&self.state);
+        let was_holder = state.holder.take_if(|holder| holder.claimant.id == id).is_some();
+        let mut waiting = state.waiting.values().filter_map(|(claimant, _)| claimant.as_ref());
+        let is_known = was_holder || waiting.any(|claimant| claimant.id == id);
+        if is_known {
+            state.remember(id, AbortReason::Operator);
+        }
+        is_known
+    }
+
+    /// Why a transaction was aborted, if it was.
+    pub(crate) fn abort_reason(&self, id: u64) -> Option<AbortReason> {
+        lock(&self.state).aborted.iter().find(|(aborted, _)| *aborted == id).map(|(_, why)| *why)
+    }
+
+    pub(crate) fn status(&self) -> LockStatus {
+        let mut state = lock(&self.state);
+        self.forget_abandoned(&mut state);
+        let holder = state.holder.as_ref().map(|holder| {
+            let idle = if holder.calls > 0 { Duration::ZERO } else { holder.idle_since.elapsed() };
+            (holder.claimant.clone(), holder.since.elapsed(), idle)
+        });
+        let waiting = state.waiting.values();
+        let transactions: Vec<_> =
+            waiting.filter_map(|(it, since)| Some((it.clone()?, since.elapsed()))).collect();
+        LockStatus { holder, writes: state.waiting.len() - transactions.len(), transactions }
+    }
+
+    /// Releases the lock of a transaction that has outlasted the idle timeout: its node must have failed.
+    fn forget_abandoned(&self, state: &mut State) {
+        state.holder.take_if(|it| it.calls == 0 && it.idle_since.elapsed() >= self.limits.idle);
+    }
+
+    /// Waits for `grant`, and meanwhile enforces the holder's limits.
+    async fn wait<T>(
+        &self,
+        claimant: Option<Claimant>,
+        timeout: Duration,
+        grant: impl Future<Output = T>,
+    ) -> Option<T> {
+        let _ticket = {
+            let mut state = lock(&self.state);
+            state.last_ticket += 1;
+            let ticket = state.last_ticket;
+            state.waiting.insert(ticket, (claimant, Instant::now()));
+            if let Some(holder) = &mut state.holder {
+                holder.contended_since.get_or_insert_with(Instant::now);
+            }
+            Ticket(self, ticket)
+        };
+        self.new_waiter.notify_waiters();
+        let enforce = async {
+            loop {
+                let pause = self.enforce_limits(&mut lock(&self.state));
+                tokio::time::sleep(pause).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            guard = grant => Some(guard),
+            _ = tokio::time::timeout(timeout, enforce) => {
+                self.metrics.transactions.lock_timeouts.add(1);
+                None
+            }
+        }
+    }
+
+    /// Takes the lock from an idle holder that has reached a limit while others wait. Returns when to check again.
+    fn enforce_limits(&self, state: &mut State) -> Duration {
+        let TransactionLimits { lock_idle, lock_hold, .. } = self.limits;
+        let idle_holder = state.holder.as_ref().filter(|holder| holder.calls == 0);
+        let Some(holder) = idle_holder.filter(|_| !state.waiting.is_empty()) else {
+            return lock_idle.min(lock_hold);
+        };
+        let idle_left = lock_idle.saturating_sub(holder.idle_since.elapsed());
+        let contention = holder.contended_since.map(|since| since.elapsed()).unwrap_or_default();
+        let hold_left = lock_hold.saturating_sub(contention);
+        if !idle_left.is_zero() && !hold_left.is_zero() {
+            return idle_left.min(hold_left);
+        }
+        if !idle_left.is_zero() {
+            state.remember(holder.claimant.id, AbortReason::HeldTooLong);
+        }
+        state.holder = None;
+        self.metrics.transactions.lock_revocations.add(1);
+        lock_idle.min(lock_hold)
+    }
+}
+
+impl WriteGate for WriteLock {
+    fn try_share(&self) -> Option<SharedLock<'_>> {
+        self.gate.try_read().ok()
+    }
+
+    fn share(&self, timeout: Option<Duration>) -> BoxFuture<'_, Result<SharedLock<'_>, Error>> {
+        Box::pin(async move {
+            self.admit_waiter()?;
+            let (timeout, error) = match timeout {
+                Some(timeout) if timeout <= self.limits.lock_wait => {
+                    (timeout, Error::DeadlineExceeded)
+                }
+                _ => (self.limits.lock_wait, Error::EnqueueTimeout),
+            };
+            self.wait(None, timeout, self.gate.read()).await.ok_or(error)
+        })
+    }
+}
+
+impl State {
+    fn remember(&mut self, id: u64, why: AbortReason) {
+        if self.aborted.len() == ABORTED_MAX {
+            self.aborted.pop_front();
+        }
+        self.aborted.push_back((id, why));
+    }
+}
+
+impl Drop for LockUseGuard<'_> {
+    fn drop(&mut self) {
+        let mut state = lock(&self.lock.state);
+        if let Some(holder) = state.holder.as_mut().filter(|it| it.claimant.id == self.id) {
+            holder.calls = holder.calls.saturating_sub(1);
+            holder.idle_since = Instant::now();
+            self.lock.enforce_limits(&mut state);
+        }
+    }
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.state).waiting.remove(&self.1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    fn claimant(id: u64) -> Claimant {
+        Claimant { id, user: None, node: "a".to_owned() }
+    }
+
+    fn write_lock() -> WriteLock {
+        WriteLock::new(TransactionLimits::default(), Arc::default())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_writes_go_before_the_next_transaction() {
+        let (lock, order) = (write_lock(), Mutex::new(Vec::new()));
+        let held = lock.acquire(claimant(1)).await;
+        let transaction = async |id| {
+            let _in_use = lock.acquire(claimant(id)).await.unwrap();
+            order.lock().unwrap().push(id);
+            lock.release(id);
+        };
+        let write = async |id| {
+            let _shared = lock.share(None).await.unwrap();
+            order.lock().unwrap().push(id);
+        };
+        let release = async {
+            assert_eq!((lock.status().transactions.len(), lock.status().writes), (2, 2));
+            lock.release(1);
+        };
+        tokio::join!(biased; transaction(2), write(10), transaction(3), write(11), release);
+        drop(held);
+        assert_eq!(*order.lock().unwrap(), [10, 11, 2, 3]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_holder_loses_the_lock_only_when_others_wait() {
+        let (lock, started_at) = (write_lock(), Instant::now());
+        drop(lock.acquire(claimant(1)).await);
+        sleep(Duration::from_secs(60)).await;
+        drop(lock.enter(1).unwrap());
+        assert!(lock.share(None).await.is_ok());
+        // The clock is simulated.
+        assert_eq!(started_at.elapsed(), Duration::from_secs(61));
+        assert!(lock.enter(1).is_none());
+        assert_eq!(lock.abort_reason(1), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_busy_holder_is_aborted_between_two_statements() {
+        let lock = write_lock();
+        drop(lock.acquire(claimant(1)).await);
+        let busy = async {
+            let mut statements = 0;
+            while let Some(_in_use) = lock.enter(1) {
+                sleep(Duration::from_secs(3)).await;
+                statements += 1;
+            }
+            statements
+        };
+        let (statements, shared) = tokio::join!(biased; busy, lock.share(None));
+        assert_eq!((statements, shared.is_ok()), (4, true));
+        assert_eq!(lock.abort_reason(1), Some(AbortReason::HeldTooLong));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_times_out_and_retries_gets_the_lock_at_the_limit() {
+        let lock = write_lock();
+        drop(lock.acquire(claimant(1)).await);
+        let mut timeouts = 0;
+        while lock.share(Some(Duration::from_millis(600))).await.is_err() && timeouts < 100 {
+            drop(lock.enter(1));
+            timeouts += 1;
+        }
+        assert_eq!((timeouts, lock.abort_reason(1)), (16, Some(AbortReason::HeldTooLong)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_ends_at_the_limit() {
+        let lock = write_lock();
+        let _in_use = lock.acquire(claimant(1)).await;
+        assert!(lock.acquire(claimant(2)).await.is_none());
+        assert!(lock.share(Some(Duration::from_secs(1))).await.is_err());
+        assert_eq!(lock.status().transactions, []);
+    }
+}

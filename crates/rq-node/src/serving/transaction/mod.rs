@@ -1,0 +1,209 @@
+//! Interactive transactions: their coordinator, the leader's side, the write lock, and their outcomes.
+//!
+//! # The walk of a transaction
+//! 1. The [`Session`](crate::Session) creates a `coordinator` on the client's node, which keeps the transcript.
+//!    Until the first write, statements run there on a snapshot (`read/snapshot.rs`).
+//! 2. From the first write on, each statement is a call to the leader (`protocol`). The leader takes the
+//!    write lock (`lock`), and runs the statement in a dry run (`leader`).
+//! 3. If the leader has no dry run of this transcript (it is new, or the lock was lost), it revalidates the transcript.
+//! 4. At COMMIT the leader rolls the dry run back and proposes one entry, which takes effect only directly after the
+//!    base of the dry run.
+//! 5. If the response to COMMIT is lost, the session's node waits until it has applied that entry itself
+//!    (`apply/commits.rs`). If it was another, the transaction is revalidated and committed again.
+//! 6. A statement ends in a `result` or an `error`, and the transaction in an `outcome`.
+
+pub(crate) mod coordinator;
+pub(crate) mod error;
+mod leader;
+pub(crate) mod listing;
+pub(crate) mod lock;
+pub(crate) mod outcome;
+pub(crate) mod protocol;
+pub(crate) mod result;
+pub(crate) mod writer_use;
+
+use std::{sync::Arc, time::Duration};
+
+use crate::{
+    Error, Route,
+    base::{command::Stamper, identity::Cluster, observe::metrics::Metrics, options::Options},
+    replication::{
+        raft::consensus::{Consensus, LEADERSHIP_INTERVAL},
+        rpc::{
+            client::unexpected,
+            forward::{Attempt, Leader, Router},
+            message::{RpcRequest, RpcResponse},
+        },
+    },
+    serving::{
+        read::Reads,
+        transaction::{
+            error::SessionError,
+            listing::Listings,
+            lock::WriteLock,
+            outcome::TransactionOutcome,
+            protocol::{Action, LeaderCall, Reply},
+            writer_use::WriterUse,
+        },
+        write::Writes,
+    },
+    state_machine::{engine::Engine, progress::Progress},
+};
+
+/// The timeout for telling the leader that a transaction has ended. If that fails, its lock times out.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause between two requests for an entry that decides a commit.
+const BARRIER_RETRY: Duration = Duration::from_millis(100);
+
+/// Runs interactive transactions; see the module documentation.
+pub(crate) struct Transactions {
+    /// The open transactions of this node's sessions.
+    pub(crate) listings: Listings,
+    pub(crate) lock: Arc<WriteLock>,
+    pub(crate) writer_use: Arc<WriterUse>,
+    pub(crate) stamper: Arc<Stamper>,
+
+    pub(crate) router: Arc<Router>,
+    pub(crate) writes: Arc<Writes>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+}
+
+impl Transactions {
+    /// Sends a call to the leader, and to its successor if necessary. The call `may_wait` unless its transaction is
+    /// expected to hold the write lock.
+    ///
+    /// # Errors
+    /// The action was not done. Only a commit can fail with [`Error::OutcomeUnknown`].
+    async fn call(
+        &self,
+        call: LeaderCall,
+        may_wait: bool,
+        route: &Route,
+    ) -> Result<Reply, SessionError> {
+        let timeout = route.timeout.saturating_add(self.options.transactions.lock_wait);
+        let route = Route { forward: true, timeout, ..route.clone() };
+        let is_commit = call.action == Action::Commit;
+        let mut attempt = self.router.attempt(&route);
+        loop {
+            let leader = self.router.find_leader(&mut attempt).await?;
+            let exchange =
+                Box::pin(async { Ok(self.send(&leader, &call, may_wait, &route, &attempt).await) });
+            let response = match leader {
+                Leader::Local => self.unless_deposed(exchange).await,
+                Leader::Remote(_) => self.router.unless_replaced(Duration::ZERO, exchange).await,
+            };
+            let error = match response {
+                Ok(Err(SessionError::Node(error))) => error,
+                Ok(reply) => return reply,
+                Err(error) if is_commit => Error::OutcomeUnknown(error.to_string()),
+                Err(error) => error,
+            };
+            let error = match error {
+                Error::OutcomeUnknown(reason) if !is_commit => Error::Unreachable(reason),
+                // The old leader is being stopped, and another one will follow.
+                Error::ShuttingDown if matches!(leader, Leader::Remote(_)) => {
+                    Error::Unreachable("the leader is shutting down".to_owned())
+                }
+                error => error,
+            };
+            if !self.router.wait_to_retry(&mut attempt, &error).await {
+                return Err(error.into());
+            }
+        }
+    }
+
+    /// Awaits a call to this node, unless another node becomes the leader. This polls, because a subscription to Raft's
+    /// state would wake all transactions that wait for the lock several times for each commit.
+    async fn unless_deposed<T>(
+        &self,
+        call: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let mut call = std::pin::pin!(call);
+        loop {
+            if let Ok(response) = tokio::time::timeout(LEADERSHIP_INTERVAL, &mut call).await {
+                return response;
+            }
+            if self.consensus.leader().is_some_and(|leader| leader.id != self.cluster.name) {
+                return Err(self.consensus.not_leader(&self.cluster));
+            }
+        }
+    }
+
+    async fn send(
+        &self,
+        leader: &Leader,
+        call: &LeaderCall,
+        may_wait: bool,
+        route: &Route,
+        attempt: &Attempt<'_>,
+    ) -> Result<Reply, SessionError> {
+        let Leader::Remote(leader) = leader else {
+            return self.serve(call.clone(), route.credentials.as_ref()).await;
+        };
+        let _slot = if may_wait {
+            Some(self.router.write_slots.acquire(attempt.time_left()).await?)
+        } else {
+            None
+        };
+        let request = RpcRequest::Transaction(call.encode());
+        match self.router.call_leader(leader, request, attempt).await? {
+            RpcResponse::Transaction(reply) => Reply::decode(reply, &call.action),
+            other => Err(unexpected(&leader.raft_addr, &other).into()),
+        }
+    }
+
+    /// Finds out whether a commit whose response was lost has taken effect. Once entry `base + 1` exists, that can no
+    /// longer change. The outcome is unknown if this node does not apply that entry within `timeout`.
+    pub(crate) async fn find_outcome(
+        &self,
+        id: u64,
+        base: u64,
+        timeout: Duration,
+    ) -> TransactionOutcome {
+        let route = Route { credentials: None, forward: true, timeout, retries: 0 };
+        let append_barrier = async {
+            loop {
+                let here = async { self.consensus.barrier().await.map(drop) };
+                let barrier = self.router.change_on_leader(&route, RpcRequest::Barrier(()), here);
+                if self.router.unless_replaced(Duration::ZERO, barrier).await.is_ok() {
+                    return std::future::pending().await;
+                }
+                tokio::time::sleep(BARRIER_RETRY).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = self.progress.wait_applied(base + 1, timeout) => {}
+            () = append_barrier => {}
+        }
+        let outcome = TransactionOutcome::in_log(&self.engine.commits, id, base);
+        if matches!(outcome, TransactionOutcome::Committed) {
+            self.writes.leases.wait_until_visible(base + 1, None).await;
+        }
+        outcome
+    }
+
+    /// Tells the leader, in the background, that a transaction has ended without a commit.
+    pub(crate) fn release(self: &Arc<Self>, id: u64) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let this = Arc::clone(self);
+        runtime.spawn(async move {
+            let route =
+                Route { credentials: None, forward: true, timeout: RELEASE_TIMEOUT, retries: 0 };
+            let here = async {
+                this.release_here(id).await;
+                Ok(())
+            };
+            let request = RpcRequest::EndTransaction(id);
+            if let Err(error) = this.router.change_on_leader(&route, request, here).await {
+                tracing::debug!(component = "store", "cannot release the write lock: {error}");
+            }
+        });
+    }
+}

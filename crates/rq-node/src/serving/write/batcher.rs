@@ -1,0 +1,550 @@
+//! Group commit: combines all writes waiting at this moment into one log entry.
+//!
+//! While one batch is appended and replicated, the next one collects. Batch size therefore adapts to the load: a single
+//! client never waits for others; with 64 clients one fsync serves dozens. Applying a committed batch and responding to
+//! its clients overlap with the fsync of the next one. If commits are slow or a batch is large, several entries are in
+//! flight at once (`pipeline`); they commit in the order they were proposed. Otherwise a batch waits for the one before
+//! it, because two small entries cost two fsyncs where one would do (measured at 64 connections on loopback: twice the
+//! throughput of a pipeline that is always full).
+//!
+//! # Inside the batcher
+//! 1. [`Batcher::propose`] waits for the write lock (`gate`) and for capacity in the backlog (bounded by bytes) and queues the request.
+//! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline, then takes
+//!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
+//!    whose deadline has passed, stamps the rest and proposes the entry.
+//! 3. When the entry is applied, each request gets its own result (`in_flight`).
+//!
+//! Some requests get an entry of their own: maintenance, requests that contain the word ROLLBACK, and those
+//! known to end the transaction of their whole entry. If a request ends it unexpectedly, the whole entry has to
+//! run again; entries then stay small for a while (`disruptive`).
+//!
+//! # Timeouts and lost leadership
+//! A request can be cancelled until it is put into an entry: by its deadline, or because its client has gone
+//! ([`Claim`]). On a leader that is partitioned, entries in flight never complete. Once it has lost leadership, their
+//! requests fail with *outcome unknown*; requests still queued were *not done*. The node that received a tagged request
+//! then finds out its outcome (`node/tagged.rs`).
+//!
+//! # Invariants
+//! - A request is in at most one entry. That is proposed again only if Raft refused it without appending it.
+//! - A tagged request is appended only in the term of its tag, and not after it was revoked (`revoked`).
+//! - A request that fails before it is proposed was not done; one whose result is lost afterwards is *outcome unknown*.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use rq_sqlite::{EntryRequest, Maintenance, MountState};
+use rq_storage::Log;
+use rq_sync::lock;
+use tokio::{
+    sync::{Notify, Semaphore, mpsc, oneshot},
+    time::Instant,
+};
+
+use crate::{
+    Error,
+    base::{
+        command::{
+            Stamper, Work, estimate,
+            step::{CHANGED, Part, ReplacementStep},
+            tag::Tag,
+        },
+        observe::metrics::Metrics,
+        options::{Limits, Options},
+    },
+    replication::raft::{consensus::Consensus, log_capacity::has_capacity},
+    serving::write::{
+        disruptive::{DisruptionRecorder, DisruptiveStatements, mentions_rollback},
+        gate::WriteGate,
+        holds::Holds,
+        in_flight::{
+            InFlight, LEASE_TIMEOUT, LeadershipWatch, PendingEntry, ProposalOutcome, Waiter,
+            WriteCount,
+        },
+        pipeline::{Pipeline, Slot},
+        revoked::RevokedAttempts,
+    },
+    state_machine::progress::Progress,
+};
+
+/// Maximum number of requests in one entry.
+const BATCH_REQUESTS_MAX: usize = 1024;
+/// Maximum estimated size of an entry in bytes, unless a single request is larger.
+const BATCH_BYTES_MAX: usize = 1024 * 1024;
+/// The backlog is counted in units of this many bytes.
+const BACKLOG_UNIT_BYTES: usize = 256;
+
+/// Queues writes and proposes them in batches; see the module documentation.
+pub(crate) struct Batcher {
+    queue: mpsc::UnboundedSender<Proposal>,
+    pipeline: Arc<Pipeline>,
+    backlog: Arc<Semaphore>,
+    backlog_units: u32,
+    enqueue_timeout: Duration,
+    request_bytes_max: usize,
+    write_count: WriteCount,
+    revoked: Arc<tokio::sync::Mutex<RevokedAttempts>>,
+    pub(crate) holds: Holds,
+    gate: Arc<dyn WriteGate>,
+}
+
+/// A queued write, not yet part of an entry.
+struct Proposal {
+    item: WriteItem,
+    bytes: usize,
+    since: Instant,
+    /// The request must not be proposed after this time.
+    deadline: Option<Instant>,
+    /// Whether the proposal needs an entry of its own.
+    is_exclusive: bool,
+    claim: Claim,
+    waiter: Waiter,
+}
+
+/// Claimed once, either by the client (to cancel the request) or by the batcher (to propose it). The first one wins.
+#[derive(Clone, Default)]
+struct Claim(Arc<AtomicBool>);
+
+impl Claim {
+    fn take(&self) -> bool {
+        !self.0.swap(true, Ordering::AcqRel)
+    }
+}
+
+/// Cancels the request when its client stops waiting, unless it was already put into an entry.
+struct ClaimOnDrop(Claim);
+
+impl Drop for ClaimOnDrop {
+    fn drop(&mut self) {
+        self.0.take();
+    }
+}
+
+enum WriteItem {
+    Request(EntryRequest, Option<Tag>),
+    Maintenance(Maintenance, Option<Tag>),
+    /// A step of a database replacement. The step is refused if it carries a change mark that is no longer current; see
+    /// [`Batcher::change_mark`].
+    Step(ReplacementStep, Option<u64>),
+    /// An entry proposed by the transaction that holds the write lock.
+    Locked(Work),
+    /// A change of the registry of mounts, which changes no data. The tag binds it to a term.
+    Mounts(MountState, Tag),
+}
+
+impl WriteItem {
+    fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Request(_, tag) | Self::Maintenance(_, tag) => *tag,
+            Self::Mounts(_, tag) => Some(*tag),
+            Self::Step(..) | Self::Locked(_) => None,
+        }
+    }
+}
+
+impl Batcher {
+    /// Starts the batcher's task.
+    pub(crate) fn start(
+        consensus: Consensus,
+        stamper: Stamper,
+        stores: (Log, Arc<Progress>),
+        metrics: Arc<Metrics>,
+        gate: Arc<dyn WriteGate>,
+        options: &Options,
+    ) -> Self {
+        let Limits { backlog_bytes_max, enqueue_timeout, request_bytes_max, .. } = options.limits;
+        let (queue, waiting) = mpsc::unbounded_channel();
+        let units = usize::try_from(backlog_bytes_max).unwrap_or(usize::MAX) / BACKLOG_UNIT_BYTES;
+        let backlog_units = u32::try_from(units.clamp(1, 1 << 28)).unwrap_or(1 << 28);
+        let backlog = Arc::new(Semaphore::new(backlog_units as usize));
+        let pipeline = Arc::new(Pipeline::default());
+        let count = Arc::new(AtomicU64::new(RandomState::new().hash_one(0_u8)));
+        let write_count = WriteCount { count, consensus: consensus.clone() };
+        let revoked = Arc::default();
+        let task = BatchLoop {
+            revoked: Arc::clone(&revoked),
+            write_count: write_count.clone(),
+            waiting,
+            consensus,
+            stamper,
+            log: stores.0,
+            progress: stores.1,
+            metrics,
+            pipeline: Arc::clone(&pipeline),
+            disruptive: Arc::new(Mutex::new(DisruptiveStatements::default())),
+            in_flight: InFlight::default(),
+            leadership_loss: Arc::default(),
+        };
+        let watch = LeadershipWatch {
+            consensus: task.consensus.clone(),
+            pipeline: Arc::clone(&pipeline),
+            in_flight: task.in_flight.clone(),
+            leadership_loss: Arc::clone(&task.leadership_loss),
+        };
+        tokio::spawn(watch.run(queue.downgrade()));
+        tokio::spawn(task.run());
+        Self {
+            queue,
+            pipeline,
+            backlog,
+            backlog_units,
+            enqueue_timeout,
+            request_bytes_max,
+            write_count,
+            revoked,
+            holds: Holds::default(),
+            gate,
+        }
+    }
+
+    /// Proposes a request and waits for its outcome.
+    ///
+    /// # Errors
+    /// See [`Error`]; [`Error::outcome`] says whether it may have been done.
+    pub(crate) async fn propose(
+        &self,
+        request: EntryRequest,
+        tag: Option<Tag>,
+        timeout: Option<Duration>,
+    ) -> Result<ProposalOutcome, Error> {
+        let bytes = estimate(&request);
+        self.submit(WriteItem::Request(request, tag), bytes, timeout).await
+    }
+
+    /// Proposes maintenance and waits for its outcome.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn maintain(
+        &self,
+        maintenance: Maintenance,
+        tag: Option<Tag>,
+    ) -> Result<ProposalOutcome, Error> {
+        self.submit(WriteItem::Maintenance(maintenance, tag), BACKLOG_UNIT_BYTES, None).await
+    }
+
+    /// Proposes a step of replacing the database. Refused if `unless_changed` is given and anything was written since
+    /// [`Self::change_mark`] returned it.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn step(
+        &self,
+        step: ReplacementStep,
+        unless_changed: Option<u64>,
+    ) -> Result<ProposalOutcome, Error> {
+        let bytes = match &step.part {
+            Part::Bytes { bytes, .. } => bytes.len(),
+            _ => BACKLOG_UNIT_BYTES,
+        };
+        self.submit(WriteItem::Step(step, unless_changed), bytes, None).await
+    }
+
+    /// Proposes an entry of about `bytes` for the transaction that holds the write lock, and waits for its outcome.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn propose_locked(
+        &self,
+        work: Work,
+        bytes: usize,
+    ) -> Result<ProposalOutcome, Error> {
+        self.enqueue(WriteItem::Locked(work), bytes, Instant::now(), None).await
+    }
+
+    /// Proposes a new registry of the mounts in this term only, without waiting for the write lock.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn propose_mounts(&self, state: MountState, term: u64) -> Result<(), Error> {
+        let item = WriteItem::Mounts(state, Tag { term, ..Tag::default() });
+        self.enqueue(item, 0, Instant::now(), None).await.map(drop)
+    }
+
+    /// Ensures that an attempt is not passed to Raft after this returns.
+    pub(super) async fn revoke(&self, tag: Tag) {
+        self.revoked.lock().await.insert(tag);
+    }
+
+    /// Keeps all entries from being proposed until the result is dropped.
+    #[cfg(test)]
+    pub(crate) async fn stall(&self) -> impl Sized {
+        self.revoked.lock().await
+    }
+
+    /// A number that changes with each write this node proposes, and differs between leaders and terms.
+    pub(crate) fn change_mark(&self) -> u64 {
+        self.write_count.mark()
+    }
+
+    /// Waits until no script is being loaded and no transaction holds the write lock, then queues the item.
+    async fn submit(
+        &self,
+        item: WriteItem,
+        bytes: usize,
+        timeout: Option<Duration>,
+    ) -> Result<ProposalOutcome, Error> {
+        if bytes > self.request_bytes_max {
+            let (bytes, max) = (bytes as u64, self.request_bytes_max as u64);
+            return Err(Error::TooLarge { bytes, max });
+        }
+        let since = Instant::now();
+        if !matches!(item, WriteItem::Step(..)) {
+            self.holds.wait_until_released(self.enqueue_timeout(timeout)).await?;
+        }
+        let _shared = match self.gate.try_share() {
+            Some(shared) => shared,
+            None => self.gate.share(timeout).await?,
+        };
+        self.enqueue(item, bytes, since, timeout).await
+    }
+
+    fn enqueue_timeout(&self, timeout: Option<Duration>) -> Duration {
+        timeout.map_or(self.enqueue_timeout, |timeout| timeout.min(self.enqueue_timeout))
+    }
+
+    /// Queues an item that arrived at `since`, and waits for its outcome.
+    async fn enqueue(
+        &self,
+        item: WriteItem,
+        bytes: usize,
+        since: Instant,
+        timeout: Option<Duration>,
+    ) -> Result<ProposalOutcome, Error> {
+        let is_exclusive = match &item {
+            WriteItem::Maintenance(..)
+            | WriteItem::Step(..)
+            | WriteItem::Locked(_)
+            | WriteItem::Mounts(..) => true,
+            WriteItem::Request(request, _) => mentions_rollback(request),
+        };
+        let deadline = timeout.map(|timeout| since + timeout);
+        let units = u32::try_from(bytes / BACKLOG_UNIT_BYTES + 1).unwrap_or(u32::MAX);
+        let permit = Arc::clone(&self.backlog).acquire_many_owned(units.min(self.backlog_units));
+        let enqueue_timeout = self.enqueue_timeout(timeout);
+        let permit = match tokio::time::timeout(enqueue_timeout, permit).await {
+            Ok(Ok(permit)) => permit,
+            Ok(Err(_)) => return Err(Error::ShuttingDown),
+            Err(_) if enqueue_timeout < self.enqueue_timeout => {
+                return Err(Error::DeadlineExceeded);
+            }
+            Err(_) => return Err(Error::EnqueueTimeout),
+        };
+        let (response, mut outcome) = oneshot::channel();
+        let waiter = Waiter { response, _backlog_permit: permit };
+        let claim = ClaimOnDrop(Claim::default());
+        let claimed = claim.0.clone();
+        let proposal =
+            Proposal { item, bytes, since, deadline, is_exclusive, claim: claimed, waiter };
+        // The request is counted before it is queued: the task may take it out at once, and the count must not fall
+        // below zero.
+        self.pipeline.request_queued();
+        self.queue.send(proposal).map_err(|_| Error::ShuttingDown)?;
+        let wait_result = match deadline {
+            Some(deadline) => tokio::select! {
+                biased;
+                wait_result = &mut outcome => wait_result,
+                () = tokio::time::sleep_until(deadline) => {
+                    if claim.0.take() {
+                        return Err(Error::DeadlineExceeded);
+                    }
+                    outcome.await
+                }
+            },
+            None => outcome.await,
+        };
+        wait_result.unwrap_or_else(|_| {
+            Err(Error::OutcomeUnknown(
+                "the node stopped while the write was in progress".to_owned(),
+            ))
+        })
+    }
+}
+
+struct BatchLoop {
+    write_count: WriteCount,
+    waiting: mpsc::UnboundedReceiver<Proposal>,
+    consensus: Consensus,
+    stamper: Stamper,
+    log: Log,
+    progress: Arc<Progress>,
+    metrics: Arc<Metrics>,
+    pipeline: Arc<Pipeline>,
+    disruptive: Arc<Mutex<DisruptiveStatements>>,
+    in_flight: InFlight,
+    revoked: Arc<tokio::sync::Mutex<RevokedAttempts>>,
+    /// Notified when this node has lost leadership.
+    leadership_loss: Arc<Notify>,
+}
+
+impl BatchLoop {
+    async fn run(mut self) {
+        let mut next = None;
+        loop {
+            let first = match next.take() {
+                Some(proposal) => proposal,
+                None => match self.waiting.recv().await {
+                    Some(proposal) => proposal,
+                    None => return,
+                },
+            };
+            // The batch grows while this waits for a slot: this is how its size adapts to the load.
+            let Some(slot) = self.slot().await else {
+                self.refuse(first, &mut next);
+                continue;
+            };
+            let batch = self.collect(first, &mut next);
+            self.pipeline.requests_taken(batch.len());
+            self.send(batch, slot).await;
+        }
+    }
+
+    /// Waits for a slot in the pipeline; `None` if this node has lost leadership.
+    async fn slot(&self) -> Option<Slot> {
+        loop {
+            tokio::select! {
+                biased;
+                slot = self.pipeline.slot() => return Some(slot),
+                // The notification may be old, and this node may be the leader again.
+                () = self.leadership_loss.notified() => if !self.consensus.leads() {
+                    return None;
+                }
+            }
+        }
+    }
+
+    /// Fails all queued requests as not done, because there is no leader.
+    fn refuse(&mut self, first: Proposal, next: &mut Option<Proposal>) {
+        let rest = next.take().into_iter();
+        let waiting = std::iter::from_fn(|| self.waiting.try_recv().ok());
+        for Proposal { claim, waiter, .. } in std::iter::once(first).chain(rest).chain(waiting) {
+            self.pipeline.requests_taken(1);
+            if claim.take() {
+                waiter.respond(Err(Error::LeaderNotFound));
+            }
+        }
+    }
+
+    /// Takes queued requests that may share an entry with `first`. The first one that may not is left in `next`.
+    fn collect(&mut self, first: Proposal, next: &mut Option<Proposal>) -> Vec<Proposal> {
+        let mut bytes = first.bytes;
+        let is_exclusive = self.needs_own_entry(&first);
+        let mut batch = vec![first];
+        let max_requests = lock(&self.disruptive).next_batch_limit(BATCH_REQUESTS_MAX);
+        while !is_exclusive && batch.len() < max_requests && bytes < BATCH_BYTES_MAX {
+            let Ok(proposal) = self.waiting.try_recv() else { break };
+            if bytes + proposal.bytes > BATCH_BYTES_MAX || self.needs_own_entry(&proposal) {
+                *next = Some(proposal);
+                break;
+            }
+            bytes += proposal.bytes;
+            batch.push(proposal);
+        }
+        batch
+    }
+
+    fn needs_own_entry(&self, proposal: &Proposal) -> bool {
+        proposal.is_exclusive
+            || match &proposal.item {
+                WriteItem::Maintenance(..)
+                | WriteItem::Step(..)
+                | WriteItem::Locked(_)
+                | WriteItem::Mounts(..) => true,
+                WriteItem::Request(request, _) => lock(&self.disruptive).contains(request),
+            }
+    }
+
+    /// Builds an entry from the requests that were neither cancelled nor revoked, and proposes it.
+    async fn send(&self, batch: Vec<Proposal>, slot: Slot) {
+        let now = Instant::now();
+        let mut requests = Vec::with_capacity(batch.len());
+        let mut waiters = Vec::with_capacity(batch.len());
+        let (mut work, mut tags) = (None, Vec::new());
+        let (revoked, term) = (self.revoked.lock().await, self.consensus.term());
+        for Proposal { item, since, deadline, claim, waiter, .. } in batch {
+            if !claim.take() {
+                // The client was already told that the deadline passed, or has gone.
+                continue;
+            }
+            if deadline.is_some_and(|deadline| deadline <= now) {
+                waiter.respond(Err(Error::DeadlineExceeded));
+                continue;
+            }
+            let tag = item.tag();
+            if tag.is_some_and(|tag| tag.term != term || revoked.contains(&tag)) {
+                waiter.respond(Err(Error::LeaderNotFound));
+                continue;
+            }
+            match item {
+                WriteItem::Request(request, _) => requests.push(request),
+                WriteItem::Maintenance(maintenance, _) => {
+                    work = Some(Work::Maintenance(maintenance));
+                }
+                WriteItem::Step(_, Some(mark)) if mark != self.write_count.mark() => {
+                    waiter.respond(Err(Error::Request(CHANGED.to_owned())));
+                    continue;
+                }
+                WriteItem::Locked(locked) => work = Some(locked),
+                WriteItem::Mounts(state, _) => work = Some(Work::Mounts(state)),
+                WriteItem::Step(step, _) => work = Some(Work::Replace(step)),
+            }
+            self.metrics.write_times.queue.observe(now - since);
+            waiters.push(waiter);
+            tags.push(tag);
+        }
+        drop(revoked);
+        if !waiters.is_empty() {
+            self.propose(work.unwrap_or(Work::Batch(requests)), &tags, waiters, slot).await;
+        }
+    }
+
+    /// Stamps an entry, and proposes it if the log has space. `tags` and `waiters` have one element per request.
+    async fn propose(&self, work: Work, tags: &[Option<Tag>], waiters: Vec<Waiter>, slot: Slot) {
+        let writes = match &work {
+            Work::Replace(step) => matches!(step.part, Part::Commit { .. }),
+            Work::Mounts(_) => false,
+            Work::Batch(_) | Work::Maintenance(_) | Work::Transaction(_) | Work::Pages(_) => true,
+        };
+        let write_count = writes.then(|| self.write_count.clone());
+        self.metrics.batches.add(1);
+        self.metrics.batched_requests.add(waiters.len() as u64);
+        // Measure now: between two periodic checks, fast writers could use up the free-space reserve.
+        let free = self.stamper.free_bytes().inspect(|free| self.progress.set_free_bytes(*free));
+        let tagged: Vec<Tag> = tags.iter().flatten().copied().collect();
+        let logged = if tagged.is_empty() {
+            Vec::new()
+        } else {
+            tags.iter().map(|tag| tag.unwrap_or_default()).collect()
+        };
+        let payload = self.stamper.stamp(work, logged, self.consensus.rules(), free);
+        if !has_capacity(&self.log, payload.bytes().len() as u64).await {
+            for waiter in waiters {
+                waiter.respond(Err(self.progress.disk_full()));
+            }
+            return;
+        }
+        let recorder = DisruptionRecorder {
+            command: payload.command().ok(),
+            memory: Arc::clone(&self.disruptive),
+        };
+        let retry_deadline = Instant::now() + LEASE_TIMEOUT;
+        let waiters = self.in_flight.enter(waiters);
+        let metrics = Arc::clone(&self.metrics);
+        let entry = PendingEntry {
+            payload,
+            tags: tagged,
+            revoked: Arc::clone(&self.revoked),
+            waiters,
+            recorder,
+            write_count,
+            metrics,
+            retry_deadline,
+        };
+        entry.start(self.consensus.clone(), slot).await;
+    }
+}

@@ -1,0 +1,263 @@
+//! Writes: from a client's request to a proposal and its result.
+//!
+//! A write is refused before anything is proposed if the node is stopping, or if there is
+//! too little disk space. A request that is exactly one VACUUM, ANALYZE, REINDEX or `PRAGMA optimize` becomes
+//! maintenance. VACUUM cannot run in the transaction of an entry, so a request that has it among other statements
+//! becomes several entries (`parts`). Everything else goes to the batcher unchanged.
+
+pub(crate) mod batcher;
+mod disruptive;
+pub(crate) mod gate;
+pub(crate) mod holds;
+pub(crate) mod in_flight;
+pub(crate) mod parts;
+mod pipeline;
+mod revoked;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use rq_sql::{
+    Outcome, Statement,
+    classify::{Kind, Target, kind},
+};
+use rq_sqlite::{EntryRequest, Maintenance, Mode, SESSIONS, TimedOutcome};
+
+use self::parts::RequestPart;
+use crate::{
+    Error, Request, RequestKind,
+    base::{
+        command::tag::Tag,
+        identity::Cluster,
+        observe::{
+            metrics::Metrics,
+            shapes::{Shape, Shapes},
+        },
+        options::Options,
+    },
+    replication::raft::consensus::Consensus,
+    serving::{
+        leases::MountLeases,
+        write::{batcher::Batcher, in_flight::ProposalOutcome},
+    },
+    state_machine::{engine::Engine, progress::Progress},
+};
+
+/// Accepts writes while this node is the leader.
+pub(crate) struct Writes {
+    pub(crate) batcher: Batcher,
+    pub(crate) leases: Arc<MountLeases>,
+    /// Whether the cluster still waits for its initial database to be installed.
+    pub(crate) awaits_initial_database: AtomicBool,
+
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) shapes: Arc<Shapes>,
+    pub(crate) consensus: Consensus,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) options: Arc<Options>,
+}
+
+impl Writes {
+    /// Checks that this node may accept the write, and proposes it as one entry or several. A tagged write must
+    /// fit into one entry.
+    pub(crate) async fn propose(
+        &self,
+        request: Request,
+        tag: Option<Tag>,
+    ) -> Result<ProposalOutcome, Error> {
+        let Request { kind, statements, transaction, timeout, session, .. } = request;
+        let mode = match (session, kind) {
+            (Some(state), _) => Mode::Session(state),
+            (None, RequestKind::Execute) => Mode::Execute,
+            (None, _) => Mode::Unified,
+        };
+        let request = EntryRequest { mode, transaction, statements };
+        self.admit()?;
+        if session.is_some() {
+            self.check_session_rules()?;
+        }
+        self.leases.wait_until_reconnected().await;
+        let shapes = self.shapes.of(&request.statements);
+        let proposed = match parts::of(&request) {
+            Some(_) if tag.is_some() => {
+                return Err(Error::Refused("a tagged write must fit into one entry".to_owned()));
+            }
+            Some(parts) => self.propose_parts(&request, parts, timeout).await?,
+            None => self.propose_one(request, tag, timeout).await?,
+        };
+        self.count(&shapes, &proposed.outcome.results);
+        self.leases.wait_until_visible(proposed.index, None).await;
+        Ok(proposed)
+    }
+
+    /// Revokes an attempt and appends a barrier. The attempt is either before the returned index, or never committed.
+    ///
+    /// # Errors
+    /// This node is not the leader of the attempt's term.
+    pub(crate) async fn revoke(&self, tag: Tag) -> Result<u64, Error> {
+        if self.consensus.term() != tag.term || !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        self.batcher.revoke(tag).await;
+        self.consensus.barrier().await
+    }
+
+    /// Checks that this node is the leader, and may accept writes now.
+    pub(crate) fn admit(&self) -> Result<(), Error> {
+        self.options.check_own_database()?;
+        self.progress.admit_write()?;
+        if !self.consensus.leads() {
+            return Err(self.consensus.not_leader(&self.cluster));
+        }
+        if self.awaits_initial_database.load(Ordering::Relaxed) {
+            return Err(Error::NotReady);
+        }
+        Ok(())
+    }
+
+    /// Checks that all members can apply the entries of sessions.
+    pub(crate) fn check_session_rules(&self) -> Result<(), Error> {
+        self.options.check_own_database()?;
+        if self.consensus.rules() >= SESSIONS {
+            return Ok(());
+        }
+        if self.consensus.leader().is_none() {
+            return Err(Error::LeaderNotFound);
+        }
+        Err(Error::Refused(
+            "interactive transactions, and writes by libSQL clients, need rq 0.2.0 or later on every member of the \
+             cluster: finish the upgrade (rqctl status shows the versions)"
+                .to_owned(),
+        ))
+    }
+
+    /// Adds the results of statements that ran on the writer to the statistics.
+    pub(crate) fn count(&self, shapes: &[Arc<Shape>], results: &[TimedOutcome]) {
+        for (shape, result) in shapes.iter().zip(results) {
+            let (rows, has_failed) = match &result.outcome {
+                Outcome::Rows(rows) => (rows.rows.len() as u64, false),
+                Outcome::Done { rows_affected, .. } => (rows_affected.unwrap_or_default(), false),
+                Outcome::Empty => (0, false),
+                Outcome::Error(_) => (0, true),
+            };
+            self.metrics.execution_errors.add(has_failed.into());
+            self.shapes.count(shape, rows, has_failed, result.elapsed);
+        }
+    }
+
+    /// Proposes a maintenance command. A VACUUM is refused if the disk has no space for it.
+    pub(crate) async fn maintain(
+        &self,
+        maintenance: Maintenance,
+        tag: Option<Tag>,
+    ) -> Result<ProposalOutcome, Error> {
+        if matches!(maintenance, Maintenance::Vacuum { .. }) {
+            self.engine.check_space_for_vacuum()?;
+        }
+        self.batcher.maintain(maintenance, tag).await
+    }
+
+    async fn propose_one(
+        &self,
+        request: EntryRequest,
+        tag: Option<Tag>,
+        timeout: Option<Duration>,
+    ) -> Result<ProposalOutcome, Error> {
+        let proposed = match maintenance(&request) {
+            Some(maintenance) => self.maintain(maintenance, tag).await?,
+            None => self.batcher.propose(request, tag, timeout).await?,
+        };
+        match proposed.outcome.error {
+            Some(error) => Err(Error::Request(error)),
+            None => Ok(proposed),
+        }
+    }
+
+    /// Proposes the parts of a request one after the other. A statement string that was split returns the result of the
+    /// last part that ran; after an error its remaining parts are skipped.
+    async fn propose_parts(
+        &self,
+        request: &EntryRequest,
+        parts: Vec<RequestPart>,
+        timeout: Option<Duration>,
+    ) -> Result<ProposalOutcome, Error> {
+        let mut results: Vec<Option<TimedOutcome>> = vec![None; request.statements.len()];
+        let mut last = None;
+        for part in parts {
+            let has_failed = |string: usize| {
+                let result: &Option<TimedOutcome> = &results[string];
+                result.as_ref().is_some_and(|result| matches!(result.outcome, Outcome::Error(_)))
+            };
+            let (strings, statements): (Vec<usize>, Vec<Statement>) =
+                part.statements.into_iter().filter(|(string, _)| !has_failed(*string)).unzip();
+            if statements.is_empty() {
+                continue;
+            }
+            let settings = part.settings.len();
+            let statements = part.settings.into_iter().chain(statements).collect();
+            let part = EntryRequest { statements, ..*request };
+            let proposed = match self.propose_one(part, None, timeout).await {
+                // The parts before it are committed, so the request as a whole is neither done nor undone.
+                Err(error) if last.is_some() => {
+                    return Err(Error::OutcomeUnknown(error.to_string()));
+                }
+                proposed => proposed?,
+            };
+            for (string, result) in
+                strings.into_iter().zip(proposed.outcome.results.iter().skip(settings))
+            {
+                results[string] = Some(result.clone());
+            }
+            last = Some(proposed);
+        }
+        let mut proposed = last.ok_or_else(|| Error::Request("nothing to run".to_owned()))?;
+        proposed.outcome.results = results.into_iter().flatten().collect();
+        Ok(proposed)
+    }
+}
+
+/// The maintenance command a request consists of; `None` if it holds anything else.
+fn maintenance(request: &EntryRequest) -> Option<Maintenance> {
+    let [statement] = request.statements.as_slice() else { return None };
+    if request.transaction || !statement.parameters.is_empty() {
+        return None;
+    }
+    match kind(&statement.sql) {
+        Kind::Vacuum { schema, into: false }
+            if schema.as_deref().is_none_or(|schema| schema.eq_ignore_ascii_case("main")) =>
+        {
+            Some(Maintenance::Vacuum { page_size: None, auto_vacuum: None })
+        }
+        Kind::Analyze { target } => {
+            Some(Maintenance::Analyze { target: target.as_ref().map(quoted_name) })
+        }
+        Kind::Reindex { target } => {
+            Some(Maintenance::Reindex { target: target.as_ref().map(quoted_name) })
+        }
+        Kind::PragmaOptimize { schema, argument: None }
+            if schema.as_deref().is_none_or(|schema| schema.eq_ignore_ascii_case("main")) =>
+        {
+            Some(Maintenance::Optimize)
+        }
+        _ => None,
+    }
+}
+
+/// The target as a quoted SQL name.
+fn quoted_name(target: &Target<'_>) -> String {
+    match &target.schema {
+        Some(schema) => format!(
+            "{}.{}",
+            rq_sql::quote_identifier(schema),
+            rq_sql::quote_identifier(&target.name)
+        ),
+        None => rq_sql::quote_identifier(&target.name),
+    }
+}

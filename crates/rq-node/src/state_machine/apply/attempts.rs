@@ -1,0 +1,175 @@
+//! Watches the applied entries for the tagged writes of this node's clients.
+//!
+//! Every node applies every committed entry, so it can determine locally whether an attempt was committed, and with
+//! which results. `node/tagged.rs` describes the protocol.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use rq_sqlite::{Applied, EntryId, RequestOutcome};
+use rq_sync::lock;
+use tokio::sync::Notify;
+
+use crate::base::command::tag::Tag;
+
+/// Tracks this node's tagged write attempts, to find their outcomes in the applied entries.
+#[derive(Debug, Default)]
+pub(crate) struct Attempts {
+    state: Mutex<State>,
+    /// Notified when an entry of a later term is applied. Nothing else wakes a client from the applier's thread.
+    term_began: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    last_sequence: u64,
+    /// The term of the last applied entry.
+    term: u64,
+    /// The attempts, by sequence number.
+    watched: BTreeMap<u64, (Tag, AttemptStatus)>,
+}
+
+/// What the entries applied so far say about an attempt.
+#[derive(Debug, PartialEq)]
+pub(crate) enum AttemptStatus {
+    /// No applied entry contains the attempt.
+    Absent,
+    /// The attempt had this outcome, in the entry with this index.
+    Committed(RequestOutcome, u64),
+    /// The attempt may be in an entry that this node has skipped.
+    Skipped,
+}
+
+/// Watches for the outcome of one write attempt until dropped.
+pub(crate) struct AttemptWatch<'a> {
+    attempts: &'a Attempts,
+    pub(crate) tag: Tag,
+}
+
+impl Attempts {
+    /// Creates a fresh tag and watches for it. Call this before the write is sent.
+    pub(crate) fn watch(&self, origin: u64, term: u64) -> AttemptWatch<'_> {
+        let mut state = lock(&self.state);
+        state.last_sequence += 1;
+        let tag = Tag { origin, sequence: state.last_sequence, term };
+        state.watched.insert(tag.sequence, (tag, AttemptStatus::Absent));
+        AttemptWatch { attempts: self, tag }
+    }
+
+    /// Whether any of these tags is watched, so that the results of their entry are needed.
+    pub(super) fn watches_any(&self, tags: &[Tag]) -> bool {
+        let mut state = lock(&self.state);
+        tags.iter().any(|tag| state.status(tag).is_some())
+    }
+
+    /// Records an applied entry. Call this before the applied index is published.
+    pub(super) fn record(&self, id: EntryId, tags: &[Tag], applied: &Applied) {
+        let mut state = lock(&self.state);
+        for (position, tag) in tags.iter().enumerate() {
+            if let Some(status) = state.status(tag) {
+                let outcome = applied.requests.get(position).cloned();
+                *status = outcome
+                    .map_or(AttemptStatus::Skipped, |it| AttemptStatus::Committed(it, id.index));
+            }
+        }
+        self.reach_term(&mut state, id.term);
+    }
+
+    /// Records that entries up to `last` are not applied here, because a snapshot or a repair contains them. Call this
+    /// before the applied index is published.
+    pub(super) fn skip(&self, last: EntryId) {
+        let mut state = lock(&self.state);
+        for (tag, status) in state.watched.values_mut() {
+            if tag.term <= last.term && *status == AttemptStatus::Absent {
+                *status = AttemptStatus::Skipped;
+            }
+        }
+        self.reach_term(&mut state, last.term);
+    }
+
+    fn reach_term(&self, state: &mut State, term: u64) {
+        if term > state.term {
+            state.term = term;
+            self.term_began.notify_waiters();
+        }
+    }
+}
+
+impl State {
+    fn status(&mut self, tag: &Tag) -> Option<&mut AttemptStatus> {
+        let (watched, status) = self.watched.get_mut(&tag.sequence)?;
+        (watched == tag).then_some(status)
+    }
+}
+
+impl AttemptWatch<'_> {
+    /// Waits until an entry of a later term is applied. An attempt that is absent then can never be committed.
+    pub(crate) async fn wait_for_later_term(&self) {
+        loop {
+            // Created before the check, so that a new term in between is not missed.
+            let began = self.attempts.term_began.notified();
+            if lock(&self.attempts.state).term > self.tag.term {
+                return;
+            }
+            began.await;
+        }
+    }
+
+    /// Whether this node has applied the attempt.
+    pub(crate) fn is_committed(&self) -> bool {
+        matches!(lock(&self.attempts.state).status(&self.tag), Some(AttemptStatus::Committed(..)))
+    }
+
+    /// Stops watching the attempt, and returns its status.
+    pub(crate) fn finish(self) -> AttemptStatus {
+        let watched = lock(&self.attempts.state).watched.remove(&self.tag.sequence);
+        watched.map_or(AttemptStatus::Skipped, |(_, status)| status)
+    }
+}
+
+impl Drop for AttemptWatch<'_> {
+    fn drop(&mut self) {
+        lock(&self.attempts.state).watched.remove(&self.tag.sequence);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    fn outcome(error: &str) -> RequestOutcome {
+        RequestOutcome { error: Some(error.to_owned()), ..RequestOutcome::default() }
+    }
+
+    #[test]
+    fn an_attempt_gets_the_outcome_of_its_own_request() {
+        let attempts = Attempts::default();
+        let (found, absent) = (attempts.watch(7, 2), attempts.watch(7, 2));
+        let tags = [Tag { origin: 8, ..absent.tag }, Tag::default(), found.tag];
+        assert!(attempts.watches_any(&tags) && !attempts.watches_any(&tags[..2]));
+        let applied = Applied { requests: ["a", "b", "c"].map(outcome).into() };
+        attempts.record(EntryId { term: 2, index: 5 }, &tags, &applied);
+        assert_eq!(absent.wait_for_later_term().now_or_never(), None);
+        attempts.record(EntryId { term: 3, index: 6 }, &[], &Applied::default());
+        assert_eq!(absent.wait_for_later_term().now_or_never(), Some(()));
+        assert_eq!(found.finish(), AttemptStatus::Committed(outcome("c"), 5));
+        assert_eq!(absent.finish(), AttemptStatus::Absent);
+        drop(attempts.watch(7, 3));
+        assert!(lock(&attempts.state).watched.is_empty());
+    }
+
+    #[test]
+    fn skipped_entries_may_hold_any_absent_attempt_of_their_terms() {
+        let attempts = Attempts::default();
+        let [found, hidden, later] = [2, 2, 3].map(|term| attempts.watch(7, term));
+        let applied = Applied { requests: vec![outcome("a")] };
+        attempts.record(EntryId { term: 2, index: 5 }, &[found.tag], &applied);
+        attempts.skip(EntryId { term: 2, index: 9 });
+        assert!(found.is_committed());
+        assert_eq!(
+            (hidden.finish(), later.finish()),
+            (AttemptStatus::Skipped, AttemptStatus::Absent)
+        );
+    }
+}

@@ -1,0 +1,345 @@
+//! Applies entries on the writer connection.
+
+use std::sync::{Arc, mpsc};
+
+use rq_sqlite::{Applied, ApplyError, Entry, Operation, Replacer, RequestOutcome, Writer};
+
+use super::{
+    ApplierParts, ApplyEvent, Borrower, Message,
+    attempts::Attempts,
+    backlog::WaitingEntries,
+    check_entries::CheckEntries,
+    install::LoadStepEffect,
+    job::{Content, DeferredEntries, Job},
+    respond_to_client,
+    stall::StallGuard,
+};
+use crate::{
+    base::{environment::Clock, observe::metrics::Metrics},
+    state_machine::{
+        apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
+        cdc::Changes,
+        parking::{Admission, Obstacle, Parking},
+        progress::Progress,
+    },
+};
+
+/// Holds the writer connection and applies entries on it.
+pub(super) struct Worker {
+    /// `None` only if replacing the file failed and left no database open; the node has stopped then.
+    pub(super) writer: Option<Writer>,
+    pub(super) replacer: Replacer,
+    pub(super) progress: Arc<Progress>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) durability: Arc<Durability>,
+    pub(super) incoming_loads: Arc<IncomingLoads>,
+    pub(super) changes: Arc<Changes>,
+    commits: Arc<Commits>,
+    pub(super) check_entries: Arc<CheckEntries>,
+    pub(super) attempts: Arc<Attempts>,
+    /// The last entry contained in a repaired database. Entries up to it are skipped.
+    pub(super) skips_up_to: Option<u64>,
+    pub(super) parking: Arc<Parking>,
+    /// The entries that wait while the applier is parked.
+    pub(super) backlog: Vec<WaitingEntries>,
+    /// Whether this node is a member at the next entry; `None` after the membership has changed.
+    pub(super) is_decider: Option<bool>,
+    /// An error if an entry could not be applied: no later entry may be applied then.
+    health: Result<(), String>,
+    borrowers: mpsc::Receiver<Borrower>,
+}
+
+/// How the applier handles a local fault.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FaultPolicy {
+    /// Wait and try again, until the node stops.
+    Retry,
+    /// Give up at once: a simulation decides what happens next.
+    Report,
+}
+
+/// The outcome of a job that did not stop the node.
+enum JobOutcome {
+    Applied(Applied),
+    Parked(Obstacle),
+}
+
+impl Worker {
+    pub(super) fn new(core: ApplierParts, borrowers: mpsc::Receiver<Borrower>) -> Self {
+        let ApplierParts {
+            writer,
+            replacer,
+            progress,
+            clock,
+            metrics,
+            durability,
+            incoming_loads,
+            changes,
+            commits,
+            parking,
+        } = core;
+        let writer = Some(writer);
+        let (health, check_entries, skips_up_to) = (Ok(()), Arc::default(), None);
+        Self {
+            writer,
+            replacer,
+            progress,
+            clock,
+            metrics,
+            durability,
+            incoming_loads,
+            changes,
+            commits,
+            check_entries,
+            attempts: Arc::default(),
+            parking,
+            backlog: Vec::new(),
+            is_decider: None,
+            skips_up_to,
+            health,
+            borrowers,
+        }
+    }
+
+    pub(super) fn close(&mut self) {
+        if let Some(Err(error)) = self.writer.take().map(Writer::close) {
+            tracing::warn!(
+                component = "db",
+                "{error}; if another program rebuilds the database before the next start, it will not be recognised"
+            );
+        }
+    }
+
+    pub(super) fn handle(&mut self, message: Message) {
+        match message {
+            Message::Apply(jobs, reports) => {
+                // Sending fails if the runtime was shut down; then nobody waits any more.
+                let report = &mut |progress| drop(reports.send(progress));
+                if self.health.is_ok() {
+                    self.health = self.apply(jobs, FaultPolicy::Retry, report);
+                }
+                if let Err(reason) = &self.health {
+                    self.progress.set_stopped(reason.clone());
+                }
+                drop(reports.send(ApplyEvent::Finished(self.health.clone())));
+            }
+            Message::DeferredEntries(entries) => {
+                self.run_unless_failed(|worker| worker.apply_later(entries, FaultPolicy::Retry));
+            }
+            Message::Resume => self.resume(FaultPolicy::Retry),
+            Message::Close => self.close(),
+            Message::Lend => self.lend(),
+            Message::Pause(pause_start, pause_end) => {
+                if self.health.is_ok() && pause_start.send(()).is_ok() {
+                    self.pause(&pause_end);
+                }
+            }
+            Message::Install(arrival, done) => {
+                let installed = self.health.clone();
+                let result =
+                    installed.and_then(|()| self.install_received(&arrival, FaultPolicy::Retry));
+                if let Err(reason) = &result {
+                    self.progress.set_stopped(reason.clone());
+                }
+                drop(done.send(result));
+            }
+        }
+    }
+
+    /// Applies entries for which openraft does not wait, and stops the node if that fails.
+    pub(super) fn run_unless_failed(
+        &mut self,
+        apply: impl FnOnce(&mut Self) -> Result<(), String>,
+    ) {
+        if let Err(reason) = self.health.clone().and_then(|()| apply(self)) {
+            if !self.progress.is_stopping() {
+                self.progress.set_stopped(reason.clone());
+            }
+            self.health = Err(reason);
+        }
+    }
+
+    /// Lends the writer to the next borrower, if one waits.
+    fn lend(&mut self) {
+        // Without a writer the work is dropped, which tells the waiting caller.
+        if let (Ok(work), Some(writer)) = (self.borrowers.try_recv(), &mut self.writer) {
+            work(writer);
+        }
+    }
+
+    pub(super) fn apply(
+        &mut self,
+        jobs: Vec<Job>,
+        faults: FaultPolicy,
+        report: &mut dyn FnMut(ApplyEvent),
+    ) -> Result<(), String> {
+        if self.is_parked() {
+            self.backlog.push(WaitingEntries::Jobs(jobs));
+            return Ok(());
+        }
+        let mut jobs = jobs.into_iter();
+        while let Some(job) = jobs.next() {
+            self.lend();
+            if Some(job.id.index) <= self.skips_up_to {
+                // A client that is still waiting gets *outcome unknown*.
+                self.attempts.skip(job.id);
+                self.record_applied(Job { respond: None, ..job }, Applied::default(), report);
+                continue;
+            }
+            let applied = match self.apply_or_skip(&job, faults, report)? {
+                JobOutcome::Applied(applied) => applied,
+                JobOutcome::Parked(obstacle) => {
+                    self.park(job, jobs, obstacle);
+                    break;
+                }
+            };
+            if matches!(job.content, Content::Membership(_)) {
+                self.is_decider = None;
+            }
+            self.attempts.record(job.id, job.tags(), &applied);
+            self.commits.record(job.id.index, job.committed_transaction(&applied));
+            self.record_applied(job, applied, report);
+        }
+        Ok(())
+    }
+
+    fn record_applied(&self, job: Job, applied: Applied, report: &mut dyn FnMut(ApplyEvent)) {
+        let now_ms = self.clock.now_ms();
+        if let Content::Command(command) = &job.content {
+            self.progress.record_lag(now_ms.saturating_sub(command.clock_ms()));
+            self.progress.record_change(job.id.index);
+            if let Some(writer) = &self.writer {
+                self.check_entries.applied(writer, command.clock_ms());
+            }
+        }
+        self.progress.set_applied(job.id, now_ms);
+        if let Some(respond) = job.respond {
+            report(ApplyEvent::Applied(respond, applied));
+        }
+    }
+
+    /// See [`Applier::apply_later`](super::Applier::apply_later).
+    pub(super) fn apply_later(
+        &mut self,
+        entries: Arc<dyn DeferredEntries>,
+        faults: FaultPolicy,
+    ) -> Result<(), String> {
+        while !self.is_parked() {
+            if !self.apply_next_batch(&*entries, faults)? {
+                return Ok(());
+            }
+        }
+        self.backlog.push(WaitingEntries::Deferred(entries));
+        Ok(())
+    }
+
+    /// Applies the next batch of `entries`; false once there are none left.
+    fn apply_next_batch(
+        &mut self,
+        entries: &dyn DeferredEntries,
+        faults: FaultPolicy,
+    ) -> Result<bool, String> {
+        if self.progress.is_stopping() {
+            return Err("stopped while entries waited to be applied".to_owned());
+        }
+        let jobs = entries.next()?;
+        let has_more = !jobs.is_empty();
+        self.apply(jobs, faults, &mut respond_to_client)?;
+        Ok(has_more)
+    }
+
+    fn apply_or_skip(
+        &mut self,
+        job: &Job,
+        faults: FaultPolicy,
+        report: &mut dyn FnMut(ApplyEvent),
+    ) -> Result<JobOutcome, String> {
+        match self.admit(job) {
+            Admission::Run => self.apply_one(job, &job.entry(), faults, report),
+            Admission::Park(obstacle) => Ok(JobOutcome::Parked(obstacle)),
+            Admission::Skip => {
+                // The entry keeps its rules and extensions, which a failed attempt has already put into effect.
+                let empty = Entry { operation: Operation::Batch(&[]), ..job.entry() };
+                if let parked @ JobOutcome::Parked(_) =
+                    self.apply_one(job, &empty, faults, report)?
+                {
+                    return Ok(parked);
+                }
+                self.metrics.entries_skipped.add(1);
+                tracing::warn!(
+                    component = "store",
+                    "entry {} ({}) was skipped",
+                    job.id.index,
+                    job.excerpt()
+                );
+                Ok(JobOutcome::Applied(job.skipped()))
+            }
+        }
+    }
+
+    fn apply_one(
+        &mut self,
+        job: &Job,
+        entry: &Entry<'_>,
+        faults: FaultPolicy,
+        report: &mut dyn FnMut(ApplyEvent),
+    ) -> Result<JobOutcome, String> {
+        let (id, wanted) = (job.id, job.respond.is_some() || self.attempts.watches_any(job.tags()));
+        #[cfg(test)]
+        crate::testing::simulator::history::note(id, &job.content);
+        let mut refused = None;
+        if let Content::Command(command) = &job.content
+            && let Some(step) = command.step()
+        {
+            match self
+                .apply_load_step(id, command, step, faults, &mut || report(ApplyEvent::Stalled))?
+            {
+                LoadStepEffect::Replaced(applied) => return Ok(JobOutcome::Applied(applied)),
+                LoadStepEffect::Refused(reason) => refused = Some(reason),
+                LoadStepEffect::Unchanged => {}
+            }
+        }
+        if self.writer.as_ref().is_some_and(|writer| writer.has_extension_beyond(entry)) {
+            self.reopen_database(id.index)?;
+        }
+        let writer = self.writer.as_mut().ok_or("the database is not open")?;
+        let command = match &job.content {
+            Content::Command(command) => Some(command),
+            Content::Blank | Content::Membership(_) => None,
+        };
+        let _applying = self.progress.begin_applying(id.index, command);
+        let mut stall = StallGuard::new(&self.progress, id.index);
+        loop {
+            self.parking.begin_attempt(id.index);
+            #[cfg(not(test))]
+            let attempt = writer.apply(entry, wanted);
+            #[cfg(test)]
+            let attempt =
+                crate::testing::simulator::poison::apply(&self.parking, writer, entry, wanted);
+            if attempt.is_err() {
+                self.parking.forget_crashes();
+            }
+            match attempt {
+                Ok(applied) => {
+                    stall.end();
+                    let is_step = matches!(command, Some(command) if command.step().is_some());
+                    let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
+                    let applied =
+                        if is_step { Applied { requests: vec![outcome] } } else { applied };
+                    return Ok(JobOutcome::Applied(applied));
+                }
+                Err(ApplyError::Persistent(fault)) => {
+                    stall.end();
+                    return Ok(JobOutcome::Parked(self.parking.obstacle(id.index, fault.message)));
+                }
+                Err(ApplyError::Local(fault)) if faults == FaultPolicy::Retry => {
+                    self.metrics.apply_retries.add(1);
+                    report(ApplyEvent::Stalled);
+                    stall.wait(&fault, "applying")?;
+                }
+                Err(error) => return Err(format!("applying entry {}: {error}", id.index)),
+            }
+        }
+    }
+}

@@ -1,0 +1,624 @@
+//! Change data capture: records the rows that each entry changed, and streams them to subscribers.
+//!
+//! Each node records what it applies, so a client may resume at any other node from the index it has reached. Recording
+//! costs time for each row. So it is active only while there is a subscriber, and for [`LINGER_TIME`] afterwards, unless
+//! the operator has enabled it permanently.
+//!
+//! Where changes are missing, subscribers get a [`Recorded::Gap`]: if nothing was recorded for a while, if the database
+//! was replaced as a whole, or if the oldest records had to be removed. A leader that delivers changes first asks the
+//! other members for them (`excerpt`).
+
+pub(crate) mod excerpt;
+mod record;
+mod store;
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Condvar, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use rq_sql::RowChange;
+use rq_sqlite::{ChangeListener, EntryId};
+use rq_storage::{File, Files, read_small, replace_small};
+use rq_sync::lock;
+
+use self::store::{NextRecord, ReadPosition, Store, View};
+use crate::base::options::Recording;
+
+/// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
+const LINGER_TIME: Duration = Duration::from_secs(600);
+
+/// The file that stores the last entry whose changes were delivered.
+const DELIVERED: &str = "delivered";
+
+/// The file that says whether the records are complete.
+const MARKER_FILE: &str = "whole";
+
+/// The reason given for a gap before the oldest record.
+const NOT_RETAINED: &str = "older changes are not kept";
+
+/// This node's recorder of row changes.
+#[derive(Debug)]
+pub(crate) struct Changes {
+    files: Arc<dyn Files>,
+    directory: PathBuf,
+    recording: Recording,
+    /// Whether entries are to be recorded; checked before each entry.
+    wanted: AtomicBool,
+    /// Whether the node is about to stop.
+    is_stopping: AtomicBool,
+    state: Mutex<RecorderState>,
+    /// Notified when something can be read, and when the node is about to stop.
+    news: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct RecorderState {
+    /// The stored records; `None` until the first is written.
+    store: Option<Store>,
+    /// The entry up to which all changes were recorded; `None` if the records are incomplete.
+    recorded: Option<u64>,
+    /// Whether the marker says that this process is recording.
+    has_marker: bool,
+    /// Whether writing a record has failed since the last entry.
+    has_failed: bool,
+    /// Whether the current recording failure has been logged.
+    is_failure_logged: bool,
+    followers: usize,
+    /// When the last subscriber left.
+    last_unsubscribe: Option<Instant>,
+    /// Incremented whenever there is something new to read.
+    news: u64,
+    /// The index of the last entry whose changes were delivered.
+    delivered: Option<u64>,
+    /// The file that stores the index of the last delivered entry.
+    delivered_file: Option<Arc<dyn File>>,
+}
+
+/// Where a subscriber starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// At the next change.
+    Now,
+    /// At the first change after this entry.
+    After(u64),
+}
+
+/// An event in the change stream.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Recorded {
+    /// An entry changed rows.
+    Entry {
+        /// The entry's index.
+        index: u64,
+        /// When the leader proposed the entry, in milliseconds since 1970.
+        clock_ms: i64,
+        /// The rows, in the order in which they were changed.
+        changes: Vec<RowChange>,
+    },
+    /// Changes are missing. A subscriber that needs them must read the tables again, at this index or a later one.
+    Gap {
+        /// The last entry whose changes may be missing.
+        index: u64,
+        /// Why the changes are missing.
+        reason: String,
+    },
+}
+
+impl Changes {
+    /// Creates the recorder. Nothing is recorded or read before [`resume`](Self::resume).
+    pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, recording: Recording) -> Self {
+        let wanted = AtomicBool::new(recording.always);
+        let (is_stopping, state, news) = (AtomicBool::new(false), Mutex::default(), Condvar::new());
+        Self { files, directory, recording, wanted, is_stopping, state, news }
+    }
+
+    /// Continues what an earlier process recorded. `applied` is the last entry in the database.
+    pub(crate) fn resume(&self, applied: u64) {
+        if !self.files.exists(&self.directory).unwrap_or_default() {
+            return;
+        }
+        match Store::open(Arc::clone(&self.files), self.directory.clone(), applied) {
+            Ok(store) => {
+                let state = &mut *lock(&self.state);
+                if !store.is_empty() && are_records_complete(&*self.files, &self.directory, applied)
+                {
+                    state.recorded = Some(applied);
+                    // Subscribers may reconnect.
+                    state.last_unsubscribe = Some(Instant::now());
+                    self.wanted.store(true, Ordering::Relaxed);
+                }
+                state.store = Some(store);
+            }
+            Err(error) => {
+                warn(&error);
+                // Entries are now applied without being recorded.
+                self.set_marker(None);
+            }
+        }
+        let delivered = read_small(&*self.files, &self.directory.join(DELIVERED), 32);
+        let delivered = delivered.ok().flatten().unwrap_or_default();
+        let delivered = String::from_utf8_lossy(&delivered).trim().parse().ok();
+        // Entries that are applied again are delivered again.
+        lock(&self.state).delivered = delivered.map(|index: u64| index.min(applied));
+    }
+
+    /// Writes the gap for a replacement of the database before it happens, because a crash right after it would lose
+    /// the gap. Followers see it only after [`replaced`](Self::replaced).
+    pub(crate) fn begin_replacement(&self, index: u64) {
+        let state = &mut *lock(&self.state);
+        if state.recorded.is_some() || state.followers > 0 {
+            self.write_replacement(state, index);
+        }
+    }
+
+    /// Records that the database was replaced by one with all entries up to `index`.
+    pub(crate) fn replaced(&self, index: u64) {
+        let state = &mut *lock(&self.state);
+        if state.recorded.take().is_some() || state.followers > 0 {
+            self.write_replacement(state, index);
+            self.publish(state, index);
+        }
+    }
+
+    /// Writes the gap for a replacement, unless it is already there.
+    fn write_replacement(&self, state: &mut RecorderState, index: u64) {
+        if state.store.as_ref().is_none_or(Store::is_empty) {
+            // A subscriber that starts now would not see the beginning of the records as a gap.
+            self.begin(state, index.saturating_sub(1), "changes were not recorded");
+        }
+        self.begin(state, index, "the database was replaced as a whole");
+    }
+
+    /// Ends all subscriptions.
+    pub(crate) fn end_followers(&self) {
+        let _state_guard = lock(&self.state);
+        self.is_stopping.store(true, Ordering::Relaxed);
+        self.news.notify_all();
+    }
+
+    /// The last entry whose changes were delivered by this node or another, as far as this one knows.
+    pub(crate) fn delivered(&self) -> Option<u64> {
+        lock(&self.state).delivered
+    }
+
+    /// The entry after which the records begin; `None` if there are none.
+    pub(crate) fn first_recorded_index(&self) -> Option<u64> {
+        lock(&self.state).store.as_ref()?.begin()
+    }
+
+    /// Records that changes were delivered up to an entry. After a power cut an earlier index may be read back, and some
+    /// changes are then delivered twice.
+    pub(crate) fn record_delivered(&self, index: u64) {
+        let state = &mut *lock(&self.state);
+        if state.delivered.is_some_and(|known| known >= index) {
+            return;
+        }
+        state.delivered = Some(index);
+        let written = (|| {
+            let file = match &state.delivered_file {
+                Some(file) => file,
+                None => {
+                    let path = self.directory.join(DELIVERED);
+                    if !self.files.exists(&self.directory)? {
+                        self.files.create_directory(&self.directory)?;
+                    }
+                    let exists = self.files.exists(&path)?;
+                    let open =
+                        if exists { self.files.open(&path) } else { self.files.create(&path) };
+                    state.delivered_file.insert(open?)
+                }
+            };
+            file.write_at(format!("{index:020}\n").as_bytes(), 0)
+        })();
+        self.warn_on_failure(state, written);
+    }
+
+    /// Stores up to which entry the records are complete, and ends all subscriptions.
+    pub(crate) fn close(&self, applied: u64) {
+        let state = &mut *lock(&self.state);
+        self.is_stopping.store(true, Ordering::Relaxed);
+        if state.recorded == Some(applied) {
+            // The marker is durable and says that the records are complete, so they must be durable first.
+            let is_durable = state.store.as_ref().is_some_and(|store| store.sync().is_ok());
+            self.set_marker(is_durable.then(|| format!("closed {applied}\n")).as_deref());
+        }
+        self.news.notify_all();
+    }
+
+    /// Subscribes to the changes from `start`.
+    pub(crate) fn follow(self: &Arc<Self>, start: Start, applied: u64) -> Follower {
+        let mut state = lock(&self.state);
+        state.followers += 1;
+        self.wanted.store(true, Ordering::Relaxed);
+        let after = match start {
+            Start::After(index) => Some(index),
+            Start::Now => {
+                let has_history = state.store.as_ref().is_some_and(|store| !store.is_empty());
+                state.recorded.or(has_history.then_some(applied))
+            }
+        };
+        let is_behind = matches!(start, Start::After(_)) && state.recorded.is_none();
+        drop(state);
+        Follower {
+            unrecorded: is_behind.then_some(applied),
+            changes: Arc::clone(self),
+            after,
+            place: None,
+            view: View::default(),
+            view_generation: None,
+        }
+    }
+
+    /// Continues the records with the entry after `index`, leaving a gap.
+    fn begin(&self, state: &mut RecorderState, index: u64, reason: &str) {
+        let begun = (|| {
+            let store = match &mut state.store {
+                Some(store) => store,
+                None => {
+                    let directory = self.directory.clone();
+                    state.store.insert(Store::open(Arc::clone(&self.files), directory, index)?)
+                }
+            };
+            if store.is_empty() {
+                return store.begin_file(index);
+            }
+            if store.last() == Some(index) {
+                // The last record is of the entry before: nothing is missing.
+                return Ok(());
+            }
+            store.append(index, &record::encode_gap(0, reason))
+        })();
+        self.warn_on_failure(state, begun);
+    }
+
+    /// Stops recording, because there has been no subscriber for a long time.
+    fn stop(&self, state: &mut RecorderState) {
+        self.wanted.store(false, Ordering::Relaxed);
+        state.recorded = None;
+        state.has_marker = false;
+        self.set_marker(None);
+        let removed = state.store.as_mut().map_or(Ok(()), Store::clear);
+        self.warn_on_failure(state, removed);
+    }
+
+    fn publish(&self, state: &mut RecorderState, index: u64) {
+        if let Some(store) = &mut state.store {
+            store.commit();
+        }
+        let has_failed = std::mem::take(&mut state.has_failed);
+        state.is_failure_logged &= has_failed;
+        state.recorded = (!has_failed).then_some(index);
+        state.news += 1;
+        self.news.notify_all();
+    }
+
+    /// Replaces the marker beside the records, or removes it.
+    fn set_marker(&self, text: Option<&str>) {
+        let path = self.directory.join(MARKER_FILE);
+        let write_result = match text {
+            Some(text) => {
+                replace_small(&*self.files, &path, text.as_bytes()).map_err(io::Error::other)
+            }
+            None if self.files.exists(&path).unwrap_or(true) => self.files.remove(&path),
+            None => Ok(()),
+        };
+        if let Err(error) = write_result {
+            warn(&error);
+        }
+    }
+
+    /// Logs a recording failure. The failure must not stop writes: subscribers are told that changes are missing.
+    fn warn_on_failure(&self, state: &mut RecorderState, result: io::Result<()>) {
+        let Err(error) = result else { return };
+        state.has_failed = true;
+        if !std::mem::replace(&mut state.is_failure_logged, true) {
+            warn(&error);
+        }
+        // The marker may also be that of an earlier process.
+        state.has_marker = false;
+        self.set_marker(None);
+    }
+}
+
+impl ChangeListener for Changes {
+    fn listens(&self, entry: EntryId) -> bool {
+        if !self.wanted.load(Ordering::Relaxed) {
+            return false;
+        }
+        let state = &mut *lock(&self.state);
+        let is_over = |left: Instant| left.elapsed() > LINGER_TIME;
+        if !self.recording.always
+            && state.followers == 0
+            && state.last_unsubscribe.is_none_or(is_over)
+        {
+            self.stop(state);
+            return false;
+        }
+        let before = entry.index.saturating_sub(1);
+        if state.recorded != Some(before) {
+            state.recorded = None;
+            self.begin(state, before, "changes were not recorded");
+        }
+        if !state.has_marker && !state.is_failure_logged {
+            state.has_marker = true;
+            self.set_marker(Some(&format!("open {}\n", boot_id())));
+        }
+        true
+    }
+
+    fn changes(&self, entry: EntryId, clock_ms: i64, changes: Result<Vec<RowChange>, &str>) {
+        let payload = match changes {
+            Ok(changes) if changes.is_empty() => None,
+            Ok(changes) => Some(record::encode(clock_ms, changes)),
+            Err(reason) => Some(record::encode_gap(clock_ms, reason)),
+        };
+        let state = &mut *lock(&self.state);
+        // If the gap before this entry could not be written, a record here would hide that changes are missing.
+        let Some(store) = state.store.as_mut().filter(|_| !state.has_failed) else { return };
+        let written = match payload {
+            Some(payload) => store.append(entry.index, &payload),
+            None => store.withdraw(entry.index),
+        };
+        let written = written.and_then(|()| {
+            store.limit(self.recording.bytes_max, |last, bytes| {
+                let is_needed = self.recording.keeps_undelivered
+                    && state.delivered.is_none_or(|delivered| delivered < last);
+                is_needed && self.files.free_space(&self.directory).is_ok_and(|free| bytes < free)
+            })
+        });
+        self.warn_on_failure(state, written);
+    }
+
+    fn committed(&self, entry: EntryId) {
+        self.publish(&mut lock(&self.state), entry.index);
+    }
+}
+
+/// Whether all entries up to `applied` were recorded. They were if the last process shut down cleanly, or was killed
+/// without a reboot, so that no written data was lost.
+fn are_records_complete(files: &dyn Files, directory: &Path, applied: u64) -> bool {
+    let marker =
+        read_small(files, &directory.join(MARKER_FILE), 256).ok().flatten().unwrap_or_default();
+    let boot = boot_id();
+    let marker = String::from_utf8_lossy(&marker);
+    marker == format!("closed {applied}\n")
+        || (!boot.is_empty() && marker == format!("open {boot}\n"))
+}
+
+/// Identifies the current boot of the machine; empty if the system has no boot ID.
+fn boot_id() -> String {
+    let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    id.trim().to_owned()
+}
+
+fn warn(error: &io::Error) {
+    tracing::warn!(
+        component = "changes",
+        "cannot record row changes; the change stream will have a gap: {error}"
+    );
+}
+
+/// A subscription: reads changes in order.
+#[derive(Debug)]
+pub struct Follower {
+    changes: Arc<Changes>,
+    /// The last entry that was returned; `None` to begin with the first that is recorded.
+    after: Option<u64>,
+    /// The last entry applied before this subscription began, if the node was not recording then. The gap up to it is
+    /// stored only with the next entry, which may never come.
+    unrecorded: Option<u64>,
+    place: Option<ReadPosition>,
+    view: View,
+    /// The notification count when `view` was created.
+    view_generation: Option<u64>,
+}
+
+impl Follower {
+    /// Waits for the next changes, up to `timeout`; `None` if there were none.
+    ///
+    /// # Errors
+    /// The node was closed, or its disk fails.
+    pub fn next(&mut self, timeout: Duration) -> io::Result<Option<Recorded>> {
+        let deadline = Instant::now() + timeout;
+        loop {
+            if let Some(next_record) = self.read()? {
+                return Ok(Some(next_record));
+            }
+            let is_stopping = &self.changes.is_stopping;
+            let mut state = lock(&self.changes.state);
+            while self.view_generation == Some(state.news) && !is_stopping.load(Ordering::Relaxed) {
+                let left = deadline.saturating_duration_since(Instant::now());
+                if left.is_zero() {
+                    return Ok(None);
+                }
+                let waited = self.changes.news.wait_timeout(state, left);
+                state = waited.unwrap_or_else(PoisonError::into_inner).0;
+            }
+            if is_stopping.load(Ordering::Relaxed) {
+                return Err(io::Error::other("the node is being stopped"));
+            }
+            self.view_generation = Some(state.news);
+            self.view = state.store.as_ref().map(Store::view).unwrap_or_default();
+        }
+    }
+
+    fn read(&mut self) -> io::Result<Option<Recorded>> {
+        loop {
+            let next_record = match self
+                .view
+                .next(self.after.unwrap_or_default(), &mut self.place)?
+            {
+                NextRecord::Record(index, payload) => {
+                    self.after = Some(index);
+                    record::decode(index, &payload).map_err(io::Error::other)?
+                }
+                NextRecord::Removed(index) => {
+                    let wanted = self.after.replace(index);
+                    if wanted.is_none() {
+                        continue;
+                    }
+                    Recorded::Gap { index, reason: NOT_RETAINED.to_owned() }
+                }
+                NextRecord::Damaged(index) => {
+                    self.after = Some(index);
+                    let reason = "changes were lost on this node's disk".to_owned();
+                    Recorded::Gap { index, reason }
+                }
+                NextRecord::End => {
+                    let unrecorded = self.unrecorded.take_if(|_| self.view_generation.is_some());
+                    let Some(index) = unrecorded.filter(|index| Some(*index) > self.after) else {
+                        return Ok(None);
+                    };
+                    self.after = Some(index);
+                    Recorded::Gap { index, reason: NOT_RETAINED.to_owned() }
+                }
+            };
+            return Ok(Some(next_record));
+        }
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let mut state = lock(&self.changes.state);
+        state.followers -= 1;
+        state.last_unsubscribe = Some(Instant::now());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rq_sql::{ChangeKind, ChangedTable};
+    use rq_storage::RealFiles;
+    use tempfile::TempDir;
+
+    use super::*;
+
+    fn open(directory: &TempDir, applied: u64) -> Arc<Changes> {
+        let path = directory.path().join("changes");
+        let changes = Changes::new(Arc::new(RealFiles), path, Recording::default());
+        changes.resume(applied);
+        Arc::new(changes)
+    }
+
+    /// Applies an entry that changes a row, and records it if recording is active.
+    fn apply(changes: &Changes, index: u64) {
+        let entry = EntryId { term: 1, index };
+        if changes.listens(entry) {
+            let change = RowChange {
+                table: Arc::new(ChangedTable::default()),
+                kind: ChangeKind::Delete,
+                old_rowid: index.cast_signed(),
+                new_rowid: 0,
+                before: Vec::new(),
+                after: Vec::new(),
+                error: None,
+            };
+            changes.changes(entry, 5, Ok(vec![change]));
+            changes.committed(entry);
+        }
+    }
+
+    /// All available events: the index of each entry, or the negated index of the end of a gap.
+    fn read(follower: &mut Follower) -> Vec<i64> {
+        let next = || follower.next(Duration::ZERO).unwrap();
+        let index = |next_record| match next_record {
+            Recorded::Entry { index, changes, .. } => {
+                assert_eq!(changes[0].old_rowid, index.cast_signed());
+                index.cast_signed()
+            }
+            Recorded::Gap { index, .. } => -index.cast_signed(),
+        };
+        std::iter::from_fn(next).map(index).collect()
+    }
+
+    #[test]
+    fn a_subscriber_resumes_after_a_restart_without_a_gap() {
+        let directory = TempDir::new().unwrap();
+        let changes = open(&directory, 3);
+        apply(&changes, 4);
+        let mut now = changes.follow(Start::Now, 0);
+        (5..8).for_each(|index| apply(&changes, index));
+        assert_eq!(read(&mut now), [5, 6, 7]);
+        changes.close(7);
+        assert!(now.next(Duration::ZERO).is_err());
+        drop(now);
+        // The process was killed in the middle of an entry, which is applied again.
+        for (applied, expected) in [(7, vec![7, 8]), (7, vec![7, 8])] {
+            let changes = open(&directory, applied);
+            apply(&changes, 8);
+            assert_eq!(read(&mut changes.follow(Start::After(6), 0)), expected);
+        }
+    }
+
+    #[test]
+    fn possibly_lost_records_are_reported_as_a_gap() {
+        let directory = TempDir::new().unwrap();
+        let marker = directory.path().join("changes").join(MARKER_FILE);
+        let changes = open(&directory, 0);
+        drop(changes.follow(Start::Now, 0));
+        apply(&changes, 1);
+        // The machine lost power, or another program has applied entries.
+        for (text, applied) in [("open 11111111-0000", 1), ("closed 1\n", 5)] {
+            fs::write(&marker, text).unwrap();
+            let changes = open(&directory, applied);
+            let mut follower = changes.follow(Start::After(1), 0);
+            apply(&changes, applied + 1);
+            let expected = if applied == 1 { vec![2] } else { vec![2, -5, 6] };
+            assert_eq!(read(&mut follower), expected);
+        }
+    }
+
+    #[test]
+    fn a_replacement_is_a_gap_also_before_the_first_record() {
+        let directory = TempDir::new().unwrap();
+        let changes = open(&directory, 3);
+        let mut follower = changes.follow(Start::Now, 3);
+        changes.replaced(150);
+        apply(&changes, 151);
+        assert_eq!(read(&mut follower), [-150, 151]);
+    }
+
+    #[test]
+    fn an_excerpt_ends_at_a_gap_and_where_it_is_told_to() {
+        let directory = TempDir::new().unwrap();
+        let changes = open(&directory, 3);
+        let _follower = changes.follow(Start::Now, 3);
+        (4..=6).for_each(|index| apply(&changes, index));
+        changes.replaced(9);
+        apply(&changes, 10);
+        changes.committed(EntryId { term: 1, index: 11 });
+        for ([after, upto], expected) in [
+            ([2, 20], (0, 2, Some(3))),
+            ([3, 20], (3, 6, Some(9))),
+            ([3, 5], (2, 5, None)),
+            ([6, 20], (0, 6, Some(9))),
+            ([9, 20], (1, 11, None)),
+        ] {
+            let found = changes.excerpt(excerpt::Wanted { after, upto }).unwrap();
+            let found = (found.entries().unwrap().len(), found.reaches, found.gap_upto);
+            assert_eq!(found, expected, "after {after}");
+        }
+    }
+
+    #[test]
+    fn a_failing_disk_does_not_block_writes() {
+        let directory = TempDir::new().unwrap();
+        // A file blocks the path of the directory.
+        fs::write(directory.path().join("changes"), "").unwrap();
+        let changes = open(&directory, 0);
+        let mut follower = changes.follow(Start::Now, 0);
+        apply(&changes, 1);
+        assert!(read(&mut follower).is_empty());
+        fs::remove_file(directory.path().join("changes")).unwrap();
+        apply(&changes, 2);
+        apply(&changes, 3);
+        assert_eq!(read(&mut follower), [2, 3]);
+    }
+}

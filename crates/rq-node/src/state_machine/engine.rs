@@ -1,0 +1,333 @@
+//! The parts that work on the database file: the applier, checkpoints, and what they share.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use rq_sqlite::{
+    Checkpointer, Database, LocalError, Readers, Rescue, WAL_FILE_KEPT, WalSize, Writer,
+};
+
+use rq_sync::lock;
+
+use crate::{
+    Error, OpenError,
+    base::{
+        command::DiskLimit,
+        environment::Environment,
+        observe::metrics::{Metrics, milliseconds},
+        worker_permits::WorkerPermits,
+    },
+    state_machine::{
+        apply::{
+            Applier, ApplierParts,
+            commits::Commits,
+            durability::Durability,
+            incoming_loads::{self, IncomingLoads},
+        },
+        cdc::Changes,
+        parking::Parking,
+        progress::Progress,
+    },
+};
+
+/// A read younger than this is never cancelled to let the WAL shrink.
+const READ_CANCEL_AGE: Duration = Duration::from_secs(1);
+/// Number of checks that find the WAL file too large between two attempts to truncate it: one second at the checkpoint
+/// interval.
+const CHECKS_BETWEEN_TRUNCATIONS: u64 = 50;
+
+/// After this many checks without a commit, a large WAL file is truncated at once. Under load, that would delay
+/// writers.
+const IDLE_CHECKS: u64 = 25;
+/// The WAL file may always be this large while there are writes.
+const WAL_FILE_BYTES_KEPT: u64 = 256 << 20;
+
+/// How often the node checks whether a checkpoint would return space to the file system.
+const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
+/// The database file must be able to shrink by this many bytes to be worth a checkpoint.
+const RECLAIM_BYTES_MIN: u64 = 256 << 10;
+
+/// The components that work on the database file.
+pub(crate) struct Engine {
+    pub(crate) applier: Arc<Applier>,
+    /// The permits for running reads on async workers.
+    pub(crate) permits: Arc<WorkerPermits>,
+    pub(crate) durability: Arc<Durability>,
+    /// Databases that are being loaded.
+    pub(crate) incoming_loads: Arc<IncomingLoads>,
+    /// The interactive transactions that were applied recently.
+    pub(crate) commits: Arc<Commits>,
+    pub(crate) parking: Arc<Parking>,
+    pub(crate) readers: Readers,
+    pub(crate) wal: WalSize,
+    /// How many times the WAL file was found too large.
+    checks: AtomicU64,
+    /// The size of the WAL at the last check, in bytes.
+    last_bytes: AtomicU64,
+    /// The number of consecutive checks at which the size of the WAL was unchanged.
+    idle_checks: AtomicU64,
+    /// Whether the writer was told to truncate the WAL file.
+    is_truncating_wal: AtomicBool,
+    is_pinned: AtomicBool,
+    /// When reclaimable space was last checked for, and the size of the WAL at the last check that found none.
+    reclaim_check: Mutex<(tokio::time::Instant, u64)>,
+    /// The size of the database at the last check for reclaimable space.
+    checked_size: AtomicU64,
+    metrics: Arc<Metrics>,
+    environment: Environment,
+    directory: PathBuf,
+}
+
+impl Engine {
+    pub(crate) fn start(
+        database: Database,
+        parking: Arc<Parking>,
+        changes: &Arc<Changes>,
+        progress: &Arc<Progress>,
+        metrics: &Arc<Metrics>,
+        environment: &Environment,
+        directory: &Path,
+    ) -> Result<Arc<Self>, OpenError> {
+        let Database { writer, checkpointer, readers, replacer, opened } = database;
+        let execution = environment.execution;
+        let wal = checkpointer.wal_size();
+        let durability = Arc::new(Durability::new(checkpointer, Arc::clone(progress), execution));
+        let incoming = directory.join(incoming_loads::DIRECTORY);
+        let incoming_loads = IncomingLoads::open(Arc::clone(&environment.files), &incoming)
+            .map_err(|error| OpenError::Log(format!("{}: {error}", incoming.display())))?;
+        incoming_loads.remove_installed(opened.state.applied.map_or(0, |id| id.index));
+        let incoming_loads = Arc::new(incoming_loads);
+        let commits = Arc::default();
+        let core = ApplierParts {
+            parking: Arc::clone(&parking),
+            commits: Arc::clone(&commits),
+            writer,
+            replacer,
+            durability: Arc::clone(&durability),
+            incoming_loads: Arc::clone(&incoming_loads),
+            changes: Arc::clone(changes),
+            progress: Arc::clone(progress),
+            clock: Arc::clone(&environment.clock),
+            metrics: Arc::clone(metrics),
+        };
+        let permits =
+            Arc::new(WorkerPermits::new(tokio::runtime::Handle::current().metrics().num_workers()));
+        let applier = Applier::start(core, execution)
+            .map_err(|error| OpenError::Thread(error.to_string()))?;
+        Ok(Arc::new(Self {
+            wal,
+            incoming_loads,
+            commits,
+            parking,
+            checks: AtomicU64::new(0),
+            last_bytes: AtomicU64::new(0),
+            idle_checks: AtomicU64::new(0),
+            is_truncating_wal: AtomicBool::new(false),
+            is_pinned: AtomicBool::new(false),
+            reclaim_check: Mutex::new((tokio::time::Instant::now(), 0)),
+            checked_size: AtomicU64::new(0),
+            applier: Arc::new(applier),
+            permits,
+            durability,
+            readers,
+            metrics: Arc::clone(metrics),
+            environment: environment.clone(),
+            directory: directory.to_owned(),
+        }))
+    }
+
+    pub(crate) fn wal_bytes(&self) -> u64 {
+        self.wal.bytes()
+    }
+
+    /// Why the node must stop, if somebody has removed its database or WAL: further writes would be lost when the
+    /// process exits.
+    pub(crate) fn lost_file(&self) -> Option<String> {
+        if !self.wal.seems_lost() {
+            return None;
+        }
+        let wal = "db.sqlite-wal, a part of the database, was removed or moved while the node ran";
+        let database = "db.sqlite was removed, moved or replaced while the node ran";
+        let rejoin_advice = "give it an empty directory and -join, or a backup";
+        Some(match self.applier.with_writer(Writer::rescue)?? {
+            Rescue::Wal(Ok(())) => {
+                format!("{wal}; what it held is saved in db.sqlite. Start the node again")
+            }
+            Rescue::Wal(Err(error)) => {
+                format!("{wal}; {error}. If the node does not start, {rejoin_advice}")
+            }
+            Rescue::Database(Ok(copy)) => format!(
+                "{database}; the database is saved in {}. Remove db.sqlite-wal and db.sqlite-shm, rename the copy to \
+                 db.sqlite, and start the node again. To bring in another database, use rqctl restore",
+                copy.display()
+            ),
+            Rescue::Directory => format!(
+                "the data directory was deleted or moved while the node ran, so no copy of the database was saved. Bring \
+                 its files back, or {rejoin_advice}"
+            ),
+            Rescue::Database(Err(error)) => {
+                format!("{database}; {error}. Bring its files back, or {rejoin_advice}")
+            }
+        })
+    }
+
+    /// Derives the page budget of writes from the free disk space.
+    pub(crate) fn disk_limit(&self) -> DiskLimit {
+        DiskLimit { directory: self.directory.clone(), wal: self.wal.clone() }
+    }
+
+    /// Frees the memory of reader connections that nobody has used for a while.
+    pub(crate) fn close_idle_readers(&self) {
+        self.readers.close_idle();
+    }
+
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        self.environment.files.free_space(&self.directory).ok()
+    }
+
+    /// Another process that has the database open.
+    pub(crate) fn other_user(&self) -> Option<u32> {
+        self.readers.other_user()
+    }
+
+    /// Whether a reader blocked the last checkpoint.
+    pub(crate) fn is_wal_pinned(&self) -> bool {
+        self.is_pinned.load(Ordering::Relaxed)
+    }
+
+    /// The size of the WAL file in bytes.
+    pub(crate) fn wal_file_bytes(&self) -> u64 {
+        self.wal.file_bytes()
+    }
+
+    /// Runs a checkpoint if the WAL is larger than `due`, or if its file is larger than the size that is always kept.
+    /// If the file is still larger than that size and `cap` afterwards, cancels the oldest read. A writer that adds `cap`
+    /// to the WAL meanwhile waits.
+    pub(crate) fn checkpoint_if_due(&self, cap: u64, due: u64) {
+        let bytes = self.wal_bytes();
+        if self.last_bytes.swap(bytes, Ordering::Relaxed) != bytes {
+            self.idle_checks.store(0, Ordering::Relaxed);
+        }
+        let is_idle = self.idle_checks.fetch_add(1, Ordering::Relaxed) >= IDLE_CHECKS;
+        if bytes < due && !self.should_truncate_wal() {
+            return;
+        }
+        let file_bytes_max = if is_idle { WAL_FILE_KEPT } else { cap.max(WAL_FILE_BYTES_KEPT) };
+        self.run_checkpoint(cap.max(due), file_bytes_max);
+        let too_large =
+            self.wal_bytes() > cap || self.wal_file_bytes() > cap.max(WAL_FILE_BYTES_KEPT);
+        if too_large && self.readers.cancel_oldest(READ_CANCEL_AGE) {
+            self.metrics.reads_cancelled.add(1);
+            tracing::warn!(
+                component = "db-checkpoint",
+                "the oldest read was cancelled: the WAL has grown beyond {cap} bytes because of it"
+            );
+        }
+    }
+
+    /// Runs a checkpoint if that returns space to the file system. After VACUUM the database file shrinks only at a
+    /// checkpoint, and the WAL may be too small for a regular one. On a nearly full disk the WAL is truncated too.
+    pub(crate) fn reclaim_space(&self, cap: u64, is_short_of_space: bool) {
+        let (checked_at, checked_bytes) = *lock(&self.reclaim_check);
+        if checked_at.elapsed() < RECLAIM_INTERVAL {
+            return;
+        }
+        let (bytes, file_bytes) = (self.wal_bytes(), self.wal_file_bytes());
+        let is_due = (is_short_of_space && file_bytes >= RECLAIM_BYTES_MIN)
+            || (bytes != 0 && bytes != checked_bytes && self.has_shrunk());
+        *lock(&self.reclaim_check) = (tokio::time::Instant::now(), if is_due { 0 } else { bytes });
+        if is_due {
+            // Truncating a large WAL delays writes; regular checkpoints do that gradually.
+            let truncates = is_short_of_space || file_bytes <= WAL_FILE_KEPT;
+            self.run_checkpoint(cap, if truncates { 0 } else { u64::MAX });
+        }
+    }
+
+    /// Whether the database is noticeably smaller than its file, or than at the last call. In the second case a regular
+    /// checkpoint may already have truncated the file, but not the WAL.
+    fn has_shrunk(&self) -> bool {
+        let file = self.applier.replacer().options().path.metadata().map_or(0, |file| file.len());
+        self.readers.size().is_ok_and(|size| {
+            let before = self.checked_size.swap(size.total, Ordering::Relaxed);
+            file.max(before) >= size.total + RECLAIM_BYTES_MIN
+        })
+    }
+
+    /// Runs a checkpoint, and records its outcome in the metrics and the log.
+    fn run_checkpoint(&self, growth_max: u64, file_bytes_max: u64) {
+        let began = Instant::now();
+        self.metrics.checkpoints.add(1);
+        if let Err(error) = self.checkpoint(growth_max, file_bytes_max) {
+            self.durability.record_failure(&error);
+            self.metrics.checkpoint_errors.add(1);
+            tracing::warn!(component = "db-checkpoint", "checkpoint failed: {error}");
+        }
+        self.metrics.checkpoint_duration_ms.set(milliseconds(began.elapsed()));
+    }
+
+    /// Checks that the disk has space for a VACUUM, which writes the pages in use to a temporary file and then to the
+    /// WAL. Once in the log, a VACUUM that does not fit would block all later writes, including those that free space.
+    ///
+    /// # Errors
+    /// [`Error::DiskFull`] with the space that is needed.
+    pub(crate) fn check_space_for_vacuum(&self) -> Result<(), Error> {
+        let needed = self.readers.size().map_or(0, |size| 2 * size.used);
+        match self.free_bytes() {
+            Some(free) if free < needed => Err(Error::DiskFull { free, floor: needed }),
+            _ => Ok(()),
+        }
+    }
+
+    fn checkpoint(&self, growth_max: u64, file_bytes_max: u64) -> Result<(), LocalError> {
+        if self.is_truncating_wal.swap(false, Ordering::Relaxed) {
+            self.applier.with_writer(Writer::clear_wal_size_limit).transpose()?;
+        }
+        // Overlapping snapshots keep the WAL from restarting, however short each one is.
+        let closes_snapshots = self.wal_bytes() > growth_max;
+        let readers = self.readers.clone();
+        let close_snapshots = move || {
+            if closes_snapshots {
+                readers.close_snapshots();
+            }
+        };
+        close_snapshots();
+        let run = |checkpointer: &mut Checkpointer| checkpointer.backfill_within(growth_max);
+        let Some(backfill) = self.durability.with_checkpointer(run) else { return Ok(()) };
+        let backfill = backfill?;
+        self.is_pinned.store(backfill.pinned, Ordering::Relaxed);
+        if !backfill.nearly_done {
+            return Ok(());
+        }
+        self.is_truncating_wal.store(self.wal_file_bytes() > WAL_FILE_KEPT, Ordering::Relaxed);
+        let finish = move |writer: &mut Writer| {
+            close_snapshots();
+            let finish = writer.finish_checkpoint(file_bytes_max);
+            // The checkpoint has waited for running statements, whose snapshots are idle now.
+            close_snapshots();
+            finish
+        };
+        if let Some(finish) = self.applier.with_writer(finish) {
+            self.metrics.checkpoint_pause_us_max.raise(micros(finish?.pause));
+        }
+        Ok(())
+    }
+
+    /// Whether the WAL's file is too large, at most once in [`CHECKS_BETWEEN_TRUNCATIONS`] calls: while it has readers,
+    /// each attempt to truncate it delays new reads in vain.
+    fn should_truncate_wal(&self) -> bool {
+        if self.wal_file_bytes() <= WAL_FILE_KEPT {
+            return false;
+        }
+        self.checks.fetch_add(1, Ordering::Relaxed).is_multiple_of(CHECKS_BETWEEN_TRUNCATIONS)
+    }
+}
+
+fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}

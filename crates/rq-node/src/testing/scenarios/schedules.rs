@@ -1,0 +1,97 @@
+//! Random schedules of faults in the simulated cluster.
+//!
+//! `RQ_SCHEDULES` sets the number of schedules, and `RQ_SEED` the seed of the first. A failing schedule prints its seed
+//! and the injected faults.
+
+use crate::testing::simulator::schedules::{run, story::Tally, trace::Trace};
+
+/// The default number of schedules. `cargo xtask e2e` runs more.
+const SCHEDULES: u64 = 2;
+/// The number of schedules from which every kind of event must have occurred.
+const FULL_COVERAGE_SCHEDULES: u64 = 100;
+
+#[test]
+fn clusters_survive_random_faults() {
+    let number = |name: &str| {
+        let text = std::env::var(name).ok()?;
+        Some(text.parse::<u64>().unwrap_or_else(|_| panic!("{name} is not a number: {text}")))
+    };
+    let schedules = number("RQ_SCHEDULES").unwrap_or(SCHEDULES);
+    let first = number("RQ_SEED").unwrap_or(1);
+    if let Ok(told) = std::env::var("RQ_LOG") {
+        let level = if told == "debug" { tracing::Level::DEBUG } else { tracing::Level::INFO };
+        drop(tracing_subscriber::fmt().with_max_level(level).try_init());
+    }
+    let mut tally = Tally::default();
+    for seed in first..first + schedules {
+        tally.add(&run(seed, Trace::default()));
+        if tally.schedules.is_multiple_of(FULL_COVERAGE_SCHEDULES) {
+            eprintln!("up to seed {seed}: {tally:?}");
+        }
+    }
+    eprintln!("schedules from seed {first}: {tally:?}");
+    if schedules >= FULL_COVERAGE_SCHEDULES {
+        tally.check();
+    }
+}
+
+#[test]
+fn tier2_a_seed_determines_the_schedule() {
+    let record = |seed| {
+        let trace = Trace::keeping();
+        (run(seed, trace.clone()), trace.kept())
+    };
+    let [one, another] = [3, 4].map(|seed| {
+        let (first_tally, first) = record(seed);
+        let (second_tally, second) = record(seed);
+        assert!(first.len() > 1000, "{} events", first.len());
+        let difference = first.iter().zip(&second).find(|(one, other)| one != other);
+        assert_eq!(difference, None, "seed {seed}");
+        assert_eq!((first.len(), first_tally), (second.len(), second_tally), "seed {seed}");
+        first
+    });
+    assert!(one != another, "two seeds give the same schedule");
+}
+
+impl Tally {
+    fn add(&mut self, other: &Self) {
+        self.schedules += other.schedules;
+        self.seconds += other.seconds;
+        self.cuts += other.cuts;
+        self.pauses += other.pauses;
+        self.crashes += other.crashes;
+        self.faults += other.faults;
+        self.joins += other.joins;
+        self.removals += other.removals;
+        self.lost_disks += other.lost_disks;
+        self.handovers += other.handovers;
+        self.purges += other.purges;
+        self.installs += other.installs;
+        self.skips += other.skips;
+        self.terms += other.terms;
+        self.transactions += other.transactions;
+        self.mount_commits += other.mount_commits;
+        self.clients.acknowledged += other.clients.acknowledged;
+        self.clients.refused += other.clients.refused;
+        self.clients.unknown += other.clients.unknown;
+        self.clients.reads += other.clients.reads;
+        self.clients.linearizable += other.clients.linearizable;
+    }
+
+    fn check(&self) {
+        let rare =
+            [self.joins, self.removals, self.lost_disks, self.handovers, self.pauses, self.skips];
+        assert!(rare.iter().all(|count| *count > 0), "{self:?}");
+        assert!(
+            self.cuts > 0 && self.crashes > 0 && self.faults > 0 && self.installs > 0,
+            "{self:?}"
+        );
+        assert!(self.terms > self.schedules * 2, "{self:?}");
+        assert!(self.transactions > self.schedules, "{self:?}");
+        assert!(self.mount_commits > self.schedules / 2, "{self:?}");
+        let clients = self.clients;
+        assert!(clients.acknowledged > self.schedules * 20, "{self:?}");
+        assert!(clients.refused > 0 && clients.unknown > 0, "{self:?}");
+        assert!(clients.linearizable > self.schedules, "{self:?}");
+    }
+}

@@ -1,0 +1,146 @@
+//! Records the entries given to the applier, and replays them on a reference engine that never crashes.
+//!
+//! The applier reports each entry to its thread's [`History`] before it applies it. Entries that were ever applied are
+//! durable in the log of a single node, so an index must never reappear with a different entry. That check alone
+//! detects lost acknowledged writes.
+
+use std::{
+    cell::RefCell,
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use rq_sqlite::{
+    Budget, Database, Entry, EntryId, Image, Operation, Options, Settings, WriterOptions,
+};
+use rq_sync::lock;
+use tempfile::TempDir;
+
+use crate::{base::command::Command, state_machine::apply::Content};
+
+thread_local! {
+    static LISTENING: RefCell<Option<History>> = const { RefCell::new(None) };
+}
+
+/// Everything that was ever applied, by index. Clones share the history.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct History {
+    entries: Arc<Mutex<Entries>>,
+}
+
+#[derive(Debug, Default)]
+struct Entries {
+    by_index: BTreeMap<u64, (EntryId, Recorded)>,
+    /// Whether each entry was skipped.
+    is_skipped: BTreeMap<u64, bool>,
+    contradiction: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Recorded {
+    Blank,
+    Membership(Vec<u8>),
+    Command(Arc<Command>),
+}
+
+/// Called by the applier before it applies an entry.
+pub(crate) fn note(id: EntryId, content: &Content) {
+    LISTENING.with_borrow(|listening| {
+        if let Some(history) = listening {
+            history.note(id, content);
+        }
+    });
+}
+
+/// Called after a node has applied or skipped an entry.
+pub(crate) fn note_outcome(index: u64, is_skipped: bool) {
+    let Some(history) = LISTENING.with_borrow(Clone::clone) else { return };
+    let mut entries = lock(&history.entries);
+    if entries.is_skipped.insert(index, is_skipped) == Some(!is_skipped) {
+        entries.contradiction.get_or_insert(format!("entry {index} was both applied and skipped"));
+    }
+}
+
+impl History {
+    /// The number of entries that any node has skipped.
+    pub(crate) fn skips(&self) -> u64 {
+        lock(&self.entries).is_skipped.values().map(|is_skipped| u64::from(*is_skipped)).sum()
+    }
+
+    /// Records the entries applied on this thread, until another history replaces this one.
+    pub(crate) fn listen(&self) {
+        LISTENING.set(Some(self.clone()));
+    }
+
+    fn note(&self, id: EntryId, content: &Content) {
+        let recorded = match content {
+            Content::Blank => Recorded::Blank,
+            Content::Membership(bytes) => Recorded::Membership(bytes.clone()),
+            Content::Command(command) => Recorded::Command(Arc::clone(command)),
+        };
+        let mut entries = lock(&self.entries);
+        match entries.by_index.get(&id.index) {
+            Some(before) if *before != (id, recorded.clone()) => {
+                let told = format!("entry {id:?} was {:?} once, and is {recorded:?} now", before.1);
+                entries.contradiction.get_or_insert(told);
+            }
+            Some(_) => {}
+            None => drop(entries.by_index.insert(id.index, (id, recorded))),
+        }
+    }
+
+    /// Panics if two different entries were applied at the same index.
+    pub(crate) fn check(&self) {
+        assert_eq!(lock(&self.entries).contradiction, None);
+    }
+}
+
+/// A reference engine on the real disk, without fault injection.
+pub(crate) struct Reference {
+    database: Database,
+    next: u64,
+    _directory: TempDir,
+}
+
+impl Reference {
+    pub(crate) fn new(directory: TempDir) -> Self {
+        let path = |name: &str| directory.path().join(name);
+        let options = Options::new(path("db.sqlite"), path("scratch"));
+        let database = Database::open(&options, WriterOptions::default()).unwrap();
+        Self { database, next: 0, _directory: directory }
+    }
+
+    /// The database image after the entry at this index.
+    pub(crate) fn image_at(&mut self, history: &History, index: u64) -> Image {
+        let entries = lock(&history.entries);
+        while self.next <= index {
+            let (id, recorded) = entries.by_index.get(&self.next).expect("no entry was skipped");
+            apply(
+                &mut self.database,
+                *id,
+                recorded,
+                entries.is_skipped.get(&self.next) == Some(&true),
+            );
+            self.next += 1;
+        }
+        assert_eq!(self.next, index + 1, "the applied index does not go back for good");
+        self.database.checkpointer.image().unwrap()
+    }
+}
+
+fn apply(database: &mut Database, id: EntryId, recorded: &Recorded, is_skipped: bool) {
+    let settings =
+        Settings { foreign_keys: false, budget: Budget { steps: 0, pages: 0, memory: 0 } };
+    let (seed, rules) = ([0; 16], rq_sqlite::OLDEST_RULES);
+    let bare =
+        |operation| Entry { id, clock_ms: 0, seed, settings, rules, extensions: &[], operation };
+    let entry = match recorded {
+        Recorded::Blank => bare(Operation::Blank),
+        Recorded::Membership(bytes) => bare(Operation::Membership(bytes)),
+        Recorded::Command(command) if is_skipped => {
+            Entry { operation: Operation::Batch(&[]), ..command.entry(id) }
+        }
+        Recorded::Command(command) => command.entry(id),
+    };
+    database.writer.apply(&entry, false).unwrap();
+}

@@ -1,0 +1,24 @@
+//! The simulator: runs the production code with simulated time, disks and networks. Uses no scenario.
+//!
+//! | in reading order | provides |
+//! |---|---|
+//! | [`seeded`], [`watch`] | a clock, randomness and wake-ups that depend on the seed alone |
+//! | [`node`] | one node, and requests to it |
+//! | [`world`], [`pause`], [`poison`] | faults: of disks, of processes and of entries |
+//! | [`workload`], [`history`] | requests with known effects, and a reference engine |
+//! | [`switchboard`], [`cluster`] | several nodes on a network that can be partitioned |
+//! | [`transfers`] | two databases, and a snapshot transfer between them |
+//! | [`schedules`] | machines, clients, faults and invariants together |
+
+pub(crate) mod cluster;
+pub(crate) mod history;
+pub(crate) mod node;
+pub(crate) mod pause;
+pub(crate) mod poison;
+pub(crate) mod schedules;
+pub(crate) mod seeded;
+pub(crate) mod switchboard;
+pub(crate) mod transfers;
+pub(crate) mod watch;
+pub(crate) mod workload;
+pub(crate) mod world;

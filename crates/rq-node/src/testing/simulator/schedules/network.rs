@@ -1,0 +1,401 @@
+//! The simulated network: it randomly delays, drops, duplicates and reorders calls, and observes Raft's messages.
+//!
+//! The real network's guarantees hold here too: calls on [`Lane::Append`] overtake each other only if a connection was
+//! lost in between, [`CallError::NotSent`] means that nothing arrived, and a call that may have an effect is never
+//! delivered twice. Raft must tolerate duplicates, so its calls are sometimes duplicated. A tagged write whose
+//! connection breaks may arrive long after its sender has noticed that.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::poll_fn,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rq_sync::lock;
+use rq_transport::{Call, CallError, Handler, Lane, Network};
+use tokio::{sync::oneshot, time::Instant};
+
+use crate::{
+    base::call_kind::{RAFT, SERVICE},
+    replication::rpc::message::{Envelope, RpcRequest},
+    testing::simulator::{
+        pause::{Pause, held},
+        schedules::{trace::Trace, witness::Witness},
+        seeded::Seeded,
+        watch,
+        world::World,
+    },
+};
+
+/// A connection without traffic for this long is lost, with its calls.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// The network's fault rates, in thousandths.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FaultRates {
+    /// The maximum one-way delay, in milliseconds.
+    pub(crate) delay_ms: u64,
+    /// Lost requests; responses are lost at the same rate.
+    pub(crate) lost: u64,
+    /// Raft's calls delivered twice.
+    pub(crate) doubled: u64,
+    /// Calls whose connection is lost: later ones may overtake them.
+    pub(crate) broken: u64,
+}
+
+/// One lifetime of a node's process, as the network sees it.
+#[derive(Debug)]
+pub(crate) struct Host {
+    pub(crate) pause: Arc<Pause>,
+    world: Arc<World>,
+    over: watch::Sender<bool>,
+}
+
+impl Host {
+    pub(crate) fn new(world: Arc<World>) -> Arc<Self> {
+        Arc::new(Self { pause: Arc::default(), world, over: watch::Sender::new(false) })
+    }
+
+    /// Marks the process as dead: its messages are dropped from now on.
+    pub(crate) fn end(&self) {
+        self.over.send_replace(true);
+        self.pause.set(false);
+    }
+
+    /// Whether the process is dead.
+    pub(crate) fn is_over(&self) -> bool {
+        *self.over.borrow() || self.world.has_stopped()
+    }
+
+    /// Runs a future in this process. Returns `None` if the process dies first.
+    pub(crate) async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut over = self.over.subscribe();
+        let result = tokio::select! {
+            biased;
+            _ = over.wait_for(|over| *over) => None,
+            result = held(&self.pause, work) => Some(result),
+        };
+        result.filter(|_| !self.is_over())
+    }
+}
+
+/// The network; clones share it.
+#[derive(Clone)]
+pub(crate) struct SimulatedNetwork {
+    state: Arc<Mutex<State>>,
+    trace: Trace,
+}
+
+struct State {
+    chance: Seeded,
+    fault_rates: FaultRates,
+    stations: BTreeMap<String, Station>,
+    cut: BTreeSet<(String, String)>,
+    /// The addresses at which a firewall refuses all connections.
+    refusing: BTreeSet<String>,
+    /// The arrival time of the last call on each ordered lane.
+    last: BTreeMap<(String, String), Instant>,
+    /// A lock per ordered lane, held by the call that is delivered next.
+    turns: BTreeMap<(String, String), Arc<tokio::sync::Mutex<()>>>,
+    witness: Witness,
+    /// The steady one-way delay of every link. Healing the network does not remove it.
+    latency: Duration,
+    /// If set, the connection of the next tagged write breaks, and the write arrives after this long.
+    next_write_delay: Option<Duration>,
+    /// The latest arrival time of all requests so far.
+    last_arrival: Instant,
+}
+
+/// The process at an address, and its request handler.
+type Station = (Arc<Host>, Option<Arc<dyn Handler>>);
+
+/// One node's side of the network.
+struct Line {
+    air: SimulatedNetwork,
+    own: String,
+    host: Arc<Host>,
+}
+
+/// The randomly chosen timing and faults of one call.
+struct Plan {
+    /// When the request arrives; `None` if it is lost.
+    arrives: Option<Instant>,
+    /// When a duplicate arrives.
+    again: Option<Instant>,
+    /// The delay of the response; `None` if it is lost.
+    back: Option<Duration>,
+    /// When the sender notices a loss, if that is before the timeout.
+    noticed: Duration,
+    /// Whether the sender knows that a lost request was never sent.
+    refused: bool,
+    /// Whether the sender may notice the loss before the request arrives.
+    overtaken: bool,
+}
+
+/// How a call in flight ends for the sender.
+enum Way {
+    Responded(Bytes),
+    Refused,
+}
+
+impl SimulatedNetwork {
+    pub(crate) fn new(seed: u64, trace: Trace) -> Self {
+        let state = State {
+            chance: Seeded::new(seed, 0),
+            fault_rates: FaultRates::default(),
+            stations: BTreeMap::new(),
+            cut: BTreeSet::new(),
+            refusing: BTreeSet::new(),
+            last: BTreeMap::new(),
+            turns: BTreeMap::new(),
+            witness: Witness::default(),
+            latency: Duration::ZERO,
+            next_write_delay: None,
+            last_arrival: Instant::now(),
+        };
+        Self { state: Arc::new(Mutex::new(state)), trace }
+    }
+
+    /// Creates the network endpoint of a process that starts at this address.
+    pub(crate) fn line(&self, own: &str, host: &Arc<Host>) -> Arc<dyn Network> {
+        lock(&self.state).stations.insert(own.to_owned(), (Arc::clone(host), None));
+        Arc::new(Line { air: self.clone(), own: own.to_owned(), host: Arc::clone(host) })
+    }
+
+    pub(crate) fn set_fault_rates(&self, fault_rates: FaultRates) {
+        lock(&self.state).fault_rates = fault_rates;
+    }
+
+    /// Sets the steady round-trip time between all nodes.
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        lock(&self.state).latency = round_trip / 2;
+    }
+
+    /// Drops all messages from one address to another.
+    pub(crate) fn cut(&self, from: &str, to: &str) {
+        lock(&self.state).cut.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Refuses all calls to this address, although its node keeps running.
+    pub(crate) fn refuse(&self, to: &str) {
+        lock(&self.state).refusing.insert(to.to_owned());
+    }
+
+    /// Breaks the connection of the next tagged write. The write still arrives, after `delay`.
+    pub(crate) fn break_next_write(&self, delay: Duration) {
+        lock(&self.state).next_write_delay = Some(delay);
+    }
+
+    /// Heals all partitions, and stops injecting faults.
+    pub(crate) fn heal(&self) {
+        let mut state = lock(&self.state);
+        state.cut.clear();
+        state.refusing.clear();
+        state.fault_rates = FaultRates { delay_ms: 2, ..FaultRates::default() };
+    }
+
+    /// When all requests that are now in flight will have arrived.
+    pub(crate) fn last_arrival(&self) -> Instant {
+        lock(&self.state).last_arrival
+    }
+
+    /// The observer of Raft's messages.
+    pub(crate) fn witness<T>(&self, look: impl FnOnce(&mut Witness) -> T) -> T {
+        look(&mut lock(&self.state).witness)
+    }
+
+    fn plan(&self, from: &str, call: &Call) -> Plan {
+        let mut state = lock(&self.state);
+        let State {
+            chance,
+            fault_rates,
+            cut,
+            last,
+            stations,
+            witness,
+            latency,
+            next_write_delay,
+            ..
+        } = &mut *state;
+        let happens = |thousandths: u64| chance.next() % 1000 < thousandths;
+        let takes = || Duration::from_millis(1 + chance.next() % fault_rates.delay_ms.max(1));
+        witness.observe_request(from, &call.request);
+        let way = (from.to_owned(), call.to.clone());
+        let is_cut = cut.contains(&way);
+        let now = Instant::now();
+        let mut arrives = now + *latency + takes();
+        // A call whose connection breaks may arrive after later ones, but gets no response.
+        let broken = happens(fault_rates.broken);
+        if call.lane == Lane::Append && !broken {
+            let before = last.entry(way).or_insert(now);
+            arrives = arrives.max(*before);
+            *before = arrives;
+        }
+        if is_tagged_write(&call.request) {
+            let delay = next_write_delay.take().or_else(|| broken.then(|| takes() * 15));
+            if let Some(delay) = delay {
+                let (arrives, noticed) = (Some(now + *latency + delay), takes() * 3);
+                return Plan {
+                    arrives,
+                    again: None,
+                    back: None,
+                    noticed,
+                    refused: false,
+                    overtaken: true,
+                };
+            }
+        }
+        let is_raft = call.request.first() == Some(&RAFT);
+        let nobody = stations.get(&call.to).is_none_or(|(host, _)| host.is_over());
+        Plan {
+            arrives: (!is_cut && !happens(fault_rates.lost)).then_some(arrives),
+            again: (is_raft && happens(fault_rates.doubled)).then(|| arrives + takes() * 10),
+            back: (!broken && !happens(fault_rates.lost)).then(|| *latency + takes()),
+            noticed: if happens(500) { takes() * 10 } else { SILENCE_MAX },
+            // Without an established connection, the request cannot have been sent.
+            refused: nobody || happens(300),
+            overtaken: false,
+        }
+    }
+
+    fn turn(&self, from: &str, to: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let way = (from.to_owned(), to.to_owned());
+        Arc::clone(lock(&self.state).turns.entry(way).or_default())
+    }
+
+    /// Delivers a request, and returns its response.
+    async fn deliver(self, from: String, to: String, lane: Lane, request: Bytes) -> Option<Way> {
+        let (host, handler) = {
+            let state = lock(&self.state);
+            if state.cut.contains(&(from.clone(), to.clone())) {
+                return None;
+            }
+            match state.stations.get(&to) {
+                Some((host, Some(handler))) if !host.is_over() && !state.refusing.contains(&to) => {
+                    (Arc::clone(host), Arc::clone(handler))
+                }
+                _ => return Some(Way::Refused),
+            }
+        };
+        self.trace.note(|| format!("{from} > {to} {lane:?} arrives"));
+        let mut response = handler.handle(lane, request.clone());
+        let mut turn = match lane {
+            Lane::Append => Some(self.turn(&from, &to).lock_owned().await),
+            _ => None,
+        };
+        // A resumed node first handles the calls that queued while it was paused.
+        let begun = poll_fn(move |context| {
+            let polled = response.as_mut().poll(context);
+            drop(turn.take());
+            polled
+        });
+        let response = host.run(begun).await?;
+        drop(handler);
+        let mut state = lock(&self.state);
+        state.witness.observe_response(&to, &request, &response);
+        (!state.cut.contains(&(to, from))).then_some(Way::Responded(response))
+    }
+}
+
+fn is_tagged_write(request: &Bytes) -> bool {
+    request.first() == Some(&SERVICE)
+        && Envelope::decode(request.slice(1..))
+            .is_ok_and(|envelope| matches!(envelope.operation, RpcRequest::Tagged(_)))
+}
+
+impl std::fmt::Debug for Line {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Line({})", self.own)
+    }
+}
+
+impl Network for Line {
+    fn call(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
+        let (air, own, host) = (self.air.clone(), self.own.clone(), Arc::clone(&self.host));
+        Box::pin(async move {
+            if host.is_over() {
+                tokio::time::sleep(call.timeout.min(Duration::from_secs(1))).await;
+                return Err(CallError::NotSent("this process is dead".to_owned()));
+            }
+            let plan = air.plan(&own, &call);
+            if let Some(arrival) = plan.again.or(plan.arrives) {
+                let mut state = lock(&air.state);
+                state.last_arrival = state.last_arrival.max(arrival);
+            }
+            let Call { to, lane, request, timeout, revocable: _ } = call;
+            air.trace.note(|| {
+                let sum = crc32c::crc32c(&request);
+                format!("{own} > {to} {lane:?} {} {sum:08x}", request.len())
+            });
+            let noticed = Instant::now() + plan.noticed.min(timeout);
+            let deadline = if plan.overtaken { noticed } else { Instant::now() + timeout };
+            if let Some(again) = plan.again.filter(|_| plan.arrives.is_some()) {
+                let (air, own, to) = (air.clone(), own.clone(), to.clone());
+                let request = request.clone();
+                tokio::spawn(async move {
+                    tokio::time::sleep_until(again).await;
+                    air.deliver(own, to, lane, request).await
+                });
+            }
+            let way = match plan.arrives {
+                None => {
+                    tokio::time::sleep_until(noticed).await;
+                    plan.refused.then_some(Way::Refused)
+                }
+                Some(arrives) => {
+                    let on_its_way =
+                        air.clone().carry(plan, arrives, (own.clone(), to.clone()), lane, request);
+                    tokio::time::timeout_at(deadline, on_its_way).await.ok().flatten()
+                }
+            };
+            let (told, result) = match way {
+                Some(Way::Responded(response)) => ("responded", Ok(response)),
+                Some(Way::Refused) => {
+                    ("refused", Err(CallError::NotSent("connection refused".to_owned())))
+                }
+                None => {
+                    tokio::time::sleep_until(noticed.min(deadline)).await;
+                    ("lost", Err(CallError::NoResponse("no response".to_owned())))
+                }
+            };
+            air.trace.note(|| format!("{own} > {to} {lane:?} {told}"));
+            result
+        })
+    }
+
+    fn listen(&self, handler: Option<Arc<dyn Handler>>) {
+        let mut state = lock(&self.air.state);
+        if let Some((host, place)) = state.stations.get_mut(&self.own)
+            && Arc::ptr_eq(host, &self.host)
+        {
+            *place = handler;
+        }
+    }
+}
+
+impl SimulatedNetwork {
+    /// Carries a request and its response. The receiver continues even if the sender stops waiting.
+    async fn carry(
+        self,
+        plan: Plan,
+        arrives: Instant,
+        (from, to): (String, String),
+        lane: Lane,
+        request: Bytes,
+    ) -> Option<Way> {
+        let (done, end) = oneshot::channel();
+        tokio::spawn(async move {
+            tokio::time::sleep_until(arrives).await;
+            let way = self.deliver(from, to, lane, request).await;
+            if let Some(back) = plan.back {
+                tokio::time::sleep(back).await;
+                // The sender may have given up.
+                drop(done.send(way));
+            }
+        });
+        end.await.ok().flatten()
+    }
+}
