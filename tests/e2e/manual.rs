@@ -16,7 +16,7 @@ use rq_tests::{
     manual::{blocks, documents, read},
 };
 
-use self::session::Session;
+use self::session::PageRun;
 
 /// Defines a test for each document, given its path below `man/` without the extension.
 macro_rules! executed {
@@ -25,7 +25,7 @@ macro_rules! executed {
         $(
             #[test]
             fn $test() {
-                Session::new().run_document(concat!("man/", $name, ".md"), |_, _| {});
+                PageRun::new().run_document(concat!("man/", $name, ".md"), |_, _| {});
             }
         )*
     };
@@ -76,13 +76,13 @@ executed! {
 
 #[test]
 fn readme() {
-    Session::new().run_document("README.md", |_, _| {});
+    PageRun::new().run_document("README.md", |_, _| {});
 }
 
 /// Runs the guide's three machines on loopback ports, with a directory as the bucket.
 #[test]
 fn production() {
-    let mut session = Session::new();
+    let mut session = PageRun::new();
     let mut hosts = Vec::new();
     for (host, http) in [("db1", 1), ("db2", 3), ("db3", 5)] {
         session.substitute(&format!("{host}:4001"), &session.address(http));

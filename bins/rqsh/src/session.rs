@@ -8,7 +8,7 @@ use crate::{parameters::Parameters, sql};
 
 /// The state that outlasts a statement.
 #[derive(Debug, Default)]
-pub(crate) struct Session {
+pub(crate) struct ShellState {
     /// The values of bind parameters.
     pub(crate) parameters: Parameters,
     /// The open transaction.
@@ -51,7 +51,7 @@ impl Live {
     }
 }
 
-impl Session {
+impl ShellState {
     /// The open transaction's state on the server, unless its statements are queued.
     pub(crate) fn live(&self) -> Option<&Live> {
         self.transaction.as_ref()?.live.as_ref()

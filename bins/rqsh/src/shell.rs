@@ -16,7 +16,7 @@ use crate::{
     options::{Options, Timer},
     output::{mode::Style, present::SavedResult, target::Target},
     schema::SharedSchema,
-    session::Session,
+    session::ShellState,
 };
 
 /// A function that runs a line containing a dot command.
@@ -33,7 +33,7 @@ pub(crate) struct Shell {
     /// The settings that dot commands change.
     pub(crate) options: Options,
     /// Parameters, PRAGMAs and the open transaction.
-    pub(crate) session: Session,
+    pub(crate) session: ShellState,
     /// The cached schema.
     pub(crate) schema: SharedSchema,
     /// Where results are written.
@@ -111,7 +111,7 @@ impl Shell {
             invocation,
             target: Target::stdout(options.pager.clone()),
             options,
-            session: Session::default(),
+            session: ShellState::default(),
             schema: SharedSchema::default(),
             log: None,
             last: LastStatement::default(),

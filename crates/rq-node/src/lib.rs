@@ -113,6 +113,6 @@ pub use state_machine::backup::{
     Backup, Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
 };
 pub use state_machine::cdc::{
-    Follower, Recorded, Start,
+    Recorded, Start, Subscription,
     excerpt::{FetchOutcome, Wanted},
 };

@@ -2,7 +2,7 @@
 
 use std::io::BufRead;
 
-use crate::{Form, Told, Wrong};
+use crate::{FileError, FileFormat, FormatOptions};
 
 /// The keys under which web APIs commonly return their rows.
 const USUAL_KEYS: [&str; 5] = ["data", "rows", "records", "results", "value"];
@@ -30,7 +30,11 @@ struct Outline {
 
 /// Points the form at the array of rows, if the file is one object that wraps them. An object on one line may also be a
 /// single row, so it needs better evidence.
-pub(crate) fn find_rows(form: &mut Form, source: impl BufRead, told: &Told) -> Result<(), Wrong> {
+pub(crate) fn find_rows(
+    form: &mut FileFormat,
+    source: impl BufRead,
+    told: &FormatOptions,
+) -> Result<(), FileError> {
     if told.json_key.as_deref() == Some("") {
         return Ok(());
     }
@@ -44,7 +48,7 @@ pub(crate) fn find_rows(form: &mut Form, source: impl BufRead, told: &Told) -> R
             if arrays.is_empty() { String::new() } else { format!("; it has {}", names()) };
         let reason =
             format!("the file is not one object with an array of objects under {key:?}{others}");
-        arrays.iter().find(|member| member.key == *key).ok_or_else(|| Wrong::line(1, reason))?
+        arrays.iter().find(|member| member.key == *key).ok_or_else(|| FileError::line(1, reason))?
     } else {
         let usual: Vec<_> = arrays.iter().filter(|it| USUAL_KEYS.contains(&&*it.key)).collect();
         let is_column =
@@ -56,7 +60,7 @@ pub(crate) fn find_rows(form: &mut Form, source: impl BufRead, told: &Told) -> R
             ([only], _) if outline.is_multiline || members.len() == 1 => only,
             ([_, ..], _) if outline.is_multiline => {
                 let reason = format!("the rows may be under {}: choose with --json-key", names());
-                return Err(Wrong::line(1, reason));
+                return Err(FileError::line(1, reason));
             }
             ([_, ..], _) if outline.is_closed => {
                 form.notes.push(format!(
@@ -69,7 +73,7 @@ pub(crate) fn find_rows(form: &mut Form, source: impl BufRead, told: &Told) -> R
         }
     };
     if !outline.is_closed {
-        return Err(Wrong::line(1, "the object is not closed; is the file cut off?"));
+        return Err(FileError::line(1, "the object is not closed; is the file cut off?"));
     }
     (form.is_list, form.list_offset) = (true, Some(chosen.offset));
     if told.json_key.is_none() {

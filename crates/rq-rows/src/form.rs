@@ -5,7 +5,7 @@ use std::{io::Read, path::Path};
 use encoding_rs::UTF_8;
 
 use crate::{
-    Encoding, Wrong, envelope, exact,
+    Encoding, FileError, envelope, exact,
     separated::{self, At, Field},
     tabs,
     text::{decoded, detect},
@@ -30,7 +30,7 @@ pub enum Format {
 
 /// The format options that the user gave. The rest is detected.
 #[derive(Clone, Debug, Default)]
-pub struct Told {
+pub struct FormatOptions {
     /// The format.
     pub format: Option<Format>,
     /// The value separator.
@@ -60,7 +60,7 @@ pub(crate) enum Escapes {
 /// The detected format of a file.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent property of a file")]
-pub struct Form {
+pub struct FileFormat {
     /// The format.
     pub format: Format,
     /// The value separator.
@@ -88,7 +88,7 @@ pub struct Form {
     pub(crate) names_separator: bool,
 }
 
-impl Form {
+impl FileFormat {
     /// Whether the file is in UTF-8.
     pub fn is_utf_8(&self) -> bool {
         self.encoding == UTF_8
@@ -108,8 +108,8 @@ impl Form {
     ///
     /// # Errors
     /// The format is ambiguous or unrecognized.
-    pub fn find(path: &Path, head: &[u8], told: &Told) -> Result<Self, Wrong> {
-        let wrong = |reason: &str| Wrong::line(1, reason);
+    pub fn find(path: &Path, head: &[u8], told: &FormatOptions) -> Result<Self, FileError> {
+        let wrong = |reason: &str| FileError::line(1, reason);
         if head.starts_with(b"PK\x03\x04") || head.starts_with(b"\xd0\xcf\x11\xe0") {
             return Err(wrong("this is a spreadsheet or an archive; save the sheet as CSV"));
         }
@@ -162,14 +162,14 @@ impl Form {
     pub fn examine(
         &mut self,
         source: impl Read + Send + 'static,
-        told: &Told,
-    ) -> Result<(), Wrong> {
+        told: &FormatOptions,
+    ) -> Result<(), FileError> {
         let source = decoded(source, self.encoding);
         match self.format {
             Format::Tsv if self.escapes == Escapes::Perhaps => tabs::choose_dialect(self, source),
             Format::Ndjson => envelope::find_rows(self, source, told)?,
             _ if told.json_key.is_some() => {
-                return Err(Wrong::line(
+                return Err(FileError::line(
                     1,
                     "--json-key needs a JSON file; use --format json if this is one",
                 ));
@@ -180,7 +180,7 @@ impl Form {
     }
 
     /// Recognizes [`exact`] CSV by its header, and confirms it with the first rows.
-    fn find_exact(&mut self, text: &str, told: &Told) -> bool {
+    fn find_exact(&mut self, text: &str, told: &FormatOptions) -> bool {
         let is_possible = self.has_mark && self.is_utf_8() && text.starts_with('"');
         if !is_possible || told.ignores_exact || told.null.is_some() {
             return false;
@@ -213,7 +213,7 @@ impl Form {
     fn find_separator(
         &mut self,
         text: &str,
-        told: &Told,
+        told: &FormatOptions,
         named: Option<Format>,
     ) -> Result<(), String> {
         let first = text.split(['\r', '\n']).next().unwrap_or_default().trim_matches('"');

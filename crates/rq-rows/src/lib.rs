@@ -1,8 +1,8 @@
 //! Files of rows as people save them: CSV, TSV and JSON, in their encodings, with their separators and numbers.
 //!
-//! [`Form::find`] detects a file's format from its beginning, and [`Form::examine`] settles what needs the whole file; a
+//! [`FileFormat::find`] detects a file's format from its beginning, and [`FileFormat::examine`] settles what needs the whole file; a
 //! [`Reader`] returns its rows; [`number`] parses localized numbers. Nothing is guessed silently: a decision is recorded
-//! in [`Form::notes`] with the option that overrides it, and ambiguous input is an error that names its position.
+//! in [`FileFormat::notes`] with the option that overrides it, and ambiguous input is an error that names its position.
 //! [`exact`] is the CSV dialect that keeps types, and [`script`] reads SQL scripts in the same encodings.
 
 mod envelope;
@@ -23,7 +23,7 @@ use std::fmt;
 use rq_sql::Value;
 
 pub use self::{
-    form::{Form, Format, Told},
+    form::{FileFormat, Format, FormatOptions},
     reader::Reader,
     text::{Encoding, encoding},
 };
@@ -55,7 +55,7 @@ impl Row {
 
 /// What is wrong with a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wrong {
+pub struct FileError {
     /// The line number, from 1; the first line of a multi-line row.
     pub line: usize,
     /// The column of the row, from 1, if it is one value that is wrong.
@@ -66,7 +66,7 @@ pub struct Wrong {
     pub text: Option<String>,
 }
 
-impl Wrong {
+impl FileError {
     /// Creates an error for a line.
     pub fn line(line: usize, reason: impl Into<String>) -> Self {
         Self { line, column: None, reason: reason.into(), text: None }
@@ -78,7 +78,7 @@ impl Wrong {
     }
 }
 
-impl fmt::Display for Wrong {
+impl fmt::Display for FileError {
     /// Formats the part of the message after `FILE:`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.column {

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, Read as _};
 
-use crate::{Wrong, reader::ROW_BYTES_MAX};
+use crate::{FileError, reader::ROW_BYTES_MAX};
 
 /// Reads one list, or several after each other.
 pub(crate) struct List {
@@ -24,12 +24,12 @@ impl List {
     pub(crate) fn element(
         &mut self,
         source: &mut impl BufRead,
-    ) -> Result<Option<(usize, Vec<u8>)>, Wrong> {
+    ) -> Result<Option<(usize, Vec<u8>)>, FileError> {
         let (mut element, mut begin) = (Vec::new(), self.line_ends + 1);
         let (mut is_quoted, mut is_escaped) = (false, false);
         for byte in source.bytes() {
             let line = self.line_ends + 1;
-            let byte = byte.map_err(|error| Wrong::line(line, error.to_string()))?;
+            let byte = byte.map_err(|error| FileError::line(line, error.to_string()))?;
             self.line_ends += usize::from(byte == b'\n');
             if element.is_empty() {
                 begin = line;
@@ -44,7 +44,10 @@ impl List {
             }
             match byte {
                 b'\n' if is_quoted => {
-                    return Err(Wrong::line(line, "a quote that is opened here is never closed"));
+                    return Err(FileError::line(
+                        line,
+                        "a quote that is opened here is never closed",
+                    ));
                 }
                 _ if is_quoted => {
                     is_quoted = is_escaped || byte != b'"';
@@ -63,7 +66,7 @@ impl List {
                     continue;
                 }
                 _ if self.depth == 0 => {
-                    return Err(Wrong::line(line, "there is text after the end of the list"));
+                    return Err(FileError::line(line, "there is text after the end of the list"));
                 }
                 b',' | b']' if self.depth == 1 => {
                     self.is_closed = byte == b']';
@@ -80,11 +83,14 @@ impl List {
             }
             element.push(byte);
             if element.len() > ROW_BYTES_MAX {
-                return Err(Wrong::line(begin, "the row has more than 128 MiB; is a } missing?"));
+                return Err(FileError::line(
+                    begin,
+                    "the row has more than 128 MiB; is a } missing?",
+                ));
             }
         }
         if self.depth > 0 {
-            return Err(Wrong::line(begin, "the list is not closed; is the file cut off?"));
+            return Err(FileError::line(begin, "the list is not closed; is the file cut off?"));
         }
         Ok(None)
     }

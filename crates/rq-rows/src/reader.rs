@@ -5,7 +5,7 @@ use std::io::{BufRead, ErrorKind, Read};
 use encoding_rs::WINDOWS_1252;
 
 use crate::{
-    Form, Format, Row, Wrong, json,
+    FileError, FileFormat, Format, Row, json,
     list::List,
     separated::{self, At},
     text::decoded,
@@ -20,7 +20,7 @@ const SHOWN_CHARACTERS: usize = 12;
 /// Reads the rows of a file.
 pub struct Reader {
     source: Box<dyn BufRead + Send>,
-    form: Form,
+    form: FileFormat,
     lines: usize,
     list: List,
     keeps_empty_lines: bool,
@@ -29,7 +29,7 @@ pub struct Reader {
 
 impl Reader {
     /// Creates a reader for a file in this format.
-    pub fn new(source: impl Read + Send + 'static, form: Form) -> Self {
+    pub fn new(source: impl Read + Send + 'static, form: FileFormat) -> Self {
         let (source, list) = (decoded(source, form.encoding), List::new(form.list_offset));
         Self { source, form, lines: 0, list, keeps_empty_lines: false, is_ended: false }
     }
@@ -49,7 +49,7 @@ impl Reader {
     }
 
     /// Reads the bytes of a row, without its terminator.
-    fn bytes(&mut self) -> Result<Option<Vec<u8>>, Wrong> {
+    fn bytes(&mut self) -> Result<Option<Vec<u8>>, FileError> {
         let line = self.lines + 1;
         let mut row = Vec::new();
         let mut at = At::Begin;
@@ -60,17 +60,22 @@ impl Reader {
             match read {
                 Ok(0) if begin == 0 => return Ok(None),
                 Ok(0) if row.len() <= ROW_BYTES_MAX => {
-                    return Err(Wrong::line(line, "a quote that is opened here is never closed"));
+                    return Err(FileError::line(
+                        line,
+                        "a quote that is opened here is never closed",
+                    ));
                 }
                 Ok(_) => self.lines += 1,
                 // Report a decoding error at the line being read, not at the start of the row.
                 Err(error) if error.kind() == ErrorKind::InvalidData => {
-                    return Err(Wrong::line(self.lines + 1, error.to_string()));
+                    return Err(FileError::line(self.lines + 1, error.to_string()));
                 }
-                Err(error) => return Err(Wrong::line(line, format!("it cannot be read: {error}"))),
+                Err(error) => {
+                    return Err(FileError::line(line, format!("it cannot be read: {error}")));
+                }
             }
             if row.len() > ROW_BYTES_MAX {
-                return Err(Wrong::line(
+                return Err(FileError::line(
                     line,
                     "the row has more than 128 MiB; is a quote missing?",
                 ));
@@ -94,7 +99,7 @@ impl Reader {
     }
 
     /// Reads the next row.
-    fn read(&mut self) -> Result<Option<Row>, Wrong> {
+    fn read(&mut self) -> Result<Option<Row>, FileError> {
         loop {
             let next = if self.form.is_list {
                 self.list.element(&mut self.source)?
@@ -127,14 +132,14 @@ impl Reader {
             };
             return match parsed {
                 Ok((names, values)) => Ok(Some(Row { line, names, values, text })),
-                Err((column, reason)) => Err(Wrong { line, column, reason, text: Some(text) }),
+                Err((column, reason)) => Err(FileError { line, column, reason, text: Some(text) }),
             };
         }
     }
 }
 
 impl Iterator for Reader {
-    type Item = Result<Row, Wrong>;
+    type Item = Result<Row, FileError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.is_ended {
@@ -151,7 +156,7 @@ impl Iterator for Reader {
 }
 
 /// Reports invalid UTF-8, and shows how the text reads in the most common legacy encoding.
-fn foreign(line: usize, bytes: &[u8], place: usize) -> Wrong {
+fn foreign(line: usize, bytes: &[u8], place: usize) -> FileError {
     let line = line + bytes[..place].iter().filter(|byte| **byte == b'\n').count();
     let shown =
         &bytes[place.saturating_sub(SHOWN_CHARACTERS)..bytes.len().min(place + SHOWN_CHARACTERS)];
@@ -160,5 +165,5 @@ fn foreign(line: usize, bytes: &[u8], place: usize) -> Wrong {
         "this is not UTF-8 text. If {shown:?} looks right, --encoding windows-1252 reads it; otherwise name the \
          encoding it was saved in"
     );
-    Wrong::line(line, reason)
+    FileError::line(line, reason)
 }

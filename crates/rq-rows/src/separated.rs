@@ -6,7 +6,7 @@ use rq_sql::Value;
 
 use crate::{
     exact,
-    form::{Escapes, Form},
+    form::{Escapes, FileFormat},
 };
 
 /// The parser's state within a CSV row.
@@ -37,7 +37,7 @@ impl At {
 }
 
 /// The column, from 1, and what is wrong with its value.
-type Wrong = (Option<usize>, String);
+type FileError = (Option<usize>, String);
 
 /// A field of a CSV row.
 pub(crate) struct Field<'a> {
@@ -67,7 +67,7 @@ pub(crate) fn separators(row: &str, separator: u8) -> impl Iterator<Item = usize
 }
 
 /// Splits a row of CSV into at least one field. Spaces outside a field's quotes are ignored.
-pub(crate) fn fields(row: &str, separator: u8) -> Result<Vec<Field<'_>>, Wrong> {
+pub(crate) fn fields(row: &str, separator: u8) -> Result<Vec<Field<'_>>, FileError> {
     let separator = char::from(separator);
     let is_padding = |c: char| c == ' ' && c != separator;
     let mut fields = Vec::new();
@@ -109,7 +109,7 @@ pub(crate) fn fields(row: &str, separator: u8) -> Result<Vec<Field<'_>>, Wrong> 
 }
 
 /// Parses the values of a row of CSV.
-pub(crate) fn csv(row: &str, form: &Form, is_first: bool) -> Result<Vec<Value>, Wrong> {
+pub(crate) fn csv(row: &str, form: &FileFormat, is_first: bool) -> Result<Vec<Value>, FileError> {
     let null = form.null.as_deref().unwrap_or_default();
     let value = |(index, field): (usize, Field<'_>)| match &field.text {
         text if form.is_exact && is_first => Value::text(exact::unescaped(text)),
@@ -121,7 +121,7 @@ pub(crate) fn csv(row: &str, form: &Form, is_first: bool) -> Result<Vec<Value>, 
 }
 
 /// Removes the spaces after a separator, if the file has them.
-fn unpadded<'a>(text: &'a str, index: usize, form: &Form) -> &'a str {
+fn unpadded<'a>(text: &'a str, index: usize, form: &FileFormat) -> &'a str {
     if form.skips_spaces && index > 0 { text.trim_start_matches(' ') } else { text }
 }
 
@@ -144,7 +144,7 @@ fn blob(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Parses the values of a row of TSV.
-pub(crate) fn tsv(row: &str, form: &Form) -> Result<Vec<Value>, Wrong> {
+pub(crate) fn tsv(row: &str, form: &FileFormat) -> Result<Vec<Value>, FileError> {
     let null = form.null.as_deref().unwrap_or("\\N");
     let values = row.split(char::from(form.separator)).enumerate().map(|(index, field)| {
         let field = unpadded(field, index, form);

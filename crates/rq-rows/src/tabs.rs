@@ -5,7 +5,7 @@
 
 use std::io::{BufRead, Read as _};
 
-use crate::{Form, Format, form::Escapes, reader::ROW_BYTES_MAX, separated::At};
+use crate::{FileFormat, Format, form::Escapes, reader::ROW_BYTES_MAX, separated::At};
 
 /// A feature of a file that the dialects read differently.
 #[derive(Clone, Copy)]
@@ -84,7 +84,7 @@ impl Signs {
 
 /// Chooses the dialect, and notes the choice if it affects a value. If the evidence conflicts, the form stays undecided,
 /// and the reader reports the first ambiguous value.
-pub(crate) fn choose_dialect(form: &mut Form, source: impl BufRead) {
+pub(crate) fn choose_dialect(form: &mut FileFormat, source: impl BufRead) {
     let signs = scan(form, source);
     let has = |sign| signs.has(sign);
     let is_quoted = has(Sign::Quote) && !has(Sign::BrokenQuote);
@@ -126,7 +126,7 @@ pub(crate) fn choose_dialect(form: &mut Form, source: impl BufRead) {
 }
 
 /// Collects the signs in a file. It stops at an unreadable line, which the reader reports later.
-fn scan(form: &Form, mut source: impl BufRead) -> Signs {
+fn scan(form: &FileFormat, mut source: impl BufRead) -> Signs {
     let (mut signs, mut at, mut line) = (Signs::default(), At::Begin, Vec::new());
     let null = form.null.as_deref().map(str::as_bytes);
     while let Ok(1..) =

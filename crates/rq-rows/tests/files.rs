@@ -5,16 +5,18 @@ use std::{
     path::Path,
 };
 
-use rq_rows::{Form, Format, Reader, Told, Wrong, encoding, exact, script::Script};
+use rq_rows::{
+    FileError, FileFormat, Format, FormatOptions, Reader, encoding, exact, script::Script,
+};
 use rq_sql::Value;
 
-fn form(name: &str, bytes: &[u8], told: &Told) -> Result<Form, Wrong> {
-    let mut form = Form::find(Path::new(name), bytes, told)?;
+fn form(name: &str, bytes: &[u8], told: &FormatOptions) -> Result<FileFormat, FileError> {
+    let mut form = FileFormat::find(Path::new(name), bytes, told)?;
     form.examine(Cursor::new(bytes.to_vec()), told).map(|()| form)
 }
 
 /// Shows the rows of a file as `line:value|value`, and what is wrong with it.
-fn read(name: &str, bytes: &[u8], told: &Told) -> Vec<String> {
+fn read(name: &str, bytes: &[u8], told: &FormatOptions) -> Vec<String> {
     let form = match form(name, bytes, told) {
         Ok(form) => form,
         Err(wrong) => return vec![format!("{wrong}")],
@@ -56,31 +58,32 @@ fn the_same_rows_come_out_however_they_were_saved() {
         ("a.csv", "id, \"name\"\n1, \"Zoë\" \n2,\n"),
         ("a.txt", "id\tname\n1\tZoë\n2\t\\N\n"),
     ] {
-        assert_eq!(read(name, text.as_bytes(), &Told::default()), expected, "{text:?}");
+        assert_eq!(read(name, text.as_bytes(), &FormatOptions::default()), expected, "{text:?}");
         for (mark, is_little) in [("\u{feff}", true), ("\u{feff}", false), ("", true), ("", false)]
         {
             let text = format!("{mark}{}", text.trim_start_matches('\u{feff}'));
             assert_eq!(
-                read(name, &utf16(&text, is_little), &Told::default()),
+                read(name, &utf16(&text, is_little), &FormatOptions::default()),
                 expected,
                 "{text:?}"
             );
         }
     }
-    let told = Told { encoding: encoding("windows-1252").ok(), ..Told::default() };
+    let told =
+        FormatOptions { encoding: encoding("windows-1252").ok(), ..FormatOptions::default() };
     assert_eq!(read("a.csv", b"id,name\n1,Zo\xeb\n2,\n", &told), expected);
-    assert_eq!(read("a.csv", b"sep=;\r\nid;name\r\n", &Told::default()), ["2:id|name"]);
+    assert_eq!(read("a.csv", b"sep=;\r\nid;name\r\n", &FormatOptions::default()), ["2:id|name"]);
 }
 
 #[test]
 fn null_the_empty_text_and_what_was_quoted_differ() {
-    let default = Told::default();
+    let default = FormatOptions::default();
     let text = "a,\"\",,x'00fF',\"x'00'\",NULL\n\n\"x\"\"\n,y\",5\" pipe\n\"\"\n";
     let expected = ["1:a||Null|Blob([0, 255])|x'00'|NULL", "3:x\"\n,y|5\" pipe", "5:"];
     assert_eq!(read("a.csv", text.as_bytes(), &default), expected);
-    let told = Told { null: Some("NULL".to_owned()), ..Told::default() };
+    let told = FormatOptions { null: Some("NULL".to_owned()), ..FormatOptions::default() };
     assert_eq!(read("a.csv", b"NULL,,\"NULL\"", &told), ["1:Null||NULL"]);
-    let told = Told { format: Some(Format::Tsv), ..Told::default() };
+    let told = FormatOptions { format: Some(Format::Tsv), ..FormatOptions::default() };
     assert_eq!(read("a", b"\\N\t\ta\\t\\\\N\"\t\"b\"\n", &told), ["1:Null||a\t\\N\"|\"b\""]);
 }
 
@@ -102,7 +105,7 @@ fn objects_keep_their_names_and_their_numbers() {
         "6: character 0: invalid type: sequence, expected an object, {\"column\": value, ...}",
         "7: character 1: EOF while parsing an object; each row must be on one line: jq -c . FILE",
     ];
-    assert_eq!(read("a.txt", text.as_bytes(), &Told::default()), expected);
+    assert_eq!(read("a.txt", text.as_bytes(), &FormatOptions::default()), expected);
 }
 
 #[test]
@@ -119,9 +122,9 @@ fn the_objects_of_lists_are_rows() {
     let expected = [r#"2:a,b=}], "\|[1,{"c":null}]"#, "6:a=Integer(1)", "6:=", "8:a=Integer(2)"];
     let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     for bytes in [text.as_bytes(), marked.as_bytes(), &utf16(&marked, true)] {
-        assert_eq!(read("a", bytes, &Told::default()), expected);
+        assert_eq!(read("a", bytes, &FormatOptions::default()), expected);
     }
-    assert_eq!(read("a.json", b"[]", &Told::default()), [""; 0]);
+    assert_eq!(read("a.json", b"[]", &FormatOptions::default()), [""; 0]);
 }
 
 #[test]
@@ -159,13 +162,13 @@ fn errors_and_ambiguities_name_their_position() {
         ("a", b"[{\"a\":1},\n{\"a:2}\n]", "2: a quote that is opened here is never closed"),
         ("a.csv", b"\xff\xfea\0\n\0\x00\xd8\n\0", "2: this is not valid UTF-16LE"),
     ] {
-        let last = read(name, bytes, &Told::default()).pop().expect("it says something");
+        let last = read(name, bytes, &FormatOptions::default()).pop().expect("it says something");
         assert!(last.contains(expected), "{last}");
     }
 }
 
 /// The rows of a file after the header, and its notes.
-fn decided(name: &str, text: &str, told: &Told) -> (String, String) {
+fn decided(name: &str, text: &str, told: &FormatOptions) -> (String, String) {
     let rows = read(name, text.as_bytes(), told);
     let notes = form(name, text.as_bytes(), told).map(|form| form.notes.join("\n"));
     (rows.join(" "), notes.unwrap_or_default())
@@ -186,7 +189,7 @@ fn the_dialect_of_a_tsv_file_is_detected_and_reported() {
         ("a,b\n1\n", "1:a,b 2:1", ""),
         ("a,b\n1,2\n", "1:a|b 2:1|2", "the delimiter is ','"),
     ] {
-        let (rows, notes) = decided("a.tsv", text, &Told::default());
+        let (rows, notes) = decided("a.tsv", text, &FormatOptions::default());
         assert_eq!(rows, expected, "{text:?}");
         assert!(notes.contains(note) && notes.is_empty() == note.is_empty(), "{text:?}: {notes}");
     }
@@ -194,9 +197,10 @@ fn the_dialect_of_a_tsv_file_is_detected_and_reported() {
 
 #[test]
 fn a_json_object_may_wrap_the_rows() {
-    let key = |key: &str| Told { json_key: Some(key.to_owned()), ..Told::default() };
-    let column = Told { columns: vec!["Data".to_owned()], ..Told::default() };
-    let (usual, wrapped) = (Told::default(), r#"{"data":[{"a":"x"}]}"#);
+    let key =
+        |key: &str| FormatOptions { json_key: Some(key.to_owned()), ..FormatOptions::default() };
+    let column = FormatOptions { columns: vec!["Data".to_owned()], ..FormatOptions::default() };
+    let (usual, wrapped) = (FormatOptions::default(), r#"{"data":[{"a":"x"}]}"#);
     for (name, text, told, expected, note) in [
         ("a.json", wrapped, &usual, "1:a=x", "from the key \"data\";"),
         ("a.json", wrapped, &key(""), r#"1:data=[{"a":"x"}]"#, ""),
@@ -230,7 +234,7 @@ fn exact_csv_keeps_types_and_is_not_confused_with_other_files() {
     let strings = ["1", "=1", "'-x", "'x"].map(|text| exact::string(text, true)).join(",");
     let text = format!("\u{feff}{header}\n{strings}\n1,2.0,x'00',\n");
     let expected = "1:a|=b|c,d|7 2:1|=1|'-x|'x 3:Integer(1)|Real(2.0)|Blob([0])|Null";
-    assert_eq!(decided("a.csv", &text, &Told::default()).0, expected);
+    assert_eq!(decided("a.csv", &text, &FormatOptions::default()).0, expected);
     for other in [
         "\"a\",b\n1,\"x\"\n",
         "\u{feff}\"a\",\"b\"\n\"1\",\"2\"\n",
@@ -238,16 +242,25 @@ fn exact_csv_keeps_types_and_is_not_confused_with_other_files() {
         "\u{feff}\"a\"\r\n\"1\"\r\n",
         "\u{feff}\"a b\",c\n1,x\n",
     ] {
-        assert!(!form("a.csv", other.as_bytes(), &Told::default()).unwrap().is_exact, "{other:?}");
+        assert!(
+            !form("a.csv", other.as_bytes(), &FormatOptions::default()).unwrap().is_exact,
+            "{other:?}"
+        );
     }
-    let told = Told { ignores_exact: true, ..Told::default() };
+    let told = FormatOptions { ignores_exact: true, ..FormatOptions::default() };
     assert!(decided("a.csv", &text, &told).0.ends_with("2:1|'=1|''-x|'x 3:1|2.0|Blob([0])|Null"));
 }
 
 #[test]
 fn carriage_returns_end_lines_except_in_quoted_values() {
-    assert_eq!(decided("a.csv", "a,b\r1,\"x\ny\"\r", &Told::default()).0, "1:a|b 2:1|x\ny");
-    assert_eq!(decided("a.csv", "\"a\rb\",c\n1,2\n", &Told::default()).0, "1:a\rb|c 2:1|2");
+    assert_eq!(
+        decided("a.csv", "a,b\r1,\"x\ny\"\r", &FormatOptions::default()).0,
+        "1:a|b 2:1|x\ny"
+    );
+    assert_eq!(
+        decided("a.csv", "\"a\rb\",c\n1,2\n", &FormatOptions::default()).0,
+        "1:a\rb|c 2:1|2"
+    );
 }
 
 #[test]

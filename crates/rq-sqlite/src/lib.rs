@@ -29,7 +29,7 @@
 //! 5. If a statement ended the whole transaction or left partial changes, or a deferred foreign key is violated, the
 //!    `Plan` records it and the entry is run again from step 2 with that knowledge (`plan`).
 //! 6. A [`ChangeListener`] learns which rows were changed (`changes`).
-//! 7. `State::set_applied` (`file/state.rs`) records the entry, `Session::commit` commits, and the outcomes are
+//! 7. `State::set_applied` (`file/state.rs`) records the entry, `WriterConnection::commit` commits, and the outcomes are
 //!    returned.
 //!
 //! VACUUM cannot run inside a transaction, and it clears the header that holds the applied index. A record in the

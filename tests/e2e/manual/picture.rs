@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt::Write as _, fs};
 
 use rq_tests::{binaries::workspace_root, manual::read};
 
-use super::session::{Session, is_updating};
+use super::session::{PageRun, is_updating};
 
 const PATH: &str = "man/session.svg";
 
@@ -32,7 +32,7 @@ const TEN_GLYPHS: usize = 85;
 
 #[test]
 fn the_picture_shows_a_real_session() {
-    let mut session = Session::new();
+    let mut session = PageRun::new();
     session.map_ports("40");
     for command in SETUP {
         session.run(command);

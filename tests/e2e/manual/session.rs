@@ -45,7 +45,7 @@ struct Step {
 }
 
 /// A directory, an environment and the nodes started so far.
-pub(super) struct Session {
+pub(super) struct PageRun {
     /// Declared before the directory and the ports, so that the nodes are dropped first.
     nodes: Vec<Process>,
     /// A running `rqctl demo`, which has nodes of its own.
@@ -64,7 +64,7 @@ pub(super) fn is_updating() -> bool {
     env::var_os("UPDATE").is_some()
 }
 
-impl Session {
+impl PageRun {
     pub(super) fn new() -> Self {
         Self {
             nodes: Vec::new(),

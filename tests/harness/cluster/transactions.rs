@@ -116,7 +116,7 @@ impl Transactions {
         random: &mut Random,
         accesses: &mut Vec<Access>,
     ) -> Result<Outcome, Abandoned> {
-        let mut session = Session { workload: self, caller, stream: Stream::default() };
+        let mut session = TransactionStream { workload: self, caller, stream: Stream::default() };
         let begin = *random.pick(&["BEGIN", "BEGIN", "BEGIN IMMEDIATE", "BEGIN READONLY"]);
         session.run(begin)?.ok_or(Abandoned)?;
         for _ in 0..2 + random.below(4) {
@@ -156,13 +156,13 @@ impl Transactions {
 struct Abandoned;
 
 /// The stream of one transaction.
-struct Session<'a> {
+struct TransactionStream<'a> {
     workload: &'a Transactions,
     caller: &'a mut Caller,
     stream: Stream,
 }
 
-impl Session<'_> {
+impl TransactionStream<'_> {
     fn execute(&mut self, sql: &str) -> Result<String, StreamError> {
         let result = self.stream.execute(self.caller, sql);
         if let Err(StreamError::Statement { message, .. } | StreamError::Broken(message)) = &result

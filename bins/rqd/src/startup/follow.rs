@@ -33,7 +33,8 @@ pub(super) async fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Resu
     let (status, shown) =
         watch::channel(FollowedArchive { url: url.clone(), ..FollowedArchive::default() });
     slot.show_followed_archive(move || shown.borrow().clone());
-    let (follower, config) = (Follower { archive, node: node.clone(), status }, config.clone());
+    let (follower, config) =
+        (ArchiveFollower { archive, node: node.clone(), status }, config.clone());
     let opening = tokio::task::spawn_blocking(move || {
         let settings = &config.archive.settings;
         if let Some(at) = config.archive.at {
@@ -53,13 +54,13 @@ pub(super) async fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Resu
     opened.map_err(|error| format!("the archive at {url} cannot be served: {error}"))
 }
 
-struct Follower {
+struct ArchiveFollower {
     archive: Archive,
     node: Node,
     status: watch::Sender<FollowedArchive>,
 }
 
-impl Follower {
+impl ArchiveFollower {
     fn view(&self, at: At, scratch: &Path) -> Result<(), Error> {
         let (point, readers) = self.archive.catalog()?.view(at, scratch)?;
         tracing::info!(component = "archive", "serving {point} from {}", self.archive);

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_node::{FetchOutcome, Follower, Node, Recorded, Start, Wanted};
+use rq_node::{FetchOutcome, Node, Recorded, Start, Subscription, Wanted};
 use rq_security::Credentials;
 use tokio::runtime::Handle;
 
@@ -22,7 +22,7 @@ pub(super) struct UndeliveredChanges<'a> {
     runtime: &'a Handle,
     /// Presented to other members.
     credentials: Option<&'a Credentials>,
-    follower: Follower,
+    subscription: Subscription,
     /// All changes up to this entry have been returned, or are in `fetched`.
     reached: u64,
     fetched: VecDeque<Recorded>,
@@ -42,9 +42,9 @@ impl<'a> UndeliveredChanges<'a> {
         let reached = node.changes_delivered().unwrap_or_else(|| node.changes_begin());
         // The next leader must know where to begin even if nothing was delivered yet.
         node.record_changes_delivered(reached);
-        let follower = node.follow_changes(Start::After(reached));
+        let subscription = node.follow_changes(Start::After(reached));
         let (fetched, gap, unreachable_since) = Default::default();
-        Self { node, runtime, credentials, follower, reached, fetched, gap, unreachable_since }
+        Self { node, runtime, credentials, subscription, reached, fetched, gap, unreachable_since }
     }
 
     /// Waits up to `timeout` for the next changes. Returns a gap only if no member has its changes.
@@ -57,7 +57,7 @@ impl<'a> UndeliveredChanges<'a> {
                 }
                 continue;
             }
-            match self.follower.next(timeout)? {
+            match self.subscription.next(timeout)? {
                 Some(Recorded::Gap { index, reason }) => self.gap = (index, reason),
                 Some(entry @ Recorded::Entry { index, .. }) => {
                     self.reached = index;

@@ -8,7 +8,7 @@ use std::{
 
 use http::{HeaderMap, StatusCode, header::ACCEPT};
 use rq_api::{bodies::LINES, changes};
-use rq_node::{Follower, Node, Recorded, Start};
+use rq_node::{Node, Recorded, Start, Subscription};
 use rq_security::{Decision, Permission};
 use rq_sql::RowChange;
 
@@ -55,7 +55,7 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     };
     let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
     let is_event_stream = accept.is_some_and(|accept| accept.contains(EVENTS));
-    let (follower, tables) =
+    let (subscription, tables) =
         (node.follow_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
     let write_timeout = call.service.limits().request_time_max;
     let (node, users, caller) =
@@ -63,7 +63,7 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let is_allowed = move || users.check(caller.as_ref(), Permission::Query) != Decision::Deny;
     let stream = outgoing::start("change stream", None, write_timeout, move |outlet| {
         let _permit = permit;
-        write_stream(&node, is_allowed, follower, &tables, is_event_stream, outlet)
+        write_stream(&node, is_allowed, subscription, &tables, is_event_stream, outlet)
             .map(|()| HeaderMap::new())
     });
     let streamed = StreamedBody::new(stream);
@@ -86,7 +86,7 @@ fn since(call: &HttpCall<'_>) -> Result<Option<u64>, String> {
 fn write_stream(
     node: &Node,
     is_allowed: impl Fn() -> bool,
-    mut follower: Follower,
+    mut subscription: Subscription,
     tables: &[String],
     is_event_stream: bool,
     outlet: &mut outgoing::StreamWriter,
@@ -144,12 +144,12 @@ fn write_stream(
         if is_sent {
             sent = Instant::now();
         }
-        recorded = match follower.next(Duration::ZERO) {
+        recorded = match subscription.next(Duration::ZERO) {
             Ok(Some(next)) => Some(next),
             // Caught up: flush, then wait for more.
             Ok(None) => {
                 outlet.flush()?;
-                match follower.next(KEEPALIVE_INTERVAL.saturating_sub(sent.elapsed())) {
+                match subscription.next(KEEPALIVE_INTERVAL.saturating_sub(sent.elapsed())) {
                     Ok(next) => next,
                     Err(_) => return Ok(()),
                 }

@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use rq_storage::{DataDirectory, Identity, NodeIdentity};
+use rq_storage::{DataDirectory, Identity, LocalIdentity};
 use rq_sync::lock;
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
 
 /// This node's identity, and the data directory that stores it. The cluster id may be set later than the rest.
 #[derive(Debug)]
-pub(crate) struct Cluster {
+pub(crate) struct LocalIdentity {
     /// The node ID.
     pub(crate) name: String,
     /// The node's Raft id, a new one for each data directory.
@@ -34,7 +34,7 @@ pub(crate) struct Cluster {
     new_addresses: RwLock<BTreeMap<u64, String>>,
 }
 
-impl Cluster {
+impl LocalIdentity {
     /// Stores a member's address, replacing an earlier one.
     pub(crate) fn record_address(&self, raft_id: u64, address: &str) {
         let mut new_addresses = self.new_addresses.write().unwrap_or_else(PoisonError::into_inner);
@@ -143,7 +143,7 @@ impl Cluster {
         self.store(|identity| identity.removed_ms = at_ms)
     }
 
-    fn store(&self, change: impl FnOnce(&mut NodeIdentity)) -> Result<(), String> {
+    fn store(&self, change: impl FnOnce(&mut LocalIdentity)) -> Result<(), String> {
         let mut directory = lock(&self.directory);
         let directory = directory.as_mut().ok_or("the data directory has been closed")?;
         let Identity::Known(identity) = directory.identity() else {
@@ -177,13 +177,13 @@ pub(crate) struct Paths {
 pub(crate) fn open(
     options: &Options,
     environment: &Environment,
-) -> Result<(Paths, Arc<Cluster>), OpenError> {
+) -> Result<(Paths, Arc<LocalIdentity>), OpenError> {
     let files = Arc::clone(&environment.files);
     let mut directory = DataDirectory::open(files, &options.directory, options.node_id.as_deref())?;
     let identity = match directory.identity() {
         Identity::Known(identity) => identity.clone(),
         Identity::New => {
-            let identity = NodeIdentity {
+            let identity = LocalIdentity {
                 node_id: options.node_id.clone().unwrap_or_else(|| options.raft_addr.clone()),
                 cluster_id: None,
                 incarnation: random(environment),
@@ -206,7 +206,7 @@ pub(crate) fn open(
         node_file: directory.root().join("node.json"),
         scratch: directory.scratch(),
     };
-    let cluster = Cluster {
+    let cluster = LocalIdentity {
         name: identity.node_id,
         raft_id: identity.incarnation,
         id: RwLock::new(identity.cluster_id),
@@ -223,7 +223,7 @@ pub(crate) fn new_cluster_id(environment: &Environment) -> String {
 }
 
 /// Logs the identity of the node being opened.
-pub(crate) fn log_identity(options: &Options, who: &Cluster) {
+pub(crate) fn log_identity(options: &Options, who: &LocalIdentity) {
     tracing::info!(
         component = "store",
         "opening store with node ID {}, listening on {}",

@@ -41,7 +41,7 @@ const PAGES_UNLIMITED: u64 = 4_294_967_294;
 ///
 /// Steps of the statements that virtual tables (FTS, R*Tree) run for a client's statement count too. They are the same
 /// on all nodes, because those tables start each entry with empty caches; see
-/// [`Session::begin`](crate::apply::session::Session::begin).
+/// [`WriterConnection::begin`](crate::apply::session::WriterConnection::begin).
 #[derive(Debug, Default)]
 pub(crate) struct StepBudget {
     is_armed: AtomicBool,

@@ -20,7 +20,7 @@ use crate::{
     },
     apply::plan::{Plan, Stop},
     apply::rows::Collector,
-    apply::session::Session,
+    apply::session::WriterConnection,
     apply::writer::Writer,
     entry::{
         Counters, EntryRequest, EntryTransaction, Mode, RequestOutcome, SessionState, Settings,
@@ -306,7 +306,7 @@ impl DryRun {
     /// One attempt of [`Writer::continue_dry_run`].
     fn attempt<T>(
         &mut self,
-        session: &mut Session,
+        session: &mut WriterConnection,
         collector: &mut Collector,
         compares: bool,
         action: &mut impl FnMut(&mut Execution<'_>) -> Result<T, Interruption>,
@@ -392,7 +392,7 @@ fn rowid(result: &TimedOutcome) -> Option<i64> {
 /// Runs the entry of a transaction, inside the entry's SQLite transaction. If a statement does not end as in the dry
 /// run, the entry has no effect.
 pub(crate) fn run_transaction(
-    session: &mut Session,
+    session: &mut WriterConnection,
     plan: &mut Plan,
     transaction: &EntryTransaction,
     settings: Settings,

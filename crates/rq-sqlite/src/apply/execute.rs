@@ -22,7 +22,7 @@ use crate::{
     apply::facts::{Pragma, Schema, StatementFacts},
     apply::plan::{Plan, Stop},
     apply::rows::{CollectedRows, Collector},
-    apply::session::{InsertProbe, Session},
+    apply::session::{InsertProbe, WriterConnection},
     apply::statements::{ClientStatement, is_blank},
     apply::step_mode::{StepMode, collect},
     apply::transaction::{self, ClientTransaction, ControlOutcome},
@@ -46,7 +46,7 @@ const SPILL_PAGE_BYTES: u64 = 4096;
 
 /// The execution state of one request.
 pub(crate) struct Execution<'a> {
-    session: &'a mut Session,
+    session: &'a mut WriterConnection,
     plan: &'a mut Plan,
     request: &'a EntryRequest,
     /// The request's position in the entry.
@@ -80,7 +80,7 @@ type StatementResult = Result<Outcome, SqlError>;
 impl<'a> Execution<'a> {
     /// Prepares to run request `number` of the entry. Results go to `collector`, if there is one.
     pub(crate) fn new(
-        session: &'a mut Session,
+        session: &'a mut WriterConnection,
         plan: &'a mut Plan,
         request: &'a EntryRequest,
         number: usize,

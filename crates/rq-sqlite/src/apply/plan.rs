@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use rq_sql::{ErrorKind, Origin, SqlError};
 use rusqlite::ffi;
 
-use crate::{apply::session::Session, error::SqliteError, rules::RULES_5};
+use crate::{apply::session::WriterConnection, error::SqliteError, rules::RULES_5};
 
 /// How many statements of one request may end the entry's transaction; each causes the entry to be run once more. The
 /// statements after the last of them are not run; each returns an error that says so.
@@ -76,7 +76,7 @@ impl From<SqliteError> for Stop {
 impl Plan {
     /// Whether the entry causes this failure of an internal statement or of the commit, on every node alike. These
     /// fail when a full-text index cannot store the rows that it has buffered.
-    pub(crate) fn is_deterministic(&self, error: &SqliteError, session: &Session) -> bool {
+    pub(crate) fn is_deterministic(&self, error: &SqliteError, session: &WriterConnection) -> bool {
         session.rules() >= RULES_5
             && match error.primary() {
                 ffi::SQLITE_FULL => self.exact_pages && !session.is_disk_full(),

@@ -33,7 +33,7 @@ use crate::{
 /// The writer connection. Statements are declared before the connection, so that they are dropped first.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
-pub(crate) struct Session {
+pub(crate) struct WriterConnection {
     statements: ClientStatements,
     internal: InternalStatements,
     authorizer: Arc<Authorizer>,
@@ -109,7 +109,7 @@ impl InternalStatements {
     }
 }
 
-impl Session {
+impl WriterConnection {
     /// Takes over a connection that was opened as the writer.
     ///
     /// # Errors

@@ -6,7 +6,7 @@
 
 use rq_sql::{ErrorKind, Origin, SqlError};
 
-use crate::{apply::facts::Control, apply::session::Session, error::SqliteError};
+use crate::{apply::facts::Control, apply::session::WriterConnection, error::SqliteError};
 
 /// How many savepoints a request may have open at once; one more is an error of its statement.
 /// (SQLite's cost of opening one grows with their number.)
@@ -53,7 +53,7 @@ impl ClientTransaction {
     ///
     /// # Errors
     /// A local failure.
-    pub(crate) fn lose(&mut self, session: &mut Session) -> Result<(), SqliteError> {
+    pub(crate) fn lose(&mut self, session: &mut WriterConnection) -> Result<(), SqliteError> {
         self.is_lost |= self.is_open() && !self.is_within_unit;
         self.abandon(session)
     }
@@ -71,7 +71,11 @@ impl ClientTransaction {
     ///
     /// # Errors
     /// A local failure; an error of the statement is a result.
-    pub(crate) fn control(&mut self, control: &Control, session: &mut Session) -> ControlResult {
+    pub(crate) fn control(
+        &mut self,
+        control: &Control,
+        session: &mut WriterConnection,
+    ) -> ControlResult {
         match control {
             Control::Begin => self.begin(session),
             Control::Commit => self.commit(session),
@@ -86,7 +90,7 @@ impl ClientTransaction {
     ///
     /// # Errors
     /// A local failure.
-    pub(crate) fn abandon(&mut self, session: &mut Session) -> Result<(), SqliteError> {
+    pub(crate) fn abandon(&mut self, session: &mut WriterConnection) -> Result<(), SqliteError> {
         if self.is_open() {
             session.roll_back_to_savepoint(0)?;
             session.release_savepoint(0)?;
@@ -95,14 +99,14 @@ impl ClientTransaction {
         Ok(())
     }
 
-    fn begin(&mut self, session: &mut Session) -> ControlResult {
+    fn begin(&mut self, session: &mut WriterConnection) -> ControlResult {
         if self.is_within_unit || self.is_open() {
             return refuse("cannot start a transaction within a transaction");
         }
         self.open(None, session)
     }
 
-    fn open(&mut self, name: Option<String>, session: &mut Session) -> ControlResult {
+    fn open(&mut self, name: Option<String>, session: &mut WriterConnection) -> ControlResult {
         if self.frames.len() >= OPEN_SAVEPOINTS_MAX {
             return Ok(ControlOutcome::Failed(SqlError {
                 kind: ErrorKind::Budget,
@@ -115,7 +119,7 @@ impl ClientTransaction {
         Ok(ControlOutcome::Done)
     }
 
-    fn commit(&mut self, session: &mut Session) -> ControlResult {
+    fn commit(&mut self, session: &mut WriterConnection) -> ControlResult {
         if self.is_within_unit {
             return refuse("cannot commit - the request as a whole is one transaction");
         }
@@ -125,7 +129,7 @@ impl ClientTransaction {
         self.close(0, session)
     }
 
-    fn roll_back(&mut self, session: &mut Session) -> ControlResult {
+    fn roll_back(&mut self, session: &mut WriterConnection) -> ControlResult {
         if self.is_within_unit {
             return refuse("cannot rollback - the request as a whole is one transaction");
         }
@@ -137,14 +141,14 @@ impl ClientTransaction {
         Ok(ControlOutcome::Done)
     }
 
-    fn release(&mut self, name: &str, session: &mut Session) -> ControlResult {
+    fn release(&mut self, name: &str, session: &mut WriterConnection) -> ControlResult {
         match self.find(name) {
             Some(depth) => self.close(depth, session),
             None => refuse(format!("no such savepoint: {name}")),
         }
     }
 
-    fn roll_back_to(&mut self, name: &str, session: &mut Session) -> ControlResult {
+    fn roll_back_to(&mut self, name: &str, session: &mut WriterConnection) -> ControlResult {
         let Some(depth) = self.find(name) else {
             return refuse(format!("no such savepoint: {name}"));
         };
@@ -155,7 +159,7 @@ impl ClientTransaction {
 
     /// Closes the frames from `depth` on. Closing the outermost one commits, unless the request is a
     /// unit: then deferred foreign keys must hold, and everything stays open if they do not.
-    fn close(&mut self, depth: usize, session: &mut Session) -> ControlResult {
+    fn close(&mut self, depth: usize, session: &mut WriterConnection) -> ControlResult {
         if depth == 0 && !self.is_within_unit && session.has_deferred_violations() {
             return Ok(ControlOutcome::Failed(foreign_key_violation()));
         }

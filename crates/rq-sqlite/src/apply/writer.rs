@@ -18,7 +18,7 @@ use crate::{
     apply::plan::{Plan, Stop},
     apply::rescue::Rescue,
     apply::rows::{Collector, ResultLimits},
-    apply::session::Session,
+    apply::session::WriterConnection,
     checkpoint::{self, CheckpointOutcome, WalGauge},
     connection::VfsConnection,
     entry::MountState,
@@ -98,7 +98,7 @@ pub(crate) struct WriterParts {
 #[derive(Debug)]
 pub struct Writer {
     pub(crate) state: State,
-    pub(crate) session: Session,
+    pub(crate) session: WriterConnection,
     pub(crate) metadata: Metadata,
     pub(crate) gauge: WalGauge,
     /// The copy that was made because the database file is lost.
@@ -136,7 +136,8 @@ impl Writer {
             gauge,
             connection,
         } = parts;
-        let mut session = Session::new(connection, entry_context, options.cached_statements)?;
+        let mut session =
+            WriterConnection::new(connection, entry_context, options.cached_statements)?;
         session.set_rules(stored.rules)?;
         readers
             .listeners()
@@ -491,7 +492,7 @@ impl Writer {
         entry: &Entry<'_>,
         mut plan: Plan,
         count: usize,
-        run: impl Fn(&mut Session, &mut Plan) -> Result<Vec<RequestOutcome>, Stop>,
+        run: impl Fn(&mut WriterConnection, &mut Plan) -> Result<Vec<RequestOutcome>, Stop>,
     ) -> Result<Applied, ApplyError> {
         loop {
             let refused_writes = disk_full::refused_writes();
@@ -523,7 +524,7 @@ impl Writer {
         entry: &Entry<'_>,
         plan: &mut Plan,
         count: usize,
-        run: &impl Fn(&mut Session, &mut Plan) -> Result<Vec<RequestOutcome>, Stop>,
+        run: &impl Fn(&mut WriterConnection, &mut Plan) -> Result<Vec<RequestOutcome>, Stop>,
     ) -> Result<Vec<RequestOutcome>, Stop> {
         self.session.begin_for_sql()?;
         if let Some(reason) = &plan.failure_reason {

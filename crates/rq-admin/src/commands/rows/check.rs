@@ -5,7 +5,7 @@ use std::fs::File;
 
 use rq_client::Value;
 use rq_rows::{
-    Format, Wrong,
+    FileError, Format,
     number::{self, Mark},
 };
 use rq_terminal::failure::Failure;
@@ -54,7 +54,7 @@ pub(super) fn check(
     mut table: Table,
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<Checked, Failure> {
-    let fail = |wrong: Wrong| failure(&job.name, &wrong);
+    let fail = |wrong: FileError| failure(&job.name, &wrong);
     table.adapt(&job.form, &job.rows.types).map_err(|reason| invalid(&reason))?;
     let (mut checked, mut columns) = loop {
         let aliases = table.aliases.len();
@@ -102,7 +102,7 @@ fn scan(
     file: &File,
     table: Table,
     is_wanted: &dyn Fn() -> bool,
-) -> Result<(Checked, Vec<ColumnStats>), Wrong> {
+) -> Result<(Checked, Vec<ColumnStats>), FileError> {
     let mut walk = Walk::begin(job, file, table, "checking")?;
     let is_typed = job.form.is_typed();
     let mut columns: Vec<ColumnStats> = Vec::new();
@@ -128,7 +128,7 @@ fn scan(
             let other = if is_typed { Mark::Point } else { Mark::Comma };
             let read = |mark| column.value(value.clone(), mark, job.rows.mixed);
             if let (Err(reason), Err(_)) = (read(Mark::Point), read(other)) {
-                return Err(Wrong::line(record.line, reason));
+                return Err(FileError::line(record.line, reason));
             }
         }
         if first.len() < PREVIEW_ROWS {
@@ -165,7 +165,7 @@ fn find_lists(table: &Table, columns: &mut [ColumnStats]) {
 }
 
 /// Detects the decimal separator from the values of all numeric columns.
-fn mark(job: &Job, table: &Table, columns: &[ColumnStats]) -> Result<Mark, Wrong> {
+fn mark(job: &Job, table: &Table, columns: &[ColumnStats]) -> Result<Mark, FileError> {
     let pairs =
         || table.columns.iter().zip(columns).filter(|(column, found)| is_numeric(column, found));
     let only = |mark: Mark| {
@@ -173,7 +173,10 @@ fn mark(job: &Job, table: &Table, columns: &[ColumnStats]) -> Result<Mark, Wrong
     };
     let line = |(_, sample): &(&Column, &Tally)| sample.line;
     let wrong = |(column, sample): (&Column, &Tally), reason: String| {
-        Err(Wrong::line(sample.line, format!("column {}: {:?} {reason}", column.name, sample.text)))
+        Err(FileError::line(
+            sample.line,
+            format!("column {}: {:?} {reason}", column.name, sample.text),
+        ))
     };
     if let Some(decimal) = job.rows.decimal {
         let mark: Mark = decimal.into();

@@ -1,7 +1,7 @@
 //! Turns the names in a file's header into table columns.
 
 use rq_client::Value;
-use rq_rows::{Wrong, number};
+use rq_rows::{FileError, number};
 
 use super::table::{REASON, Table};
 
@@ -32,7 +32,7 @@ pub(super) fn distinct(names: &[String]) -> Vec<String> {
 
 /// Checks whether the first line of a file for a new table may be data. Years and dates are common column names, so it is
 /// only rejected if it starts like a row with an ID, or has a fraction. Otherwise returns a note.
-pub(super) fn doubt(names: &[String], line: usize) -> Result<Option<String>, Wrong> {
+pub(super) fn doubt(names: &[String], line: usize) -> Result<Option<String>, FileError> {
     let is_value = |name: &&String| {
         name.starts_with(|c: char| c.is_ascii_digit()) && !name.contains(char::is_alphabetic)
     };
@@ -47,7 +47,7 @@ pub(super) fn doubt(names: &[String], line: usize) -> Result<Option<String>, Wro
              --columns; if it is the header, use --header {line}",
             names[index]
         );
-        return Err(Wrong::value(line, index + 1, reason));
+        return Err(FileError::value(line, index + 1, reason));
     }
     Ok(Some(format!(
         "line {line} is the header, although it has {first:?}; use --no-header if it is data"
@@ -59,7 +59,7 @@ pub(super) fn layout(
     table: &mut Table,
     names: &[String],
     line: usize,
-) -> Result<Vec<Option<usize>>, Wrong> {
+) -> Result<Vec<Option<usize>>, FileError> {
     let is_known = |name: &String| table.position(name).is_some();
     if !table.is_new && !names.iter().any(is_known) {
         let reason = format!(
@@ -68,11 +68,11 @@ pub(super) fn layout(
             table.name,
             table.names()
         );
-        return Err(Wrong::line(line, reason));
+        return Err(FileError::line(line, reason));
     }
     let mut layout = Vec::with_capacity(names.len());
     for (index, name) in names.iter().enumerate() {
-        let wrong = |reason: String| Err(Wrong::value(line, index + 1, reason));
+        let wrong = |reason: String| Err(FileError::value(line, index + 1, reason));
         let column = match table.position(name) {
             None if name == REASON || name == SKIPPED_COLUMN || table.computes(name) => None,
             None if !table.is_new => {

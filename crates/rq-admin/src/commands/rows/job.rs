@@ -3,7 +3,7 @@
 use std::io;
 
 use rq_client::Statement;
-use rq_rows::{Form, Wrong};
+use rq_rows::{FileError, FileFormat};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::ProgressMode,
@@ -16,7 +16,7 @@ use crate::cli;
 pub(super) struct Job {
     /// The file's name in messages.
     pub(super) name: String,
-    pub(super) form: Form,
+    pub(super) form: FileFormat,
     pub(super) rows: cli::Rows,
     /// Sent before each batch.
     pub(super) pragmas: Vec<Statement>,
@@ -24,12 +24,12 @@ pub(super) struct Job {
     pub(super) progress: ProgressMode,
 }
 
-pub(super) fn unreadable(error: &io::Error) -> Wrong {
-    Wrong::line(1, format!("cannot read the file: {error}"))
+pub(super) fn unreadable(error: &io::Error) -> FileError {
+    FileError::line(1, format!("cannot read the file: {error}"))
 }
 
 /// Reports an error in the file that was found before anything changed.
-pub(super) fn failure(name: &str, wrong: &Wrong) -> Failure {
+pub(super) fn failure(name: &str, wrong: &FileError) -> Failure {
     invalid(&format!("{name}:{wrong}"))
 }
 

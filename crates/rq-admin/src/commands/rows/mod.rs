@@ -27,7 +27,7 @@ use std::{
 };
 
 use rq_client::Client;
-use rq_rows::{Form, Told, Wrong};
+use rq_rows::{FileError, FileFormat, FormatOptions};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Format,
@@ -174,11 +174,16 @@ async fn prepare(
 }
 
 /// Detects the format, separator and encoding of a file.
-fn form(path: &Path, file: &mut File, rows: &cli::Rows, table: &Table) -> Result<Form, Wrong> {
+fn form(
+    path: &Path,
+    file: &mut File,
+    rows: &cli::Rows,
+    table: &Table,
+) -> Result<FileFormat, FileError> {
     let mut head = Vec::new();
     let read = file.by_ref().take(HEAD_BYTES).read_to_end(&mut head).and_then(|_| file.rewind());
     let whole = read.and_then(|()| file.try_clone()).map_err(|error| unreadable(&error))?;
-    let told = Told {
+    let told = FormatOptions {
         format: rows.format.map(Into::into),
         separator: rows.separator,
         encoding: rows.encoding,
@@ -187,7 +192,7 @@ fn form(path: &Path, file: &mut File, rows: &cli::Rows, table: &Table) -> Result
         ignores_exact: rows.no_exact || rows.no_header || rows.header.is_some_and(|line| line > 1),
         columns: table.columns.iter().map(|column| column.name.clone()).collect(),
     };
-    let mut form = Form::find(&without_compression_suffix(path), &head, &told)?;
+    let mut form = FileFormat::find(&without_compression_suffix(path), &head, &told)?;
     form.examine(whole, &told)?;
     Ok(form)
 }

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_rows::{Form, Format, number::Mark};
+use rq_rows::{FileFormat, Format, number::Mark};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ impl Rejects {
     /// Appends a row atomically. `header` is the file's first line.
     pub(super) fn add(
         &mut self,
-        form: &Form,
+        form: &FileFormat,
         header: &str,
         text: &str,
         reason: &str,
@@ -53,7 +53,13 @@ impl Rejects {
         self.write(form, header, text, reason).map_err(|error| unwritable(&self.path, &error))
     }
 
-    fn write(&mut self, form: &Form, header: &str, text: &str, reason: &str) -> io::Result<()> {
+    fn write(
+        &mut self,
+        form: &FileFormat,
+        header: &str,
+        text: &str,
+        reason: &str,
+    ) -> io::Result<()> {
         let separator = char::from(form.separator);
         let mut row = Vec::new();
         let file = if let Some(file) = &mut self.file {
@@ -97,7 +103,7 @@ impl Rejects {
 
     /// Builds the final error, which names the file. It mentions a decimal comma and escapes, because the rejected rows
     /// may be too few to detect them again.
-    pub(super) fn finish(&self, count: u64, mark: Mark, form: &Form) -> Failure {
+    pub(super) fn finish(&self, count: u64, mark: Mark, form: &FileFormat) -> Failure {
         let flag = match (mark, form.has_escapes()) {
             (Mark::Point, false) => "",
             (Mark::Point, true) => " with --format tsv",

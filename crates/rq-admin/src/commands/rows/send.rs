@@ -13,7 +13,7 @@ use rq_api::{
     results::{Received, StatementResult},
 };
 use rq_client::{Client, Statement, Value};
-use rq_rows::Wrong;
+use rq_rows::FileError;
 use rq_terminal::{
     failure::{Exit, Failure, of_code},
     results::first_rows,
@@ -283,7 +283,12 @@ impl<'a> Sender<'a> {
 }
 
 /// Reads rows and sends them to the channel in batches, with backpressure.
-fn read(job: &Job, file: &File, checked: &Checked, batches: &mpsc::Sender<Result<Batch, Wrong>>) {
+fn read(
+    job: &Job,
+    file: &File,
+    checked: &Checked,
+    batches: &mpsc::Sender<Result<Batch, FileError>>,
+) {
     let walk = match Walk::begin(job, file, checked.table.clone(), "loading") {
         Ok(walk) => walk,
         Err(wrong) => return drop(batches.blocking_send(Err(wrong))),
@@ -293,7 +298,7 @@ fn read(job: &Job, file: &File, checked: &Checked, batches: &mpsc::Sender<Result
     for record in walk.skip(skipped) {
         let (line, text, statement) = match record {
             Ok(Record { line, text, cells }) => (line, text, statement(job, checked, cells)),
-            Err(Wrong { line, text: Some(text), column, reason }) => {
+            Err(FileError { line, text: Some(text), column, reason }) => {
                 let column = column.map_or_else(String::new, |column| format!("column {column}: "));
                 (line, text, Err(format!("{column}{reason}")))
             }

@@ -254,7 +254,7 @@ impl ColumnStats {
     }
 
     /// The SQL type for this column in a new table; empty if any type would convert some values of a typed file.
-    pub(super) fn type_name(&self, mark: Mark, form: &rq_rows::Form) -> &'static str {
+    pub(super) fn type_name(&self, mark: Mark, form: &rq_rows::FileFormat) -> &'static str {
         let has_real = self.has_real[mark as usize];
         if self.blobs > 0 && self.blobs == self.values {
             "BLOB"

@@ -4,7 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_api::{params::Params, results::Cell};
 use rq_client::{Client, Statement, Value};
 use rq_rows::{
-    Form, exact,
+    FileFormat, exact,
     number::{self, Mark},
 };
 use rq_sql::quote_identifier;
@@ -222,7 +222,7 @@ impl Table {
     ///
     /// # Errors
     /// A type contradicts that of an existing column.
-    pub(super) fn adapt(&mut self, form: &Form, types: &[ColumnType]) -> Result<(), String> {
+    pub(super) fn adapt(&mut self, form: &FileFormat, types: &[ColumnType]) -> Result<(), String> {
         (self.types, self.is_typed) = (types.to_vec(), form.is_typed());
         for column in self.columns.iter_mut().filter(|_| form.is_exact) {
             column.kind = Kind::Plain;

@@ -3,7 +3,7 @@
 use std::{fs::File, io::Seek as _};
 
 use rq_client::Value;
-use rq_rows::{Format, Reader, Row, Wrong, exact};
+use rq_rows::{FileError, Format, Reader, Row, exact};
 use rq_terminal::progress::{Progress, WithProgress};
 
 use super::{
@@ -41,7 +41,7 @@ pub(super) struct Walk {
     is_spaced: bool,
     /// In a single-column file: the next empty line and how many are left, and the row after them.
     gap: Option<(Row, u64)>,
-    after_gap: Option<Result<Row, Wrong>>,
+    after_gap: Option<Result<Row, FileError>>,
     has_values: bool,
     /// How many empty lines were returned as rows.
     pub(super) empty_lines: u64,
@@ -60,7 +60,7 @@ impl Walk {
         file: &File,
         table: Table,
         what: &'static str,
-    ) -> Result<Self, Wrong> {
+    ) -> Result<Self, FileError> {
         let mut reader = file.try_clone().map_err(|error| unreadable(&error))?;
         reader.rewind().map_err(|error| unreadable(&error))?;
         let length = reader.metadata().ok().map(|data| data.len());
@@ -89,7 +89,7 @@ impl Walk {
         } else if names.is_empty() {
             if walk.table.is_new && walk.table.columns.is_empty() {
                 let reason = "without a header, a new table needs column names: use --columns";
-                return Err(Wrong::line(1, reason));
+                return Err(FileError::line(1, reason));
             }
             names = walk.table.columns.iter().map(|column| column.name.clone()).collect();
         }
@@ -120,7 +120,7 @@ impl Walk {
     }
 
     /// Consumes the header, and returns the column names and the header's line. Keeps its text if it has these names.
-    fn read_header(&mut self) -> Result<(Vec<String>, usize), Wrong> {
+    fn read_header(&mut self) -> Result<(Vec<String>, usize), FileError> {
         let row = self.header_row(self.options.header.unwrap_or(1))?;
         let line = row.line;
         self.is_spaced =
@@ -137,7 +137,7 @@ impl Walk {
             if given.len() != found.len() {
                 let reason =
                     format!("--columns lists {}, but the header has {}", given.len(), found.len());
-                return Err(Wrong::line(line, reason));
+                return Err(FileError::line(line, reason));
             }
             return Ok((given.clone(), line));
         }
@@ -167,7 +167,7 @@ impl Walk {
 
     /// Reads the next row. Empty lines in a single-column file are rows, unless its only ones are at its end, where
     /// editors add them.
-    fn next_row(&mut self) -> Option<Result<Row, Wrong>> {
+    fn next_row(&mut self) -> Option<Result<Row, FileError>> {
         if let Some((row, left)) = self.gap.take() {
             self.gap = (left > 1).then(|| (Row { line: row.line + 1, ..row.clone() }, left - 1));
             self.empty_lines += 1;
@@ -220,7 +220,7 @@ impl Walk {
     }
 
     /// Returns the header row: the first non-empty one at or after this line.
-    fn header_row(&mut self, line: usize) -> Result<Row, Wrong> {
+    fn header_row(&mut self, line: usize) -> Result<Row, FileError> {
         for row in self.reader.by_ref() {
             match row {
                 // Skip the lines above the table, even malformed ones.
@@ -229,14 +229,14 @@ impl Walk {
                 row => return row,
             }
         }
-        Err(Wrong::line(
+        Err(FileError::line(
             line,
             if line == 1 { "the file is empty" } else { "there is no such line" },
         ))
     }
 
     /// Extends an error about the header with a hint, if a later line looks like the real header.
-    fn with_advice(mut self, mut wrong: Wrong) -> Wrong {
+    fn with_advice(mut self, mut wrong: FileError) -> FileError {
         let table = &self.table;
         let is_header = |row: &Row| {
             let names = row.values.iter().map(name).filter(|name| !name.is_empty());
@@ -255,10 +255,10 @@ impl Walk {
     }
 
     /// Maps the values of a row to their columns.
-    fn arrange(&mut self, row: Row) -> Result<Record, Wrong> {
+    fn arrange(&mut self, row: Row) -> Result<Record, FileError> {
         let Row { line, names, mut values, text } = row;
         let wrong =
-            |column, reason: String| Wrong { line, column, reason, text: Some(text.clone()) };
+            |column, reason: String| FileError { line, column, reason, text: Some(text.clone()) };
         let cells = if let Some(names) = names {
             self.arrange_named(&names, values).map_err(|reason| wrong(None, reason))?
         } else {
@@ -301,7 +301,7 @@ impl Walk {
 }
 
 impl Iterator for Walk {
-    type Item = Result<Record, Wrong>;
+    type Item = Result<Record, FileError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {

@@ -6,17 +6,17 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use rq_security::Credentials;
 
 use crate::{
-    FetchOutcome, Follower, Node, Start, Wanted,
+    FetchOutcome, Node, Start, Subscription, Wanted,
     replication::rpc::message::{RpcRequest, RpcResponse},
 };
 
 impl Node {
     /// Subscribes to the row changes on this node.
-    pub fn follow_changes(&self, start: Start) -> Follower {
+    pub fn follow_changes(&self, start: Start) -> Subscription {
         self.inner.changes.follow(start, self.inner.progress.applied().index)
     }
 
-    /// Ends all [`Follower`]s, as the node is about to be shut down.
+    /// Ends all [`Subscription`]s, as the node is about to be shut down.
     pub fn end_followers(&self) {
         self.inner.changes.end_followers();
     }

@@ -33,7 +33,7 @@ use crate::{
     base::{
         archiving::ArchivePosition,
         environment::Environment,
-        identity::Cluster,
+        identity::LocalIdentity,
         observe::{metrics::Metrics, shapes::StatementCounts, status::Member},
         options::Options,
         threads::PeriodicThread,
@@ -81,7 +81,7 @@ pub(crate) struct Inner {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) options: Arc<Options>,
     /// This node's node ID, Raft id and cluster.
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     /// Sends requests to other nodes.
     pub(crate) client: Client,
     /// Databases being sent to other members.

@@ -26,7 +26,7 @@ use crate::{
     api::node::{Inner, dispatch::Service, wiring::BaseParts},
     base::{
         environment::Environment,
-        identity::{Cluster, Paths},
+        identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
     },
@@ -254,7 +254,7 @@ fn receiver(
     environment: &Environment,
     paths: Paths,
     consensus: &Consensus,
-    cluster: &Arc<Cluster>,
+    cluster: &Arc<LocalIdentity>,
     engine: &Engine,
 ) -> (Receiver, RepairInbox) {
     let snapshots = consensus.installer(Arc::clone(cluster), Arc::clone(&engine.parking));

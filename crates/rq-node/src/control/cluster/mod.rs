@@ -30,7 +30,7 @@ use rq_sync::lock;
 
 use crate::{
     base::{
-        environment::Environment, identity::Cluster, log_limit::LogLimit,
+        environment::Environment, identity::LocalIdentity, log_limit::LogLimit,
         observe::metrics::Metrics, options::Options,
     },
     replication::{
@@ -60,7 +60,7 @@ pub(crate) struct Membership {
     pub(crate) incoming_loads: Arc<IncomingLoads>,
     pub(crate) log: Log,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) client: Client,
     pub(crate) progress: Arc<Progress>,
     pub(crate) metrics: Arc<Metrics>,

@@ -27,7 +27,7 @@ use tokio::{
 use self::verdict::{Verdict, verdict};
 use crate::{
     base::{
-        archiving::ArchivePosition, identity::Cluster, log_limit::LogLimit,
+        archiving::ArchivePosition, identity::LocalIdentity, log_limit::LogLimit,
         observe::metrics::Metrics, options::Options,
     },
     control::consistency::repair::RepairInbox,
@@ -58,7 +58,7 @@ pub(crate) struct Checks {
     pub(crate) archived: Arc<ArchivePosition>,
     pub(crate) network: Arc<dyn Network>,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) client: Client,
     pub(crate) progress: Arc<Progress>,
     pub(crate) metrics: Arc<Metrics>,

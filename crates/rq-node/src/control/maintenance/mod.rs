@@ -8,7 +8,9 @@ use std::sync::Arc;
 use rq_storage::{Execution, Log};
 
 use crate::{
-    base::{identity::Cluster, log_limit::LogLimit, observe::metrics::Metrics, options::Options},
+    base::{
+        identity::LocalIdentity, log_limit::LogLimit, observe::metrics::Metrics, options::Options,
+    },
     replication::{
         raft::consensus::Consensus,
         rpc::client::Client,
@@ -27,7 +29,7 @@ pub(crate) struct Maintainer {
     pub(crate) receiver: Receiver,
     pub(crate) log: Log,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) client: Client,
     pub(crate) progress: Arc<Progress>,
     pub(crate) metrics: Arc<Metrics>,

@@ -46,7 +46,7 @@ use crate::{
     Error, OpenError,
     base::{
         command::Payload,
-        identity::Cluster,
+        identity::LocalIdentity,
         observe::status::{Member, Role},
         options::Timing,
     },
@@ -274,14 +274,14 @@ impl Consensus {
     }
 
     /// Creates the handler for Raft requests of other members.
-    pub(crate) fn handler(&self, cluster: Arc<Cluster>, log: Log) -> RaftHandler {
+    pub(crate) fn handler(&self, cluster: Arc<LocalIdentity>, log: Log) -> RaftHandler {
         RaftHandler::new(self.raft.clone(), cluster, Arc::clone(&self.progress), log)
     }
 
     /// Creates the installer for snapshots from other members.
     pub(crate) fn installer(
         &self,
-        cluster: Arc<Cluster>,
+        cluster: Arc<LocalIdentity>,
         parking: Arc<Parking>,
     ) -> SnapshotInstaller {
         SnapshotInstaller::new(self.raft.clone(), cluster, Arc::clone(&self.progress), parking)
@@ -388,7 +388,7 @@ impl Consensus {
     }
 
     /// The error for a request that only the leader can handle.
-    pub(crate) fn not_leader(&self, own: &Cluster) -> Error {
+    pub(crate) fn not_leader(&self, own: &LocalIdentity) -> Error {
         match self.leader() {
             // Raft reports this node as the leader, but its lease is unconfirmed or it has just lost leadership.
             Some(leader) if leader.id == own.name => Error::LeaderNotFound,

@@ -30,7 +30,7 @@ use super::{
     wire::{Header, RaftRequest, RaftResponse, RawRequest},
 };
 use crate::{
-    base::{identity::Cluster, log_limit::LogLimit},
+    base::{identity::LocalIdentity, log_limit::LogLimit},
     replication::raft::log_capacity::has_capacity,
     state_machine::progress::Progress,
 };
@@ -38,7 +38,7 @@ use crate::{
 /// Handles the Raft requests of other members.
 pub(crate) struct RaftHandler {
     raft: Raft,
-    cluster: Arc<Cluster>,
+    cluster: Arc<LocalIdentity>,
     progress: Arc<Progress>,
     log: Log,
     log_limit: LogLimit,
@@ -47,7 +47,7 @@ pub(crate) struct RaftHandler {
 impl RaftHandler {
     pub(crate) fn new(
         raft: Raft,
-        cluster: Arc<Cluster>,
+        cluster: Arc<LocalIdentity>,
         progress: Arc<Progress>,
         log: Log,
     ) -> Self {
@@ -212,7 +212,7 @@ pub(crate) fn earlier_incarnation(name: &str, cluster: &str) -> String {
 ///
 /// # Errors
 /// The reason for rejecting the request.
-pub(crate) fn admit(own: &Cluster, header: &Header) -> Result<(), String> {
+pub(crate) fn admit(own: &LocalIdentity, header: &Header) -> Result<(), String> {
     let Header { cluster, to, .. } = header;
     if *to != own.raft_id {
         return Err(format!(

@@ -16,7 +16,7 @@ use super::{
     wire::{Header, decode_vote, encode_vote},
 };
 use crate::{
-    base::identity::Cluster,
+    base::identity::LocalIdentity,
     replication::{raft::handler::admit, snapshot::Installer},
     state_machine::{parking::Parking, progress::Progress},
 };
@@ -27,7 +27,7 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Installs snapshots from other members.
 pub(crate) struct SnapshotInstaller {
     raft: Raft,
-    cluster: Arc<Cluster>,
+    cluster: Arc<LocalIdentity>,
     progress: Arc<Progress>,
     parking: Arc<Parking>,
 }
@@ -35,7 +35,7 @@ pub(crate) struct SnapshotInstaller {
 impl SnapshotInstaller {
     pub(crate) fn new(
         raft: Raft,
-        cluster: Arc<Cluster>,
+        cluster: Arc<LocalIdentity>,
         progress: Arc<Progress>,
         parking: Arc<Parking>,
     ) -> Self {

@@ -43,7 +43,7 @@ use super::{
     wire::{Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
 };
 use crate::{
-    base::{identity::Cluster, log_limit::LogLimit},
+    base::{identity::LocalIdentity, log_limit::LogLimit},
     replication::snapshot::{Refusal, SnapshotSource, TransferError, Transfers},
     state_machine::apply::incoming_loads::IncomingLoads,
 };
@@ -69,7 +69,7 @@ const SMALL_APPENDS_BYTES: u64 = 1024 * 1024;
 #[derive(Clone)]
 pub(crate) struct Connector {
     network: Arc<dyn Network>,
-    cluster: Arc<Cluster>,
+    cluster: Arc<LocalIdentity>,
     /// The leader lease. It is also the timeout for votes, because an election is over by then.
     lease: Duration,
     latencies: Arc<Latencies>,
@@ -104,7 +104,7 @@ pub(crate) struct Connection {
 impl Connector {
     pub(crate) fn new(
         network: Arc<dyn Network>,
-        cluster: Arc<Cluster>,
+        cluster: Arc<LocalIdentity>,
         transfers: Arc<Transfers>,
         wal: WalSize,
         incoming_loads: Arc<IncomingLoads>,

@@ -7,7 +7,7 @@ use rq_security::Credentials;
 use rq_transport::{Call, CallError, Lane, Network};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
-use crate::{Error, base::identity::Cluster};
+use crate::{Error, base::identity::LocalIdentity};
 
 /// The timeout for resolving another node's host name. It is shorter than the timeout of the join request that causes
 /// it.
@@ -21,11 +21,11 @@ pub(crate) const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     network: Arc<dyn Network>,
-    cluster: Arc<Cluster>,
+    cluster: Arc<LocalIdentity>,
 }
 
 impl Client {
-    pub(crate) fn new(network: Arc<dyn Network>, cluster: Arc<Cluster>) -> Self {
+    pub(crate) fn new(network: Arc<dyn Network>, cluster: Arc<LocalIdentity>) -> Self {
         Self { network, cluster }
     }
 

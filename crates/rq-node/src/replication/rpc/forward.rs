@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::{
     Error, Member,
-    base::{identity::Cluster, observe::metrics::Metrics, options::Options},
+    base::{identity::LocalIdentity, observe::metrics::Metrics, options::Options},
     replication::{
         raft::consensus::Consensus,
         rpc::{
@@ -63,7 +63,7 @@ pub(crate) struct Router {
     pub(crate) write_slots: WriteSlots,
 
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) client: Client,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) options: Arc<Options>,

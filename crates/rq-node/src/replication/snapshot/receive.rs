@@ -90,7 +90,7 @@ struct Shared {
     replacer: Replacer,
     execution: Execution,
     installer: Box<dyn Installer>,
-    session: Mutex<Option<Session>>,
+    session: Mutex<Option<IncomingTransfer>>,
     /// The staging file. Written to under the read lock; taken, replaced or removed under the write lock.
     staging: RwLock<Option<Staging>>,
     /// The highest index of a snapshot that a member has said this node needs. It never decreases: those entries are
@@ -101,7 +101,7 @@ struct Shared {
 }
 
 /// The current transfer.
-struct Session {
+struct IncomingTransfer {
     transfer: TransferId,
     header: Bytes,
     term: u64,
@@ -188,7 +188,7 @@ impl Receiver {
     }
 }
 
-impl Session {
+impl IncomingTransfer {
     fn is_active(&self) -> bool {
         self.transfer_status.installing || self.last_message_at.elapsed() < SILENCE
     }
@@ -247,8 +247,14 @@ impl Shared {
         let Offer { header, term, page_count, index, .. } = offer;
         let transfer_status = ReceiveStatus { index, page_count, ..ReceiveStatus::default() };
         let last_message_at = Instant::now();
-        let session =
-            Session { transfer, header, term, last_message_at, held_extent: None, transfer_status };
+        let session = IncomingTransfer {
+            transfer,
+            header,
+            term,
+            last_message_at,
+            held_extent: None,
+            transfer_status,
+        };
         *lock(&self.session) = Some(session);
         Ok(TransferResponse::Ready(Ready { pages: staged.max(own) }))
     }
@@ -439,7 +445,7 @@ impl Shared {
         &self,
         transfer: TransferId,
         round: u32,
-        update_session: impl FnOnce(&mut Session),
+        update_session: impl FnOnce(&mut IncomingTransfer),
     ) -> Result<Option<u32>, CallRejection> {
         let mut session = lock(&self.session);
         let session = session
@@ -465,7 +471,7 @@ impl Shared {
     }
 
     /// Ends the session and removes the staging file, unless there is a session for which `these` returns false.
-    fn remove_staging(&self, these: impl FnOnce(&Session) -> bool) {
+    fn remove_staging(&self, these: impl FnOnce(&IncomingTransfer) -> bool) {
         let mut place = self.staging.write().unwrap_or_else(PoisonError::into_inner);
         {
             let mut session = lock(&self.session);

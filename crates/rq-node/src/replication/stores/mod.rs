@@ -20,7 +20,7 @@ use crate::{
     OpenError,
     base::{
         environment::Environment,
-        identity::{Cluster, Paths},
+        identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
     },
@@ -34,7 +34,7 @@ const METADATA_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Everything that is opened before Raft starts.
 pub(crate) struct Stores {
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) paths: Paths,
     pub(crate) log: Log,
     pub(crate) database: Database,

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 
 use crate::{
     Error, Options,
-    base::identity::Cluster,
+    base::identity::LocalIdentity,
     replication::{
         raft::consensus::Consensus,
         rpc::{
@@ -57,7 +57,7 @@ pub(crate) struct Mounts {
     pub(crate) reads: Arc<Reads>,
     pub(crate) engine: Arc<Engine>,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) options: Arc<Options>,
 }

@@ -40,7 +40,7 @@ use rq_storage::Execution;
 use crate::{
     Error, Level, Request, RequestKind, ServiceReport, TimedOutcome,
     base::{
-        identity::Cluster,
+        identity::LocalIdentity,
         observe::shapes::{CountingSink, Shapes},
         options::Options,
         worker_permits::{PERMIT_STEPS, WorkerPermits},
@@ -78,7 +78,7 @@ pub(crate) struct Reads {
     pub(crate) copier: DatabaseCopier,
     pub(crate) shapes: Arc<Shapes>,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) progress: Arc<progress::Progress>,
     pub(crate) options: Arc<Options>,
     pub(crate) execution: Execution,

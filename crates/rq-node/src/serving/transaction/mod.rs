@@ -26,7 +26,7 @@ use std::{sync::Arc, time::Duration};
 
 use crate::{
     Error, Route,
-    base::{command::Stamper, identity::Cluster, observe::metrics::Metrics, options::Options},
+    base::{command::Stamper, identity::LocalIdentity, observe::metrics::Metrics, options::Options},
     replication::{
         raft::consensus::{Consensus, LEADERSHIP_INTERVAL},
         rpc::{
@@ -68,7 +68,7 @@ pub(crate) struct Transactions {
     pub(crate) reads: Arc<Reads>,
     pub(crate) engine: Arc<Engine>,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) options: Arc<Options>,

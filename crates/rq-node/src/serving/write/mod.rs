@@ -33,7 +33,7 @@ use crate::{
     Error, Request, RequestKind,
     base::{
         command::tag::Tag,
-        identity::Cluster,
+        identity::LocalIdentity,
         observe::{
             metrics::Metrics,
             shapes::{Shape, Shapes},
@@ -58,7 +58,7 @@ pub(crate) struct Writes {
     pub(crate) engine: Arc<Engine>,
     pub(crate) shapes: Arc<Shapes>,
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) options: Arc<Options>,

@@ -232,7 +232,7 @@ impl Changes {
     }
 
     /// Subscribes to the changes from `start`.
-    pub(crate) fn follow(self: &Arc<Self>, start: Start, applied: u64) -> Follower {
+    pub(crate) fn follow(self: &Arc<Self>, start: Start, applied: u64) -> Subscription {
         let mut state = lock(&self.state);
         state.followers += 1;
         self.wanted.store(true, Ordering::Relaxed);
@@ -245,7 +245,7 @@ impl Changes {
         };
         let is_behind = matches!(start, Start::After(_)) && state.recorded.is_none();
         drop(state);
-        Follower {
+        Subscription {
             unrecorded: is_behind.then_some(applied),
             changes: Arc::clone(self),
             after,
@@ -406,7 +406,7 @@ fn warn(error: &io::Error) {
 
 /// A subscription: reads changes in order.
 #[derive(Debug)]
-pub struct Follower {
+pub struct Subscription {
     changes: Arc<Changes>,
     /// The last entry that was returned; `None` to begin with the first that is recorded.
     after: Option<u64>,
@@ -419,7 +419,7 @@ pub struct Follower {
     view_generation: Option<u64>,
 }
 
-impl Follower {
+impl Subscription {
     /// Waits for the next changes, up to `timeout`; `None` if there were none.
     ///
     /// # Errors
@@ -484,7 +484,7 @@ impl Follower {
     }
 }
 
-impl Drop for Follower {
+impl Drop for Subscription {
     fn drop(&mut self) {
         let mut state = lock(&self.changes.state);
         state.followers -= 1;
@@ -526,8 +526,8 @@ mod tests {
     }
 
     /// All available events: the index of each entry, or the negated index of the end of a gap.
-    fn read(follower: &mut Follower) -> Vec<i64> {
-        let next = || follower.next(Duration::ZERO).unwrap();
+    fn read(subscription: &mut Subscription) -> Vec<i64> {
+        let next = || subscription.next(Duration::ZERO).unwrap();
         let index = |next_record| match next_record {
             Recorded::Entry { index, changes, .. } => {
                 assert_eq!(changes[0].old_rowid, index.cast_signed());
@@ -568,10 +568,10 @@ mod tests {
         for (text, applied) in [("open 11111111-0000", 1), ("closed 1\n", 5)] {
             fs::write(&marker, text).unwrap();
             let changes = open(&directory, applied);
-            let mut follower = changes.follow(Start::After(1), 0);
+            let mut subscription = changes.follow(Start::After(1), 0);
             apply(&changes, applied + 1);
             let expected = if applied == 1 { vec![2] } else { vec![2, -5, 6] };
-            assert_eq!(read(&mut follower), expected);
+            assert_eq!(read(&mut subscription), expected);
         }
     }
 
@@ -579,10 +579,10 @@ mod tests {
     fn a_replacement_is_a_gap_also_before_the_first_record() {
         let directory = TempDir::new().unwrap();
         let changes = open(&directory, 3);
-        let mut follower = changes.follow(Start::Now, 3);
+        let mut subscription = changes.follow(Start::Now, 3);
         changes.replaced(150);
         apply(&changes, 151);
-        assert_eq!(read(&mut follower), [-150, 151]);
+        assert_eq!(read(&mut subscription), [-150, 151]);
     }
 
     #[test]
@@ -613,12 +613,12 @@ mod tests {
         // A file blocks the path of the directory.
         fs::write(directory.path().join("changes"), "").unwrap();
         let changes = open(&directory, 0);
-        let mut follower = changes.follow(Start::Now, 0);
+        let mut subscription = changes.follow(Start::Now, 0);
         apply(&changes, 1);
-        assert!(read(&mut follower).is_empty());
+        assert!(read(&mut subscription).is_empty());
         fs::remove_file(directory.path().join("changes")).unwrap();
         apply(&changes, 2);
         apply(&changes, 3);
-        assert_eq!(read(&mut follower), [2, 3]);
+        assert_eq!(read(&mut subscription), [2, 3]);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicI64, Ordering},
 };
 
-use super::Session;
+use super::WriterConnection;
 use crate::{
     apply::authorizer::{Observations, Phase},
     apply::facts::{Pragma, Schema, StatementFacts},
@@ -45,7 +45,7 @@ impl InsertProbe {
     }
 }
 
-impl Session {
+impl WriterConnection {
     /// Compiles the next statement in `text`, authorized as a client's statement.
     pub(crate) fn compile(
         &mut self,

@@ -1,12 +1,12 @@
 //! Savepoints inside the transaction of an entry, for transaction units and for clients.
 
-use super::{InternalStatements, Session, run};
+use super::{InternalStatements, WriterConnection, run};
 use crate::{
     apply::changes::Savepoint, error::SqliteError, functions, rules::RULES_5,
     statement::prepared::PreparedStatement,
 };
 
-impl Session {
+impl WriterConnection {
     /// Opens the savepoint of a transaction unit.
     pub(crate) fn open_unit(&mut self) -> Result<(), SqliteError> {
         self.run_savepoint(|internal| &mut internal.savepoint_unit)?;

@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::Session;
+use super::WriterConnection;
 use crate::{
     connection::{database_settings, name_at},
     error::{LocalKind, SqliteError},
@@ -19,7 +19,7 @@ pub(crate) const OPTIMIZE_ANALYSIS_LIMIT: u32 = 400;
 /// only those that this connection has used, because those differ between nodes. The work is bounded.
 const OPTIMIZE: &str = "PRAGMA main.optimize(0x10012)";
 
-impl Session {
+impl WriterConnection {
     /// Reloads the schema after a request that may have modified it directly. Fails if SQLite cannot parse it.
     pub(crate) fn check_schema(&mut self) -> Result<(), SqliteError> {
         self.schema_changed();

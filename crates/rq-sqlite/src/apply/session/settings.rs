@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use rusqlite::{Connection, OptionalExtension as _, config::DbConfig, limits::Limit};
 
-use super::Session;
+use super::WriterConnection;
 use crate::{
     apply::foreign_keys,
     connection::name_at,
@@ -17,7 +17,7 @@ use crate::{
     statement::prepared::PreparedStatement,
 };
 
-impl Session {
+impl WriterConnection {
     /// The apply rules under which statements run.
     pub(crate) fn rules(&self) -> u32 {
         self.rules

@@ -1,9 +1,9 @@
 //! Measures the size of the database, and limits its growth during a request.
 
-use super::Session;
+use super::WriterConnection;
 use crate::{entry::Budget, error::SqliteError};
 
-impl Session {
+impl WriterConnection {
     /// Sets the exact page limit for the client's statements in the request that is starting. Internal statements are
     /// not limited.
     pub(crate) fn limit_pages(&mut self, budget: Budget) -> Result<(), SqliteError> {

@@ -49,7 +49,7 @@ use crate::{
     OpenError,
     base::{
         environment::Environment,
-        identity::{Cluster, Paths},
+        identity::{LocalIdentity, Paths},
         options::Options,
     },
     replication::{
@@ -82,7 +82,7 @@ pub(crate) struct RecoveryContext<'a> {
     pub(crate) options: &'a Options,
     pub(crate) environment: &'a Environment,
     pub(crate) paths: &'a Paths,
-    pub(crate) cluster: &'a Arc<Cluster>,
+    pub(crate) cluster: &'a Arc<LocalIdentity>,
     pub(crate) log: &'a Log,
     pub(crate) durability: &'a Durability,
     /// The last entry applied to the database.
