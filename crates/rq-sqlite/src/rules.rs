@@ -10,12 +10,16 @@
 //! | 3 | the entry names the extensions that its statements may use; only stamped if there are any |
 //! | 4 | requests of sessions, and interactive transactions; only stamped on entries that hold them |
 //! | 5 | SQLite 3.55.0, page entries, allow-lists (`apply/allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
+//! | 6 | the entry names the SQLite version under which it was proposed |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;
 
 /// The newest rules this program knows.
-pub const NEWEST_RULES: u32 = 5;
+pub const NEWEST_RULES: u32 = 6;
+
+/// The rules of version 0.4.0.
+pub const RULES_6: u32 = 6;
 
 /// The rules of version 0.3.0.
 pub const RULES_5: u32 = 5;
