@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use rq_storage::{DataDirectory, Identity, LocalIdentity};
+use rq_storage::{DataDirectory, Identity, NodeIdentity};
 use rq_sync::lock;
 
 use crate::{
@@ -143,7 +143,7 @@ impl LocalIdentity {
         self.store(|identity| identity.removed_ms = at_ms)
     }
 
-    fn store(&self, change: impl FnOnce(&mut LocalIdentity)) -> Result<(), String> {
+    fn store(&self, change: impl FnOnce(&mut NodeIdentity)) -> Result<(), String> {
         let mut directory = lock(&self.directory);
         let directory = directory.as_mut().ok_or("the data directory has been closed")?;
         let Identity::Known(identity) = directory.identity() else {
@@ -183,7 +183,7 @@ pub(crate) fn open(
     let identity = match directory.identity() {
         Identity::Known(identity) => identity.clone(),
         Identity::New => {
-            let identity = LocalIdentity {
+            let identity = NodeIdentity {
                 node_id: options.node_id.clone().unwrap_or_else(|| options.raft_addr.clone()),
                 cluster_id: None,
                 incarnation: random(environment),
