@@ -38,7 +38,7 @@
 //!
 //! # The floor plan
 //! Each layer uses only those above it in this table, and modules import each other without a cycle
-//! (`tests/repo/layers.rs` checks both).
+//! (`tests/repo/layers.rs` checks both). A layer offers its parts in one struct, such as [`state_machine::StateLayer`].
 //!
 //! | layer | modules |
 //! |---|---|

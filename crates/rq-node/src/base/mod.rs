@@ -14,3 +14,15 @@ pub(crate) mod protobuf;
 pub(crate) mod request;
 pub(crate) mod threads;
 pub(crate) mod worker_permits;
+
+use std::sync::Arc;
+
+/// What this layer offers to the higher ones.
+pub(crate) struct BaseLayer {
+    pub(crate) options: Arc<options::Options>,
+    pub(crate) environment: environment::Environment,
+    pub(crate) identity: Arc<identity::LocalIdentity>,
+    pub(crate) metrics: Arc<observe::metrics::Metrics>,
+    pub(crate) log_limit: Arc<log_limit::LogLimit>,
+    pub(crate) archived: archiving::ArchivePosition,
+}

@@ -4,3 +4,12 @@ pub(crate) mod cluster;
 pub(crate) mod consistency;
 pub(crate) mod maintenance;
 pub(crate) mod skipping;
+
+use std::sync::Arc;
+
+/// What this layer offers to the highest one.
+pub(crate) struct ControlLayer {
+    pub(crate) membership: Arc<cluster::Membership>,
+    pub(crate) checks: Arc<consistency::Checks>,
+    pub(crate) maintainer: Arc<maintenance::Maintainer>,
+}

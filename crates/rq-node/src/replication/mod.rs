@@ -4,3 +4,19 @@ pub(crate) mod raft;
 pub(crate) mod rpc;
 pub(crate) mod snapshot;
 pub(crate) mod stores;
+
+use std::sync::Arc;
+
+/// What this layer offers to the higher ones.
+pub(crate) struct ReplicationLayer {
+    pub(crate) consensus: raft::consensus::Consensus,
+    pub(crate) log: rq_storage::Log,
+    /// Sends requests to other nodes.
+    pub(crate) client: rpc::client::Client,
+    /// Sends requests to the leader.
+    pub(crate) router: Arc<rpc::forward::Router>,
+    /// Sends databases to other members.
+    pub(crate) transfers: Arc<snapshot::Transfers>,
+    /// Receives a database from another member.
+    pub(crate) receiver: snapshot::Receiver,
+}

@@ -6,3 +6,14 @@ pub(crate) mod mount;
 pub(crate) mod read;
 pub(crate) mod transaction;
 pub(crate) mod write;
+
+use std::sync::Arc;
+
+/// What this layer offers to the higher ones.
+pub(crate) struct ServingLayer {
+    pub(crate) writes: Arc<write::Writes>,
+    pub(crate) reads: Arc<read::Reads>,
+    pub(crate) loads: Arc<load::Loads>,
+    pub(crate) transactions: Arc<transaction::Transactions>,
+    pub(crate) mounts: Arc<mount::Mounts>,
+}

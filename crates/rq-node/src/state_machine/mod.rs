@@ -6,3 +6,13 @@ pub(crate) mod cdc;
 pub(crate) mod engine;
 pub(crate) mod parking;
 pub(crate) mod progress;
+
+use std::sync::Arc;
+
+/// What this layer offers to the higher ones.
+pub(crate) struct StateLayer {
+    pub(crate) engine: Arc<engine::Engine>,
+    pub(crate) progress: Arc<progress::Progress>,
+    pub(crate) copier: backup::DatabaseCopier,
+    pub(crate) changes: Arc<cdc::Changes>,
+}

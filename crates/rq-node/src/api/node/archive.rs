@@ -18,19 +18,21 @@ impl Node {
     /// The term, if this node is the leader, is ready, and has applied all that its predecessors committed.
     pub fn leading_term(&self) -> Option<u64> {
         let inner = self.inner();
-        let term = inner.consensus.term();
-        (inner.consensus.leads() && inner.progress.applied().term == term && inner.is_ready())
-            .then_some(term)
+        let term = inner.replication.consensus.term();
+        (inner.replication.consensus.leads()
+            && inner.state.progress.applied().term == term
+            && inner.is_ready())
+        .then_some(term)
     }
 
     /// Whether this node's cluster has no other member.
     pub fn is_alone(&self) -> bool {
-        self.inner().consensus.is_alone()
+        self.inner().replication.consensus.is_alone()
     }
 
     /// The last entry applied here.
     pub fn applied_index(&self) -> u64 {
-        self.inner().progress.applied().index
+        self.inner().state.progress.applied().index
     }
 
     /// Returns a blocking function that captures the current database on each call. Its first call reads all pages,
@@ -41,7 +43,7 @@ impl Node {
     ) -> impl FnMut() -> Result<TrackedSnapshot, PageReadError> + use<> {
         let (node, mut cached_tracker) = (self.clone(), None);
         move || {
-            let applier = &node.inner().engine.applier;
+            let applier = &node.inner().state.engine.applier;
             let mut tracker = cached_tracker.take().unwrap_or_else(|| {
                 // Waits for the end of a replacement, which may have been why the last call failed.
                 applier.with_writer(|_| ());
@@ -54,28 +56,29 @@ impl Node {
 
     /// Appends a no-op entry to the log, if this node is the leader.
     pub async fn write_blank(&self) {
-        drop(self.inner().reads.barriers.join().await);
+        drop(self.inner().serving.reads.barriers.join().await);
     }
 
     /// The highest index that a client is waiting to see archived.
     pub fn awaited_in_archive(&self) -> u64 {
-        self.inner().archived.awaited()
+        self.inner().base.archived.awaited()
     }
 
     /// Records that this node has archived everything up to an entry.
     pub fn record_archived(&self, index: u64) {
-        self.inner().archived.record(index);
+        self.inner().base.archived.record(index);
     }
 
     /// Waits until a leader has archived an entry; false on timeout.
     pub async fn wait_archived(&self, index: u64, wait_timeout: Duration) -> bool {
         let inner = self.inner();
         let round = async || {
-            if inner.consensus.leads() {
-                return Some(inner.archived.wait(index).await);
+            if inner.replication.consensus.leads() {
+                return Some(inner.base.archived.wait(index).await);
             }
-            let leader = inner.consensus.leader()?;
+            let leader = inner.replication.consensus.leader()?;
             match inner
+                .replication
                 .client
                 .call(&leader.raft_addr, RpcRequest::Archived(index), None, 2 * ROUND)
                 .await
@@ -95,7 +98,7 @@ impl Node {
     /// Serves reads from these connections, if [`Options::serves_archive`](crate::Options::serves_archive). Later calls only
     /// say which entry their database has reached, and when that was the newest in the archive.
     pub fn serve_from(&self, readers: &Readers, index: u64, seen: Option<Instant>) {
-        if let Some(archive_readers) = &self.inner().reads.archive_readers {
+        if let Some(archive_readers) = &self.inner().serving.reads.archive_readers {
             archive_readers.advance(readers, index, seen);
         }
     }
@@ -105,6 +108,6 @@ impl Node {
     /// # Errors
     /// This node is an archive follower.
     pub fn check_own_database(&self) -> Result<(), Error> {
-        self.inner().options.check_own_database()
+        self.inner().base.options.check_own_database()
     }
 }

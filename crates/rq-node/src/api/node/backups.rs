@@ -25,7 +25,7 @@ impl Node {
         let own = own || self.is_stalled_leader(timeout).await?;
         match self.copy_after_upgrade(form, own, timeout).await {
             Err(error) if error.is_out_of_space() && form != CopyForm::Vacuumed => {
-                self.inner().reads.copier.live_backup(form).await?.ok_or(error)
+                self.inner().serving.reads.state.copier.live_backup(form).await?.ok_or(error)
             }
             copied => copied.map(Backup::from),
         }
@@ -38,7 +38,8 @@ impl Node {
         if self.apply_fault().is_none() || self.leading_term().is_none() {
             return Ok(false);
         }
-        let confirmed = tokio::time::timeout(timeout, inner.reads.confirmations.join()).await;
+        let confirmed =
+            tokio::time::timeout(timeout, inner.serving.reads.confirmations.join()).await;
         confirmed.map_err(|_| Error::DeadlineExceeded)??;
         Ok(self.leading_term().is_some())
     }
@@ -53,14 +54,14 @@ impl Node {
         let inner = self.inner();
         let deadline = Instant::now() + UPGRADE_TIMEOUT;
         loop {
-            let next = inner.progress.applied().index + 1;
+            let next = inner.state.progress.applied().index + 1;
             let copied = self.copy_database(form, own, timeout).await;
             let remaining = deadline.saturating_duration_since(Instant::now());
             let is_upgrading = matches!(copied, Err(CopyError::OldRules))
-                && (self.is_alone() || inner.consensus.rules() > OLDEST_RULES);
+                && (self.is_alone() || inner.replication.consensus.rules() > OLDEST_RULES);
             if !is_upgrading
                 || remaining.is_zero()
-                || inner.progress.wait_applied(next, remaining).await.is_err()
+                || inner.state.progress.wait_applied(next, remaining).await.is_err()
             {
                 return copied;
             }

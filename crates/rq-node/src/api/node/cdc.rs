@@ -13,34 +13,34 @@ use crate::{
 impl Node {
     /// Subscribes to the row changes on this node.
     pub fn follow_changes(&self, start: Start) -> Subscription {
-        self.inner.changes.follow(start, self.inner.progress.applied().index)
+        self.inner.state.changes.follow(start, self.inner.state.progress.applied().index)
     }
 
     /// Ends all [`Subscription`]s, as the node is about to be shut down.
     pub fn end_followers(&self) {
-        self.inner.changes.end_followers();
+        self.inner.state.changes.end_followers();
     }
 
     /// The last entry whose changes were delivered to the CDC endpoint, as far as this node knows.
     pub fn changes_delivered(&self) -> Option<u64> {
-        self.inner.changes.delivered()
+        self.inner.state.changes.delivered()
     }
 
     /// The entry after which this node's records of changes begin.
     pub fn changes_begin(&self) -> u64 {
-        let applied = self.inner.progress.applied().index;
-        self.inner.changes.first_recorded_index().unwrap_or(applied)
+        let applied = self.inner.state.progress.applied().index;
+        self.inner.state.changes.first_recorded_index().unwrap_or(applied)
     }
 
     /// Records that the changes up to an entry were delivered.
     pub fn record_changes_delivered(&self, index: u64) {
-        self.inner.changes.record_delivered(index);
+        self.inner.state.changes.record_delivered(index);
     }
 
     /// Asks the leader for the last entry whose changes it has delivered, so that this node can resume from there.
     pub async fn learn_changes_delivered(&self, timeout: Duration) {
         let Some(leader) = self.leader() else { return };
-        let response = self.inner.client.metadata(&leader.raft_addr, timeout).await;
+        let response = self.inner.replication.client.metadata(&leader.raft_addr, timeout).await;
         if let Some(index) = response.ok().and_then(|metadata| metadata.changes_delivered) {
             self.record_changes_delivered(index);
         }
@@ -53,7 +53,7 @@ impl Node {
         credentials: Option<&Credentials>,
         timeout: Duration,
     ) -> FetchOutcome {
-        let (client, members) = (&self.inner.client, self.members());
+        let (client, members) = (&self.inner.replication.client, self.members());
         let others = members.iter().filter(|member| member.id != self.id());
         let mut responses: FuturesUnordered<_> = others
             .map(|member| {

@@ -176,25 +176,25 @@ impl Node {
     async fn handle(&self, envelope: Envelope) -> Result<RpcResponse, Error> {
         let Envelope { cluster, credentials, time_left, operation } = envelope;
         let inner = self.open_inner()?;
-        count(&inner.metrics, &operation);
+        count(&inner.base.metrics, &operation);
         let is_for_members = match &operation {
             RpcRequest::Metadata(())
             | RpcRequest::Join(_)
             | RpcRequest::Notify(_)
             | RpcRequest::Bootstrap(_) => false,
             // A member that has restarted with an empty disk belongs to no cluster, and its status shows that.
-            RpcRequest::Status(_) => inner.cluster.id().is_some(),
+            RpcRequest::Status(_) => inner.base.identity.id().is_some(),
             _ => true,
         };
         if is_for_members {
             inner.check_cluster(cluster.as_deref())?;
         }
-        if matches!(&operation, &RpcRequest::DirectLoad(DirectLoadStep { to, .. }) if to != inner.cluster.raft_id)
+        if matches!(&operation, &RpcRequest::DirectLoad(DirectLoadStep { to, .. }) if to != inner.base.identity.raft_id)
         {
             return Err(malformed_request("it is for another node"));
         }
         if operation != RpcRequest::Metadata(()) {
-            inner.options.check_own_database()?;
+            inner.base.options.check_own_database()?;
         }
         if let Some(need) = required_permissions(&operation) {
             for permission in need.permissions {
@@ -232,7 +232,7 @@ impl Node {
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
-        let limits = &inner.options.limits;
+        let limits = &inner.base.options.limits;
         let most =
             RequestLimits { statements: limits.statements_max, parameters: limits.parameters_max };
         let mut request = EncodedRequest { kind, bytes }
@@ -257,7 +257,7 @@ impl Node {
         let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
         match operation {
             RpcRequest::Metadata(()) => {
-                inner.metrics.metadata_responses.add(1);
+                inner.base.metrics.metadata_responses.add(1);
                 Ok(RpcResponse::Metadata(inner.metadata()))
             }
             RpcRequest::Execute(bytes) => run(RequestKind::Execute, bytes, None).await,
@@ -267,57 +267,72 @@ impl Node {
                 let kind = if unified { RequestKind::Unified } else { RequestKind::Execute };
                 run(kind, request, Some(tag)).await
             }
-            RpcRequest::Revoke(tag) => inner.writes.revoke(tag).await.map(RpcResponse::Index),
+            RpcRequest::Revoke(tag) => {
+                inner.serving.writes.revoke(tag).await.map(RpcResponse::Index)
+            }
             RpcRequest::Transaction(bytes) => inner.serve_transaction(bytes, credentials).await,
             RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
-            RpcRequest::Mount(call) => inner.mounts.serve(call).await.map(RpcResponse::Mount),
+            RpcRequest::Mount(call) => {
+                inner.serving.mounts.serve(call).await.map(RpcResponse::Mount)
+            }
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
-                inner.transactions.release_here(id).await;
+                inner.serving.transactions.release_here(id).await;
                 Ok(RpcResponse::Done(()))
             }
             RpcRequest::Barrier(()) => {
-                inner.consensus.barrier().await.map(|_| RpcResponse::Done(()))
+                inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }
             RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
             RpcRequest::Join(newcomer) => {
                 let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
-                inner.membership.join(newcomer, may).await
+                inner.control.membership.join(newcomer, may).await
             }
-            RpcRequest::Notify(newcomer) => inner.membership.notified(newcomer).await,
+            RpcRequest::Notify(newcomer) => inner.control.membership.notified(newcomer).await,
             RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id }) => {
-                let agreed =
-                    inner.membership.accept_bootstrap(founder, &cluster, (&name, raft_id)).await;
+                let agreed = inner
+                    .control
+                    .membership
+                    .accept_bootstrap(founder, &cluster, (&name, raft_id))
+                    .await;
                 agreed.map(RpcResponse::Done)
             }
             RpcRequest::Load(LoadStep { step, unless_changed }) => {
                 let step =
                     ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
-                inner.loads.step_here(step, unless_changed).await.map(RpcResponse::Index)
+                inner.serving.loads.step_here(step, unless_changed).await.map(RpcResponse::Index)
             }
             RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
                 let step =
                     ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
                 inner
+                    .serving
                     .loads
                     .take_direct(step, UnloggedMarker { begun, holders })
                     .await
                     .map(RpcResponse::Done)
             }
-            RpcRequest::Archived(index) => Ok(RpcResponse::Index(inner.archived.wait(index).await)),
+            RpcRequest::Archived(index) => {
+                Ok(RpcResponse::Index(inner.base.archived.wait(index).await))
+            }
             RpcRequest::Changes(wanted) => inner.read_changes(wanted).await,
             RpcRequest::Repair(Repair { raft_id, index }) => {
-                Box::pin(inner.checks.send_for_repair(raft_id, index)).await.map(RpcResponse::Done)
+                Box::pin(inner.control.checks.send_for_repair(raft_id, index))
+                    .await
+                    .map(RpcResponse::Done)
             }
             RpcRequest::Remove(name) => {
-                inner.membership.remove_here(&name).await.map(RpcResponse::Done)
+                inner.control.membership.remove_here(&name).await.map(RpcResponse::Done)
             }
-            RpcRequest::StepDown(StepDown { target }) => {
-                inner.membership.step_down_here(target.as_deref()).await.map(RpcResponse::Done)
-            }
+            RpcRequest::StepDown(StepDown { target }) => inner
+                .control
+                .membership
+                .step_down_here(target.as_deref())
+                .await
+                .map(RpcResponse::Done),
             RpcRequest::SetVote(SetVote { name, votes }) => {
-                inner.membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
+                inner.control.membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
             }
         }
     }
@@ -330,19 +345,19 @@ impl Inner {
         credentials: Option<Credentials>,
     ) -> Result<RpcResponse, Error> {
         let call = LeaderCall::decode(bytes).map_err(|reason| malformed_request(&reason))?;
-        let reply = Box::pin(self.transactions.serve(call, credentials.as_ref())).await;
+        let reply = Box::pin(self.serving.transactions.serve(call, credentials.as_ref())).await;
         Reply::encode(reply).map(RpcResponse::Transaction)
     }
 
     async fn read_index(&self) -> Result<u64, Error> {
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        self.reads.confirmations.join().await
+        self.serving.reads.confirmations.join().await
     }
 
     async fn read_changes(&self, wanted: Wanted) -> Result<RpcResponse, Error> {
-        let changes = Arc::clone(&self.changes);
+        let changes = Arc::clone(&self.state.changes);
         let read = tokio::task::spawn_blocking(move || changes.excerpt(wanted)).await;
         let failed = |error| Error::Request(format!("reading changes: {error}"));
         read.map_err(|_| Error::ShuttingDown)?.map(RpcResponse::Changes).map_err(failed)
@@ -351,10 +366,10 @@ impl Inner {
     /// Checks that the sender belongs to this cluster, because only members may access data.
     fn check_cluster(&self, theirs: Option<&str>) -> Result<(), Error> {
         match theirs {
-            Some(theirs) if self.cluster.is(theirs) => Ok(()),
+            Some(theirs) if self.base.identity.is(theirs) => Ok(()),
             _ => Err(Error::Membership(format!(
                 "the requesting node is not in the cluster of {}",
-                self.cluster.name
+                self.base.identity.name
             ))),
         }
     }
@@ -369,7 +384,7 @@ impl Inner {
         permission: Permission,
         name: &str,
     ) -> Result<(), Error> {
-        let users = &self.options.users;
+        let users = &self.base.options.users;
         let decision = match users.check_at_once(credentials, permission) {
             Some(decision) => decision,
             None => {
@@ -394,7 +409,7 @@ impl Inner {
         newcomer: &Newcomer,
         credentials: Option<&Credentials>,
     ) -> Result<JoinPermission, Error> {
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
         let rules = newcomer.rules;
         if known.is_some_and(|known| {

@@ -10,14 +10,14 @@ use crate::{
 impl Node {
     /// A new file in the data directory for an upload; removed when dropped.
     pub fn scratch_file(&self) -> ScratchFile {
-        self.inner().loads.copier.new_file()
+        self.inner().serving.loads.state.copier.new_file()
     }
 
     /// Whether the disk has space for this many more bytes, in addition to the reserve.
     pub fn has_space_for(&self, bytes: u64) -> bool {
         let inner = self.inner();
-        let free = inner.engine.free_bytes().unwrap_or(u64::MAX);
-        free >= bytes.saturating_add(inner.options.limits.free_bytes_min)
+        let free = inner.state.engine.free_bytes().unwrap_or(u64::MAX);
+        free >= bytes.saturating_add(inner.base.options.limits.free_bytes_min)
     }
 
     /// Replaces the database on all nodes, or nothing. Returns the index of the entry that did it.
@@ -30,7 +30,7 @@ impl Node {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
-        self.inner.loads.replace_database(replacement, route, progress).await
+        self.inner.serving.loads.replace_database(replacement, route, progress).await
     }
 
     /// Runs a SQL script on a copy while the script is still being uploaded, and stores the run in `place`. Drop this
@@ -42,7 +42,7 @@ impl Node {
         route: &Route,
         place: &mut Option<ScriptRun>,
     ) -> Option<ReplacementError> {
-        self.inner.loads.run_early(text, route, place).await
+        self.inner.serving.loads.run_early(text, route, place).await
     }
 
     /// Whether nothing was ever created in this node's database, as of the applied index.
@@ -50,17 +50,17 @@ impl Node {
     /// # Errors
     /// The database cannot be read.
     pub fn is_untouched(&self) -> Result<bool, ReplacementError> {
-        self.inner.loads.is_untouched()
+        self.inner.serving.loads.is_untouched()
     }
 
     /// Whether the database here is known to have no tables and no views.
     pub fn is_empty(&self) -> bool {
-        self.inner.loads.readers.is_empty().unwrap_or(false)
+        self.inner.serving.loads.state.engine.readers.is_empty().unwrap_or(false)
     }
 
     /// Whether this node rejects client writes as the leader, because [`Node::begin_with`] has not completed yet.
     pub fn set_awaits_initial_database(&self, awaits: bool) {
-        self.inner().writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
+        self.inner().serving.writes.awaits_initial_database.store(awaits, Ordering::Relaxed);
     }
 
     /// Replaces the database with a SQLite file as soon as this node is the leader, unless the database has data by
@@ -69,6 +69,6 @@ impl Node {
     /// # Errors
     /// See [`ReplacementError`].
     pub async fn begin_with(&self, file: ScratchFile) -> Result<bool, ReplacementError> {
-        self.inner.loads.begin_with(file).await
+        self.inner.serving.loads.begin_with(file).await
     }
 }

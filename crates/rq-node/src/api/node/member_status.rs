@@ -37,7 +37,7 @@ impl Node {
         credentials: Option<Credentials>,
         timeout: Duration,
     ) -> Result<Bytes, Error> {
-        let client = &self.open_inner()?.client;
+        let client = &self.open_inner()?.replication.client;
         let request = RpcRequest::Status(member.id.clone());
         match client.call(&member.raft_addr, request, credentials, timeout).await {
             Ok(RpcResponse::Status(document)) => Ok(document),
@@ -63,7 +63,7 @@ impl Node {
         credentials: Option<Credentials>,
         timeout: Duration,
     ) -> Result<Vec<StatementCounts>, Error> {
-        let client = &self.open_inner()?.client;
+        let client = &self.open_inner()?.replication.client;
         match client
             .call(&member.raft_addr, RpcRequest::Statements(resets), credentials, timeout)
             .await?
@@ -89,7 +89,7 @@ impl Node {
 impl Inner {
     /// Responds with the status document, if this is the node with the ID `wanted`.
     pub(super) fn serve_status(&self, wanted: &str) -> Result<RpcResponse, Error> {
-        let name = &self.cluster.name;
+        let name = &self.base.identity.name;
         if wanted != name.as_str() {
             return Err(Error::Request(format!("node {name} has taken over its address")));
         }

@@ -15,7 +15,7 @@ impl Node {
     /// # Errors
     /// A message for the operator; the process should exit with it.
     pub async fn form(&self, formation: &Formation) -> Result<(), String> {
-        self.inner.membership.form(formation).await
+        self.inner.control.membership.form(formation).await
     }
 
     /// Removes a member, here or through the leader. An unknown node ID is not an error.
@@ -25,11 +25,12 @@ impl Node {
     pub async fn remove(&self, name: &str, route: &Route) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
         inner
+            .replication
             .router
             .change_on_leader(
                 route,
                 RpcRequest::Remove(name.to_owned()),
-                inner.membership.remove_here(name),
+                inner.control.membership.remove_here(name),
             )
             .await
     }
@@ -46,8 +47,8 @@ impl Node {
     ) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
         let request = RpcRequest::SetVote(SetVote { name: name.to_owned(), votes });
-        let here = inner.membership.set_vote_here(name, votes);
-        inner.router.change_on_leader(route, request, here).await.map_err(|error| match error {
+        let here = inner.control.membership.set_vote_here(name, votes);
+        inner.replication.router.change_on_leader(route, request, here).await.map_err(|error| match error {
             // The first release gives this response to a call that it does not know.
             Error::Request(reason) if reason.ends_with("a request without content") => Error::Request(
                 "the leader runs an older version that cannot do this: transfer leadership to an upgraded node".to_owned(),
@@ -58,7 +59,7 @@ impl Node {
 
     /// Waits until a request has to wait for a leader. Used to find out early why there is none.
     pub async fn leader_missed(&self) {
-        self.inner().router.leader_missed.notified().await;
+        self.inner().replication.router.leader_missed.notified().await;
     }
 
     /// Transfers leadership to `target`, or to the member with the longest log. Returns once that member is the leader.
@@ -72,17 +73,21 @@ impl Node {
     ) -> Result<Option<String>, Error> {
         let inner = self.open_inner()?;
         let request = RpcRequest::StepDown(StepDown { target: target.map(str::to_owned) });
-        inner.router.change_on_leader(route, request, inner.membership.step_down_here(target)).await
+        inner
+            .replication
+            .router
+            .change_on_leader(route, request, inner.control.membership.step_down_here(target))
+            .await
     }
 
     /// Waits until this node is removed from its cluster while it is the leader, then stops Raft. Its data can still be
     /// read at level none.
     pub async fn retire_when_removed(&self) {
-        self.inner.membership.retire_when_removed().await;
+        self.inner.control.membership.retire_when_removed().await;
     }
 
     /// Why this node no longer participates in its cluster, if so: it has stopped after a failure, or was excluded.
     pub fn stop_reason(&self) -> Option<String> {
-        self.inner().progress.stop_reason()
+        self.inner().state.progress.stop_reason()
     }
 }

@@ -26,30 +26,19 @@ use std::{
     time::Duration,
 };
 
-use rq_storage::Log;
-
 use crate::{
     Error,
     base::{
-        archiving::ArchivePosition,
-        environment::Environment,
-        identity::LocalIdentity,
-        observe::{metrics::Metrics, shapes::StatementCounts, status::Member},
-        options::Options,
+        BaseLayer,
+        observe::{shapes::StatementCounts, status::Member},
         threads::PeriodicThread,
     },
-    control::{cluster::Membership, consistency::Checks, maintenance::Maintainer},
-    replication::{
-        raft::consensus::{Consensus, View},
-        rpc::{client::Client, forward::Router},
-        snapshot::{Receiver, Transfers},
-    },
-    serving::{load::Loads, mount::Mounts, read::Reads, transaction::Transactions, write::Writes},
+    control::ControlLayer,
+    replication::{ReplicationLayer, raft::consensus::View},
+    serving::ServingLayer,
     state_machine::{
+        StateLayer,
         backup::{CopyError, CopyForm, DatabaseCopy},
-        cdc::Changes,
-        engine::Engine,
-        progress::Progress,
     },
 };
 
@@ -62,65 +51,44 @@ pub struct Node {
 /// The components of a running node, and the state needed to report on them and close them. No component sees this
 /// struct.
 pub(crate) struct Inner {
-    pub(crate) router: Arc<Router>,
-    pub(crate) writes: Arc<Writes>,
-    pub(crate) reads: Arc<Reads>,
-    pub(crate) transactions: Arc<Transactions>,
-    pub(crate) mounts: Arc<Mounts>,
-    pub(crate) loads: Arc<Loads>,
-    pub(crate) membership: Arc<Membership>,
-    pub(crate) checks: Arc<Checks>,
-    pub(crate) maintainer: Arc<Maintainer>,
-    pub(crate) archived: Arc<ArchivePosition>,
-
-    environment: Environment,
-    pub(crate) consensus: Consensus,
-    pub(crate) log: Log,
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) options: Arc<Options>,
-    /// This node's node ID, Raft id and cluster.
-    pub(crate) cluster: Arc<LocalIdentity>,
-    /// Sends requests to other nodes.
-    pub(crate) client: Client,
-    /// Databases being sent to other members.
-    pub(crate) transfers: Arc<Transfers>,
-    /// Receives a database from another member.
-    pub(crate) receiver: Receiver,
-    pub(crate) changes: Arc<Changes>,
     /// Whether this node has caught up since it was opened; see [`Inner::has_caught_up`].
     caught_up: AtomicBool,
     maintenance_threads: Mutex<Vec<PeriodicThread>>,
     session_host: OnceLock<Weak<dyn session_host::SessionHost>>,
     status_source: OnceLock<member_status::StatusSource>,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
+    pub(crate) serving: Arc<ServingLayer>,
+    pub(crate) control: Arc<ControlLayer>,
 }
 
 impl Node {
     /// This node's ID.
     pub fn id(&self) -> &str {
-        &self.inner.cluster.name
+        &self.inner.base.identity.name
     }
 
     /// The id of the cluster; `None` until this node has founded or joined one.
     pub fn cluster_id(&self) -> Option<String> {
-        self.inner.cluster.id()
+        self.inner.base.identity.id()
     }
 
     /// The leader, if known.
     pub fn leader(&self) -> Option<Member> {
-        self.inner.consensus.leader()
+        self.inner.replication.consensus.leader()
     }
 
     /// Whether this node is the leader.
     pub fn is_leader(&self) -> bool {
-        self.inner.consensus.leads()
+        self.inner.replication.consensus.leads()
     }
 
     /// The index of the last entry applied here that may have changed the database: a write, or a read that went
     /// through the log. What was applied when the node started counts as one change.
     pub fn last_change(&self) -> u64 {
-        self.inner.progress.last_change()
+        self.inner.state.progress.last_change()
     }
 
     /// Whether the node is open, has a leader, has applied what it had at start, can apply more and has not stopped.
@@ -131,17 +99,17 @@ impl Node {
     /// The local fault that prevents this node from applying committed entries, if any: a full disk, an I/O error, a lock
     /// held by another program.
     pub fn apply_fault(&self) -> Option<String> {
-        self.inner.progress.apply_fault()
+        self.inner.state.progress.apply_fault()
     }
 
     /// The statistics of the statements that ran on this node, by descending total time.
     pub fn statements(&self) -> Vec<StatementCounts> {
-        self.inner.writes.shapes.list()
+        self.inner.serving.writes.shapes.list()
     }
 
     /// Resets the statement statistics.
     pub fn forget_statements(&self) {
-        self.inner.writes.shapes.forget();
+        self.inner.serving.writes.shapes.forget();
     }
 
     /// Waits until an entry is applied here.
@@ -149,7 +117,7 @@ impl Node {
     /// # Errors
     /// The timeout expired, or the node is stopping.
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), Error> {
-        self.open_inner()?.progress.wait_applied(index, timeout).await
+        self.open_inner()?.state.progress.wait_applied(index, timeout).await
     }
 
     /// Makes the state machine durable and purges the log, keeping `trailing_logs` entries (`None`: as
@@ -159,10 +127,10 @@ impl Node {
     /// A failed sync, or the node has stopped.
     pub async fn snapshot(&self, trailing_logs: Option<u64>) -> Result<bool, Error> {
         let inner = self.open_inner()?;
-        inner.metrics.user_snapshots.add(1);
-        let result = inner.maintainer.snapshot(trailing_logs).await;
+        inner.base.metrics.user_snapshots.add(1);
+        let result = inner.control.maintainer.snapshot(trailing_logs).await;
         if result.is_err() {
-            inner.metrics.user_snapshots_failed.add(1);
+            inner.base.metrics.user_snapshots_failed.add(1);
         }
         result
     }
@@ -170,7 +138,7 @@ impl Node {
     /// Waits until the node stops because of a failure (a failed fsync, a corrupt file), and returns the reason.
     pub async fn stopped(&self) -> String {
         loop {
-            if let Some(reason) = self.inner.progress.stopped() {
+            if let Some(reason) = self.inner.state.progress.stopped() {
                 return reason;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -182,7 +150,7 @@ impl Node {
     /// # Errors
     /// No leader, or the timeout expired.
     pub async fn sync(&self, timeout: Duration) -> Result<(), Error> {
-        self.inner.reads.sync(timeout).await
+        self.inner.serving.reads.sync(timeout).await
     }
 
     /// Copies the database. With `own`, the copy holds the data this node has now. Otherwise it holds everything that
@@ -196,11 +164,11 @@ impl Node {
         own: bool,
         wait_timeout: Duration,
     ) -> Result<DatabaseCopy, CopyError> {
-        self.inner.reads.copy_database(form, own, wait_timeout).await
+        self.inner.serving.reads.copy_database(form, own, wait_timeout).await
     }
 
     pub(crate) fn open_inner(&self) -> Result<&Arc<Inner>, Error> {
-        self.inner.progress.check_open()?;
+        self.inner.state.progress.check_open()?;
         Ok(&self.inner)
     }
 
@@ -211,16 +179,16 @@ impl Node {
 
 impl Inner {
     fn is_ready(&self) -> bool {
-        let view = self.consensus.view();
+        let view = self.replication.consensus.view();
         view.leader.is_some()
             && !view.pending
-            && !(view.leads && self.writes.awaits_initial_database.load(Ordering::Relaxed))
+            && !(view.leads && self.serving.writes.awaits_initial_database.load(Ordering::Relaxed))
             && self.has_caught_up(&view)
-            && !self.receiver.is_needed(self.progress.applied().index)
-            && self.progress.stop_reason().is_none()
-            && !self.progress.is_outvoted()
-            && self.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
-            && !self.progress.is_stopping()
+            && !self.replication.receiver.is_needed(self.state.progress.applied().index)
+            && self.state.progress.stop_reason().is_none()
+            && !self.state.progress.is_outvoted()
+            && self.serving.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
+            && !self.state.progress.is_stopping()
     }
 
     /// Whether this node has applied everything that was committed when it came back. A leader has done so once it has
@@ -229,7 +197,7 @@ impl Inner {
         if self.caught_up.load(Ordering::Relaxed) {
             return true;
         }
-        let applied = self.progress.applied();
+        let applied = self.state.progress.applied();
         let reached = if view.leads {
             applied.term == view.term
         } else {

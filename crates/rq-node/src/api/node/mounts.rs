@@ -10,7 +10,7 @@ impl Node {
     /// # Errors
     /// The call should be repeated, here or on another node.
     pub async fn mount_call(&self, call: MountCall, route: &Route) -> Result<MountReply, Error> {
-        self.inner.mounts.call(call, route).await
+        self.inner.serving.mounts.call(call, route).await
     }
 
     /// Returns the pages that a mount lacks, after waiting briefly for a change if there are none.
@@ -22,11 +22,11 @@ impl Node {
         request: PagesRequest,
         route: &Route,
     ) -> Result<PageResponse, Error> {
-        self.inner.mounts.pages(request, route).await
+        self.inner.serving.mounts.pages(request, route).await
     }
 
     /// The mounts of the cluster; empty unless this node is the leader.
     pub fn mounts(&self) -> Vec<MountStatus> {
-        self.inner.mounts.status()
+        self.inner.serving.mounts.status()
     }
 }

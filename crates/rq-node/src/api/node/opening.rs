@@ -23,8 +23,10 @@ use rq_sync::lock;
 
 use crate::{
     Node, OpenError,
-    api::node::{Inner, dispatch::Service, wiring::BaseParts},
+    api::node::{Inner, dispatch::Service, wiring::LowerLayers},
     base::{
+        BaseLayer,
+        archiving::ArchivePosition,
         environment::Environment,
         identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
@@ -43,16 +45,19 @@ use crate::{
         skipping,
     },
     replication::{
+        ReplicationLayer,
         raft::{
             self, consensus::Consensus, log::LogStore, network::Connector,
             state_machine::StateMachine,
         },
-        rpc::client::Client,
+        rpc::{client::Client, forward::Router, write_slots::WriteSlots},
         snapshot::{Receiver, TransferOptions, Transfers},
         stores::Stores,
     },
     serving::mount::renewal,
-    state_machine::{backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress},
+    state_machine::{
+        StateLayer, backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress,
+    },
 };
 
 /// How long closing waits for each of these: Raft, the statement being applied, and a checkpoint.
@@ -68,33 +73,33 @@ impl Node {
     /// # Errors
     /// Each error says what is wrong and what to do; nothing was changed.
     pub async fn open(options: Options, environment: Environment) -> Result<Self, OpenError> {
-        let base = BaseParts::start(&Arc::new(options), &environment).await?;
-        let cluster = Arc::clone(&base.cluster);
-        let raft_handler = base.consensus.handler(cluster, base.log.clone());
-        let receiver = base.receiver.clone();
-        let inner = base.wire();
+        let (layers, repair) = LowerLayers::start(&Arc::new(options), &environment).await?;
+        let ReplicationLayer { consensus, log, receiver, .. } = &*layers.replication;
+        let raft_handler = consensus.handler(Arc::clone(&layers.base.identity), log.clone());
+        let receiver = receiver.clone();
+        let inner = layers.wire(repair);
         // Measure free space now, so that the first write is already checked against it.
-        if let Some(free) = inner.engine.free_bytes() {
-            inner.progress.set_free_bytes(free);
+        if let Some(free) = inner.state.engine.free_bytes() {
+            inner.state.progress.set_free_bytes(free);
         }
-        *lock(&inner.maintenance_threads) = periodic::start(&inner.maintainer)
+        *lock(&inner.maintenance_threads) = periodic::start(&inner.control.maintainer)
             .map_err(|error| OpenError::Thread(error.to_string()))?;
-        tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.membership)));
-        tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.membership)));
-        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.maintainer)));
-        tokio::spawn(address::watch(Arc::downgrade(&inner.membership)));
-        tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.membership)));
-        tokio::spawn(failover::watch(Arc::downgrade(&inner.membership)));
-        tokio::spawn(early_election::watch(Arc::downgrade(&inner.membership)));
-        tokio::spawn(renewal::maintain_registry(Arc::downgrade(&inner.mounts)));
-        tokio::spawn(latency::watch(Arc::downgrade(&inner.membership)));
-        tokio::spawn(skipping::watch(Arc::downgrade(&inner.checks)));
+        tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.control.maintainer)));
+        tokio::spawn(address::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(early_election::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(renewal::maintain_registry(Arc::downgrade(&inner.serving.mounts)));
+        tokio::spawn(latency::watch(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(skipping::watch(Arc::downgrade(&inner.control.checks)));
         tokio::spawn(skipping::obtain_fence(
-            Arc::downgrade(&inner.checks),
-            Arc::downgrade(&inner.router),
+            Arc::downgrade(&inner.control.checks),
+            Arc::downgrade(&inner.replication.router),
         ));
-        if !inner.options.check_interval.is_zero() {
-            tokio::spawn(consistency::watch(Arc::downgrade(&inner.checks)));
+        if !inner.base.options.check_interval.is_zero() {
+            tokio::spawn(consistency::watch(Arc::downgrade(&inner.control.checks)));
         }
         environment.network.listen(Some(Arc::new(Service::new(&inner, raft_handler, receiver))));
         Ok(Self { inner })
@@ -103,13 +108,13 @@ impl Node {
     /// Refuses new work, finishes work in progress, and closes everything. May be called twice.
     pub async fn shutdown(&self) {
         let inner = &self.inner;
-        inner.progress.begin_stopping();
-        inner.environment.network.listen(None);
+        inner.state.progress.begin_stopping();
+        inner.base.environment.network.listen(None);
         // Needs a timeout: Raft waits for the entry being applied, however long that takes.
-        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.consensus.shutdown()).await);
+        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.replication.consensus.shutdown()).await);
         let closing = Arc::clone(inner);
         let close = move || closing.close();
-        match inner.environment.execution {
+        match inner.base.environment.execution {
             Execution::Inline => close(),
             Execution::Threads => {
                 // The task does nothing that could be cancelled.
@@ -126,26 +131,29 @@ impl Inner {
             // below.
             thread.close(SHUTDOWN_TIMEOUT);
         }
-        if !self.engine.applier.close(SHUTDOWN_TIMEOUT) {
+        if !self.state.engine.applier.close(SHUTDOWN_TIMEOUT) {
             tracing::warn!(
                 component = "db",
                 "the writer is still busy and was abandoned; if it runs a statement, the next start runs that again"
             );
         }
-        self.engine.parking.forget_crashes();
-        self.changes.close(self.progress.applied().index);
-        self.engine.durability.close();
-        if !self.engine.readers.close(READERS_TIMEOUT) {
+        self.state.engine.parking.forget_crashes();
+        self.state.changes.close(self.state.progress.applied().index);
+        self.state.engine.durability.close();
+        if !self.state.engine.readers.close(READERS_TIMEOUT) {
             tracing::warn!(component = "db", "a read did not finish in time and was abandoned");
         }
-        self.log.close();
-        self.cluster.close();
+        self.replication.log.close();
+        self.base.identity.close();
     }
 }
 
-impl BaseParts {
+impl LowerLayers {
     /// Opens everything and starts Raft over it.
-    async fn start(options: &Arc<Options>, environment: &Environment) -> Result<Self, OpenError> {
+    async fn start(
+        options: &Arc<Options>,
+        environment: &Environment,
+    ) -> Result<(Self, RepairInbox), OpenError> {
         let stores = Stores::open(options, environment)?;
         let parking = parking(environment, &stores)?;
         let Stores { cluster, paths, log, database, metrics, changes } = stores;
@@ -192,28 +200,32 @@ impl BaseParts {
             Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
                 .await?;
         let wal = engine.wal.clone();
-        let copier =
-            DatabaseCopier::new(readers.clone(), wal, environment, &paths, &options.limits);
+        let copier = DatabaseCopier::new(readers, wal, environment, &paths, &options.limits);
         let (receiver, repair) = receiver(environment, paths, &consensus, &cluster, &engine);
-        Ok(Self {
+        let base = Arc::new(BaseLayer {
             options: Arc::clone(options),
             environment: environment.clone(),
-            client: Client::new(Arc::clone(&environment.network), Arc::clone(&cluster)),
-            log_limit: Arc::default(),
-            cluster,
-            log,
-            readers,
-            progress,
+            identity: cluster,
             metrics,
-            engine,
-            consensus,
-            transfers,
-            receiver,
-            repair,
-            copier,
-            changes,
-        })
+            log_limit: Arc::default(),
+            archived: ArchivePosition::default(),
+        });
+        let state = Arc::new(StateLayer { engine, progress, copier, changes });
+        let router = router(&base, &consensus);
+        let client = router.client.clone();
+        let replication = ReplicationLayer { consensus, log, client, router, transfers, receiver };
+        Ok((Self { base, state, replication: Arc::new(replication) }, repair))
     }
+}
+
+fn router(base: &Arc<BaseLayer>, consensus: &Consensus) -> Arc<Router> {
+    Arc::new(Router {
+        leader_missed: tokio::sync::Notify::new(),
+        write_slots: WriteSlots::new(base.options.transactions.lock_waiters),
+        consensus: consensus.clone(),
+        client: Client::new(Arc::clone(&base.environment.network), Arc::clone(&base.identity)),
+        base: Arc::clone(base),
+    })
 }
 
 /// Reads what this node has stored about failing entries.

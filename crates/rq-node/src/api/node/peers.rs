@@ -43,12 +43,12 @@ pub struct MemberReport {
 impl Node {
     /// When this node was told that it was removed from its cluster, in milliseconds since 1970.
     pub fn removed_at_ms(&self) -> Option<i64> {
-        self.inner().progress.removed_at_ms()
+        self.inner().state.progress.removed_at_ms()
     }
 
     /// Whether another node responds at this internode address.
     pub async fn is_reachable(&self, address: &str, timeout: Duration) -> bool {
-        match self.inner().client.metadata(address, timeout).await {
+        match self.inner().replication.client.metadata(address, timeout).await {
             Ok(_) => true,
             Err(error) => is_from_a_node(&error),
         }
@@ -57,7 +57,7 @@ impl Node {
     /// Whether a member of a cluster responds at this internode address, or a node that is still starting and may be
     /// one.
     pub async fn is_cluster_at(&self, address: &str, timeout: Duration) -> bool {
-        match self.inner().client.metadata(address, timeout).await {
+        match self.inner().replication.client.metadata(address, timeout).await {
             Ok(metadata) => metadata.cluster.is_some(),
             Err(error) => is_from_a_node(&error),
         }
@@ -65,39 +65,41 @@ impl Node {
 
     /// Every member, sorted by id, as this node knows them.
     pub fn members(&self) -> Vec<Member> {
-        self.inner().consensus.view().members
+        self.inner().replication.consensus.view().members
     }
 
     /// The round-trip time and clock skew of each other member that this node has measured, sorted by node ID.
     pub fn latencies(&self) -> Vec<(String, Latency)> {
-        self.inner().membership.latencies(1)
+        self.inner().control.membership.latencies(1)
     }
 
     /// Warnings about a round-trip time that is too large for the Raft timeouts, and about clock skew.
     pub fn latency_warnings(&self) -> Vec<LatencyWarning> {
-        self.inner().membership.latency_warnings()
+        self.inner().control.membership.latency_warnings()
     }
 
     /// How long ago this node last heard from a leader or was the leader itself; `None` for never.
     pub fn last_contact(&self) -> Option<Duration> {
         let inner = self.inner();
-        if inner.consensus.leads() {
+        if inner.replication.consensus.leads() {
             return Some(Duration::ZERO);
         }
         // A leader that lost its quorum counts as in contact until that moment.
-        let contacts =
-            [inner.progress.time_since_leader_contact(), inner.consensus.since_quorum_ack()];
+        let contacts = [
+            inner.state.progress.time_since_leader_contact(),
+            inner.replication.consensus.since_quorum_ack(),
+        ];
         contacts.into_iter().flatten().min()
     }
 
     /// Waits until a leader is known; forever on a node that has stopped.
     pub async fn leader_known(&self) {
-        self.inner().membership.leader_known().await;
+        self.inner().control.membership.leader_known().await;
     }
 
     /// Waits until this node is the leader, or Raft has stopped. Returns whether it is the leader.
     pub async fn until_leader(&self) -> bool {
-        let mut changes = self.inner().consensus.changes();
+        let mut changes = self.inner().replication.consensus.changes();
         while !self.is_leader() {
             if !changes.next_throttled().await {
                 return false;
@@ -117,7 +119,7 @@ impl Node {
         retries: u32,
     ) -> Result<Vec<Contact>, Error> {
         let inner = self.open_inner()?;
-        let members = inner.consensus.view().members;
+        let members = inner.replication.consensus.view().members;
         let contacts = members.into_iter().map(|member| inner.contact(member, timeout, retries));
         let contacts = join_all(contacts).await;
         let leader = contacts.iter().find(|(contact, _)| contact.leads);
@@ -136,7 +138,7 @@ impl Node {
     /// No leader is known, or the node is stopping.
     pub async fn contact_leader(&self, timeout: Duration, retries: u32) -> Result<Contact, Error> {
         let inner = self.open_inner()?;
-        let leader = inner.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        let leader = inner.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
         Ok(inner.contact(leader, timeout, retries).await.0)
     }
 }
@@ -149,9 +151,10 @@ impl Inner {
         timeout: Duration,
         retries: u32,
     ) -> (Contact, Option<Settings>) {
-        let leads = self.consensus.leader().is_some_and(|leader| leader.id == member.id);
+        let leads =
+            self.replication.consensus.leader().is_some_and(|leader| leader.id == member.id);
         let began = Instant::now();
-        if member.id == self.cluster.name {
+        if member.id == self.base.identity.name {
             let own = self.metadata();
             let reached = MemberReport {
                 api_url: own.api_url,
@@ -166,7 +169,7 @@ impl Inner {
             );
         }
         let (mut reached, mut settings) = (Err(String::new()), None);
-        let prober = self.membership.prober();
+        let prober = self.control.membership.prober();
         for _ in 0..=retries {
             let began = Instant::now();
             reached = match prober.probe(&member.id, &member.raft_addr, timeout).await {
@@ -174,7 +177,7 @@ impl Inner {
                     Err(format!("{} answers as node {}", member.raft_addr, metadata.name))
                 }
                 // The peer has founded its own cluster, or was recovered without this node.
-                Ok(Metadata { cluster: Some(theirs), .. }) if !self.cluster.is(&theirs) => {
+                Ok(Metadata { cluster: Some(theirs), .. }) if !self.base.identity.is(&theirs) => {
                     Err(format!("{} answers as a node of cluster {theirs}", member.raft_addr))
                 }
                 Ok(metadata) => {

@@ -11,7 +11,7 @@ impl Node {
     /// # Errors
     /// This node is not parked at that entry, or a reachable node has applied it or still may.
     pub async fn skip_entry(&self, index: u64) -> Result<(), Error> {
-        let checks = Arc::clone(&self.open_inner()?.checks);
+        let checks = Arc::clone(&self.open_inner()?.control.checks);
         run_to_completion(async move { skipping::force(&checks, index).await }).await
     }
 
@@ -21,13 +21,13 @@ impl Node {
     /// There is no such member, a majority has outvoted it, or the transfer fails.
     pub async fn repair_from(&self, name: &str) -> Result<(), Error> {
         let inner = self.open_inner()?;
-        let members = inner.consensus.members();
-        let source = members
-            .into_iter()
-            .find(|member| member.peer.name == name && member.raft_id != inner.cluster.raft_id);
+        let members = inner.replication.consensus.members();
+        let source = members.into_iter().find(|member| {
+            member.peer.name == name && member.raft_id != inner.base.identity.raft_id
+        });
         let source = source
             .ok_or_else(|| Error::Membership(format!("no other member has the node ID {name}")))?;
-        let checks = Arc::clone(&inner.checks);
+        let checks = Arc::clone(&inner.control.checks);
         run_to_completion(async move { checks.copy_from(&source).await }).await
     }
 }

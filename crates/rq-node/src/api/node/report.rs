@@ -40,10 +40,10 @@ impl Node {
     /// The node's status. Never waits for a write or for another node.
     pub fn status(&self) -> Status {
         let inner = self.inner();
-        let view = inner.consensus.view();
-        let own = view.members.iter().find(|member| member.id == inner.cluster.name);
+        let view = inner.replication.consensus.view();
+        let own = view.members.iter().find(|member| member.id == inner.base.identity.name);
         Status {
-            node_id: inner.cluster.name.clone(),
+            node_id: inner.base.identity.name.clone(),
             member: own.cloned().unwrap_or_else(|| inner.own_member()),
             role: view.role,
             ready: self.is_ready(),
@@ -51,8 +51,8 @@ impl Node {
             transfers: inner.transfer_status(),
             raft: inner.raft_status(&view),
             database: inner.database_status(),
-            directory: inner.options.directory.clone(),
-            free_bytes: inner.progress.free_bytes(),
+            directory: inner.base.options.directory.clone(),
+            free_bytes: inner.state.progress.free_bytes(),
             settings: inner.settings_status(),
             // A node is not ready until it has caught up after startup, even if it knows a leader.
             leader: view.leader.clone().filter(|_| inner.has_caught_up(&view)),
@@ -62,8 +62,8 @@ impl Node {
 
     /// Everything the node counts, under the names of `/debug/vars`.
     pub fn counters(&self) -> CounterMaps {
-        let mut maps = self.inner().metrics.maps();
-        let sent = self.inner().transfers.counters();
+        let mut maps = self.inner().base.metrics.maps();
+        let sent = self.inner().replication.transfers.counters();
         let counted = [
             ("num_sent_begun", sent.begun),
             ("num_sent", sent.done),
@@ -79,7 +79,7 @@ impl Node {
 impl Node {
     /// How long the phases of writes took on this node. Only a leader has them all.
     pub fn write_times(&self) -> [(&'static str, Times); 4] {
-        let WriteTimes { queue, log, replicate, apply } = &self.inner().metrics.write_times;
+        let WriteTimes { queue, log, replicate, apply } = &self.inner().base.metrics.write_times;
         let phases = [("queue", queue), ("log", log), ("replicate", replicate), ("apply", apply)];
         phases.map(|(phase, times)| (phase, times.read()))
     }
@@ -88,26 +88,27 @@ impl Node {
 impl Inner {
     /// The node's current impairments.
     fn impairments(&self) -> Vec<Impairment> {
-        let mut impairments = self.progress.impairments();
-        impairments.extend(self.maintainer.unpurgeable_log_bytes().map(|bytes| {
-            Impairment::LogGrows { bytes, max: self.options.snapshots.log_bytes_max }
+        let mut impairments = self.state.progress.impairments();
+        impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {
+            Impairment::LogGrows { bytes, max: self.base.options.snapshots.log_bytes_max }
         }));
-        impairments
-            .extend(self.maintainer.wal_holder().map(|sentence| Impairment::WalHeld { sentence }));
+        impairments.extend(
+            self.control.maintainer.wal_holder().map(|sentence| Impairment::WalHeld { sentence }),
+        );
         impairments
     }
 
     fn own_member(&self) -> Member {
         Member {
-            id: self.cluster.name.clone(),
-            raft_addr: self.options.raft_addr.clone(),
-            api_url: self.options.api_url.clone(),
+            id: self.base.identity.name.clone(),
+            raft_addr: self.base.options.raft_addr.clone(),
+            api_url: self.base.options.api_url.clone(),
             voter: false,
         }
     }
 
     fn transfer_status(&self) -> Vec<TransferStatus> {
-        let sent = self.transfers.status().into_iter().map(|sending| TransferStatus {
+        let sent = self.replication.transfers.status().into_iter().map(|sending| TransferStatus {
             to: Some(sending.to),
             index: sending.index,
             round: sending.round,
@@ -117,7 +118,7 @@ impl Inner {
             bytes_sent: sending.bytes_sent,
             installing: false,
         });
-        let received = self.receiver.status().map(|receiving| TransferStatus {
+        let received = self.replication.receiver.status().map(|receiving| TransferStatus {
             to: None,
             index: receiving.index,
             round: receiving.round.into(),
@@ -131,8 +132,8 @@ impl Inner {
     }
 
     fn raft_status(&self, view: &View) -> RaftStatus {
-        let log = self.log.state();
-        let applied = self.progress.applied();
+        let log = self.replication.log.state();
+        let applied = self.state.progress.applied();
         RaftStatus {
             term: view.term,
             last_log_index: log.last.map_or(0, |last| last.index),
@@ -140,7 +141,7 @@ impl Inner {
             commit_index: view.commit_index,
             applied_index: applied.index,
             applied_term: applied.term,
-            applied_at_ms: self.progress.applied_at_ms(),
+            applied_at_ms: self.state.progress.applied_at_ms(),
             snapshot_index: view.snapshot.index,
             snapshot_term: view.snapshot.term,
             first_log_index: log.first,
@@ -152,16 +153,16 @@ impl Inner {
             last_contact: if view.leads {
                 Some(Duration::ZERO)
             } else {
-                self.progress.time_since_leader_contact()
+                self.state.progress.time_since_leader_contact()
             },
-            raft_id: self.cluster.raft_id,
+            raft_id: self.base.identity.raft_id,
         }
     }
 
     fn database_status(&self) -> DatabaseStatus {
-        let path = self.options.directory.join("db.sqlite");
+        let path = self.base.options.directory.join("db.sqlite");
         let file = std::fs::metadata(&path).ok();
-        let readers = self.engine.readers.status();
+        let readers = self.state.engine.readers.status();
         let pages = self.page_statistics();
         DatabaseStatus {
             file_bytes: file.as_ref().map_or(0, std::fs::Metadata::len),
@@ -169,7 +170,7 @@ impl Inner {
                 .as_ref()
                 .map_or(0, |file| file.mtime() * 1000 + file.mtime_nsec() / 1_000_000),
             path,
-            wal_bytes: self.engine.wal_file_bytes(),
+            wal_bytes: self.state.engine.wal_file_bytes(),
             sqlite_version: rq_sqlite::sqlite_version().to_owned(),
             compile_options: pages.compile_options,
             reader_settings: pages.settings,
@@ -180,8 +181,8 @@ impl Inner {
             cache_pages: pages.cache_pages,
             readers_open: readers.open as u64,
             readers_busy: readers.busy as u64,
-            readers_max: self.options.readers_max.map_or(0, |max| max as u64),
-            foreign_keys: self.options.foreign_keys,
+            readers_max: self.base.options.readers_max.map_or(0, |max| max as u64),
+            foreign_keys: self.base.options.foreign_keys,
         }
     }
 
@@ -195,7 +196,7 @@ impl Inner {
                 ..Query::default()
             };
             let mut sink = ValueCollector::default();
-            match self.engine.readers.query(&query, &mut sink) {
+            match self.state.engine.readers.query(&query, &mut sink) {
                 Ok(QueryEnd::Done) => sink.values,
                 Ok(QueryEnd::Yielded) | Err(_) => Vec::new(),
             }
@@ -232,7 +233,7 @@ impl Inner {
     }
 
     fn settings_status(&self) -> SettingsStatus {
-        let options = &self.options;
+        let options = &self.base.options;
         SettingsStatus {
             leader_priority: options.leader_priority,
             apply_timeout: options.limits.enqueue_timeout,
@@ -251,36 +252,36 @@ impl Inner {
 
     /// What this node tells other nodes about itself.
     pub(crate) fn metadata(&self) -> Metadata {
-        let view = self.consensus.view();
-        let last = self.log.state().last;
+        let view = self.replication.consensus.view();
+        let last = self.replication.log.state().last;
         // A node that has stopped accepts no entries either.
-        let has_stopped = self.progress.stop_reason().is_some();
-        let disk = if has_stopped { DiskState::Stuck } else { self.progress.disk() };
+        let has_stopped = self.state.progress.stop_reason().is_some();
+        let disk = if has_stopped { DiskState::Stuck } else { self.state.progress.disk() };
         Metadata {
-            name: self.cluster.name.clone(),
-            raft_id: self.cluster.raft_id,
-            cluster: self.cluster.id(),
-            api_url: self.options.api_url.clone(),
-            version: self.options.api_version.clone(),
+            name: self.base.identity.name.clone(),
+            raft_id: self.base.identity.raft_id,
+            cluster: self.base.identity.id(),
+            api_url: self.base.options.api_url.clone(),
+            version: self.base.options.api_version.clone(),
             commit_index: view.commit_index,
             leads: view.leads,
             last_term: last.map_or(0, |last| last.term),
             last_index: last.map_or(0, |last| last.index),
             disk: disk.number(),
-            settings: Some(self.options.settings().into()),
-            process: (!has_stopped).then_some(self.membership.process),
-            free_bytes: self.engine.free_bytes(),
-            bootstraps: self.membership.candidates.is_candidate(),
-            database_user: self.engine.other_user(),
-            changes_delivered: self.changes.delivered(),
-            checks: lock(&self.checks.checksums).clone(),
-            clock_ms: Some(self.environment.clock.now_ms()),
-            silent_term: self.consensus.silent_term().filter(|_| !has_stopped),
-            leader_priority: self.options.leader_priority,
-            applied_index: self.progress.applied().index,
+            settings: Some(self.base.options.settings().into()),
+            process: (!has_stopped).then_some(self.control.membership.process),
+            free_bytes: self.state.engine.free_bytes(),
+            bootstraps: self.control.membership.candidates.is_candidate(),
+            database_user: self.state.engine.other_user(),
+            changes_delivered: self.state.changes.delivered(),
+            checks: lock(&self.control.checks.checksums).clone(),
+            clock_ms: Some(self.base.environment.clock.now_ms()),
+            silent_term: self.replication.consensus.silent_term().filter(|_| !has_stopped),
+            leader_priority: self.base.options.leader_priority,
+            applied_index: self.state.progress.applied().index,
             // Read after the applied index, so that no skipped entry appears as applied.
-            parking: Some(Box::new(self.engine.parking.report())),
-            rules: Some(self.environment.rules),
+            parking: Some(Box::new(self.state.engine.parking.report())),
+            rules: Some(self.base.environment.rules),
         }
     }
 }

@@ -113,17 +113,19 @@ impl Inner {
         match request.kind {
             RequestKind::Query => {
                 refuse_disallowed(&request.statements)?;
-                request.level = self.reads.resolve(request.level);
+                request.level = self.serving.reads.resolve(request.level);
                 // With `redirect` the client is sent to the leader, although a follower could serve this read.
-                if request.level == Level::Linearizable && !route.forward && !self.consensus.leads()
+                if request.level == Level::Linearizable
+                    && !route.forward
+                    && !self.replication.consensus.leads()
                 {
-                    return Err(self.consensus.not_leader(&self.cluster));
+                    return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
             }
-            RequestKind::Unified if !self.consensus.leads() => {
+            RequestKind::Unified if !self.replication.consensus.leads() => {
                 refuse_disallowed(&request.statements)?;
                 let only_reads;
-                (only_reads, request) = self.reads.are_all_reads(request).await?;
+                (only_reads, request) = self.serving.reads.are_all_reads(request).await?;
                 match request.level {
                     Level::None if only_reads => {}
                     Level::Linearizable if only_reads && route.forward => {}
@@ -139,13 +141,13 @@ impl Inner {
             }
         }
         self.count(&request);
-        match self.reads.establish(&request, route.timeout).await {
+        match self.serving.reads.establish(&request, route.timeout).await {
             Ok(served) => Ok(ControlFlow::Break(AcceptedRequest {
                 served,
-                stage: Stage::ToRead(&self.reads, request),
+                stage: Stage::ToRead(&self.serving.reads, request),
             })),
             // The read needs the leader, and this node is not (or no longer) the leader.
-            Err(error) if self.reads.should_forward(&request, &error) => {
+            Err(error) if self.serving.reads.should_forward(&request, &error) => {
                 Ok(ControlFlow::Continue(request))
             }
             Err(error) => Err(error),
@@ -169,23 +171,26 @@ impl Inner {
         tag: Option<Tag>,
         wait_timeout: Duration,
     ) -> Result<AcceptedRequest<'_>, Error> {
-        self.progress.check_open()?;
+        self.state.progress.check_open()?;
         refuse_disallowed(&request.statements)?;
         self.count(&request);
         let (only_reads, request) = match request.kind {
             RequestKind::Execute => (false, request),
             RequestKind::Query => (true, request),
-            RequestKind::Unified => self.reads.are_all_reads(request).await?,
+            RequestKind::Unified => self.serving.reads.are_all_reads(request).await?,
         };
         if only_reads {
-            let served = self.reads.establish(&request, wait_timeout).await?;
-            return Ok(AcceptedRequest { served, stage: Stage::ToRead(&self.reads, request) });
+            let served = self.serving.reads.establish(&request, wait_timeout).await?;
+            return Ok(AcceptedRequest {
+                served,
+                stage: Stage::ToRead(&self.serving.reads, request),
+            });
         }
         if let (RequestKind::Unified, Some(index)) = (request.kind, request.min_index) {
             // The request's own SELECTs see at least everything applied before it is proposed.
-            self.progress.wait_applied(index, request.linearizable_timeout).await?;
+            self.state.progress.wait_applied(index, request.linearizable_timeout).await?;
         }
-        let proposed = self.writes.propose(request, tag).await?;
+        let proposed = self.serving.writes.propose(request, tag).await?;
         Ok(AcceptedRequest::from_write(proposed.outcome.results, proposed.index, None))
     }
 
@@ -195,15 +200,15 @@ impl Inner {
         request: &Request,
         route: &Route,
     ) -> Result<AcceptedRequest<'_>, Error> {
-        let metrics = &self.metrics;
+        let metrics = &self.base.metrics;
         let (forwarded, failed) = match request.kind {
             RequestKind::Execute => (&metrics.remote_executions, &metrics.remote_executions_failed),
             RequestKind::Query => (&metrics.remote_queries, &metrics.remote_queries_failed),
             RequestKind::Unified => (&metrics.remote_requests, &metrics.remote_requests_failed),
         };
-        let mut attempt = self.router.attempt(route);
+        let mut attempt = self.replication.router.attempt(route);
         loop {
-            let leader = self.router.find_leader(&mut attempt).await?;
+            let leader = self.replication.router.find_leader(&mut attempt).await?;
             forwarded.add(matches!(leader, Leader::Remote(_)).into());
             let result = if self.can_tag(request) {
                 self.send_tagged(request, &leader, route, &mut attempt).await
@@ -211,7 +216,7 @@ impl Inner {
                 self.send(request, None, &leader, route, &attempt).await
             };
             let Err(error) = &result else { return result };
-            if !self.router.wait_to_retry(&mut attempt, error).await {
+            if !self.replication.router.wait_to_retry(&mut attempt, error).await {
                 failed.add(attempt.forwarded.into());
                 return result;
             }
@@ -246,12 +251,15 @@ impl Inner {
             Some(tag) => RpcRequest::Tagged(TaggedWrite { tag, unified, request: encoded.bytes }),
             None => encoded.into(),
         };
-        let call = self.router.call_leader(leader, operation, attempt);
+        let call = self.replication.router.call_leader(leader, operation, attempt);
         let response = if request.kind == RequestKind::Query {
             // A read may be repeated, so it does not wait for a leader that has been replaced.
-            self.router.unless_replaced(self.options.leader_response_timeout(), call).await?
+            self.replication
+                .router
+                .unless_replaced(self.base.options.leader_response_timeout(), call)
+                .await?
         } else {
-            let _slot = self.router.write_slots.acquire(attempt.time_left()).await?;
+            let _slot = self.replication.router.write_slots.acquire(attempt.time_left()).await?;
             call.await?
         };
         let RpcResponse::Results(results) = response else {
@@ -275,7 +283,7 @@ impl Inner {
     }
 
     fn count(&self, request: &Request) {
-        let metrics = &self.metrics;
+        let metrics = &self.base.metrics;
         let (requests, transactions) = match request.kind {
             RequestKind::Execute => (&metrics.executions, &metrics.execute_transactions),
             RequestKind::Query => (&metrics.queries, &metrics.query_transactions),
@@ -304,7 +312,7 @@ impl Node {
             ControlFlow::Break(accepted) => return Ok(accepted),
             ControlFlow::Continue(request) => request,
         };
-        if inner.consensus.is_alone() {
+        if inner.replication.consensus.is_alone() {
             // No second attempt is possible, so the request need not be copied.
             return inner.run_here(request, ROUND_TIMEOUT).await;
         }
@@ -313,12 +321,12 @@ impl Node {
 
     /// The long-running reads on this node.
     pub fn running_reads(&self) -> Vec<RunningRead> {
-        self.inner().reads.running.list()
+        self.inner().serving.reads.running.list()
     }
 
     /// Cancels a long-running read; `false` if it has already finished.
     pub fn cancel_read(&self, id: u64) -> bool {
-        self.inner().reads.running.cancel(id)
+        self.inner().serving.reads.running.cancel(id)
     }
 
     /// Checks the syntax of SQL without running it; returns SQLite's message if it is wrong.
@@ -326,6 +334,6 @@ impl Node {
     /// # Errors
     /// No connection is available.
     pub async fn check(&self, sql: &str) -> Result<Option<String>, Error> {
-        self.open_inner()?.reads.check(sql).await
+        self.open_inner()?.serving.reads.check(sql).await
     }
 }

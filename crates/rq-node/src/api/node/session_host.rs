@@ -48,7 +48,7 @@ impl Node {
         credentials: Option<Credentials>,
         timeout: Duration,
     ) -> Result<Bytes, Error> {
-        let client = &self.open_inner()?.client;
+        let client = &self.open_inner()?.replication.client;
         let member = self.members().into_iter().find(|member| member.id == id);
         let member = member.ok_or_else(|| Error::Unreachable(format!("{id} is not a member")))?;
         let address = &member.raft_addr;

@@ -42,7 +42,7 @@ impl Inner {
     /// Whether a request may write, fits into one entry, and goes to a leader that knows tags.
     pub(super) fn can_tag(&self, request: &Request) -> bool {
         request.kind != RequestKind::Query
-            && self.consensus.rules() >= SESSIONS
+            && self.replication.consensus.rules() >= SESSIONS
             && !parts::is_split(&request.statements, request.transaction)
     }
 
@@ -57,8 +57,9 @@ impl Inner {
         route: &Route,
         attempt: &mut Attempt<'_>,
     ) -> Result<AcceptedRequest<'_>, Error> {
-        let attempts = self.engine.applier.attempts();
-        let watched = attempts.watch(self.membership.process, self.consensus.term());
+        let attempts = self.state.engine.applier.attempts();
+        let watched =
+            attempts.watch(self.control.membership.process, self.replication.consensus.term());
         let served_by = match leader {
             Leader::Local => None,
             Leader::Remote(leader) => Some(&leader.raft_addr),
@@ -85,8 +86,8 @@ impl Inner {
         let is_final = Box::pin(self.wait_until_final(&watched, attempt.time_left())).await;
         match watched.finish() {
             AttemptStatus::Committed(outcome, index) => {
-                self.metrics.writes_recovered.add(1);
-                self.writes.leases.wait_until_visible(index, None).await;
+                self.base.metrics.writes_recovered.add(1);
+                self.serving.writes.leases.wait_until_visible(index, None).await;
                 match outcome.error {
                     Some(error) => Err(Error::Request(error)),
                     None => {
@@ -95,9 +96,9 @@ impl Inner {
                 }
             }
             AttemptStatus::Absent if is_final => {
-                self.metrics.writes_retried.add(1);
+                self.base.metrics.writes_retried.add(1);
                 attempt.forget_failure();
-                Err(self.consensus.not_leader(&self.cluster))
+                Err(self.replication.consensus.not_leader(&self.base.identity))
             }
             AttemptStatus::Absent | AttemptStatus::Skipped => Err(Error::OutcomeUnknown(reason)),
         }
@@ -107,7 +108,8 @@ impl Inner {
     async fn wait_until_final(&self, watched: &AttemptWatch<'_>, timeout: Duration) -> bool {
         let give_up = async {
             // Without a leader, no weak read can miss a write that is known to be committed.
-            while self.can_apply() && !(watched.is_committed() && self.consensus.leader().is_none())
+            while self.can_apply()
+                && !(watched.is_committed() && self.replication.consensus.leader().is_none())
             {
                 sleep(RETRY_INTERVAL).await;
             }
@@ -115,7 +117,9 @@ impl Inner {
         let barrier = async {
             loop {
                 match self.revoke(watched.tag, timeout).await {
-                    Ok(index) => return self.progress.wait_applied(index, timeout).await.is_ok(),
+                    Ok(index) => {
+                        return self.state.progress.wait_applied(index, timeout).await.is_ok();
+                    }
                     Err(_) => sleep(RETRY_INTERVAL).await,
                 }
             }
@@ -131,21 +135,27 @@ impl Inner {
 
     /// Whether this node can expect to apply further entries soon.
     fn can_apply(&self) -> bool {
-        !self.progress.is_stopping()
-            && self.progress.stop_reason().is_none()
-            && self.progress.disk() != DiskState::Stuck
-            && !self.consensus.has_ended()
-            && !self.consensus.is_stuck_after_transfer()
+        !self.state.progress.is_stopping()
+            && self.state.progress.stop_reason().is_none()
+            && self.state.progress.disk() != DiskState::Stuck
+            && !self.replication.consensus.has_ended()
+            && !self.replication.consensus.is_stuck_after_transfer()
     }
 
     /// Has the leader revoke an attempt, and returns the index of the barrier.
     async fn revoke(&self, tag: Tag, timeout: Duration) -> Result<u64, Error> {
         let route = Route { credentials: None, forward: true, timeout, retries: 0 };
-        let mut attempt = self.router.attempt(&route);
-        let Leader::Remote(leader) = self.router.find_leader(&mut attempt).await? else {
-            return self.writes.revoke(tag).await;
+        let mut attempt = self.replication.router.attempt(&route);
+        let Leader::Remote(leader) = self.replication.router.find_leader(&mut attempt).await?
+        else {
+            return self.serving.writes.revoke(tag).await;
         };
-        match self.router.call_leader(&leader, RpcRequest::Revoke(tag), &attempt).await? {
+        match self
+            .replication
+            .router
+            .call_leader(&leader, RpcRequest::Revoke(tag), &attempt)
+            .await?
+        {
             RpcResponse::Index(index) => Ok(index),
             other => Err(unexpected(&leader.raft_addr, &other)),
         }

@@ -5,32 +5,32 @@ use crate::{Node, OpenTransactions, TransactionCounters, TransactionLimits};
 impl Node {
     /// The open transactions that this node knows.
     pub fn transactions(&self) -> OpenTransactions {
-        self.inner.transactions.list()
+        self.inner.serving.transactions.list()
     }
 
     /// Aborts a transaction that [`Self::transactions`] lists; false if there is none with this ID. A commit that is
     /// already in progress still completes.
     pub fn abort_transaction(&self, id: u64) -> bool {
-        self.inner.transactions.abort(id)
+        self.inner.serving.transactions.abort(id)
     }
 
     /// The counters of interactive transactions.
     pub fn transaction_counters(&self) -> &TransactionCounters {
-        &self.inner.metrics.transactions
+        &self.inner.base.metrics.transactions
     }
 
     /// The limits of sessions and their transactions.
     pub fn transaction_limits(&self) -> TransactionLimits {
-        self.inner.options.transactions
+        self.inner.base.options.transactions
     }
 
     /// Whether all members can apply the writes of sessions. False during a rolling upgrade from an older version.
     pub fn supports_sessions(&self) -> bool {
-        self.inner.writes.check_session_rules().is_ok()
+        self.inner.serving.writes.check_session_rules().is_ok()
     }
 
     /// Whether foreign keys are enforced by default (`-fk`).
     pub fn enforces_foreign_keys(&self) -> bool {
-        self.inner.options.foreign_keys
+        self.inner.base.options.foreign_keys
     }
 }

@@ -58,7 +58,7 @@ impl Session {
             item.intent.is_query() || mentions(&item.statement.sql, "returning")
         };
         if writes
-            && self.node.inner().consensus.rules() < RULES_5
+            && self.node.inner().replication.consensus.rules() < RULES_5
             && statements.iter().any(has_rows)
         {
             return Ok(AtomicOutcome::TooLarge);
@@ -96,7 +96,7 @@ impl Session {
         }
         match self.node.run(request, &caller.route).await?.into_read()? {
             ResultSource::Read(read) => {
-                let limits = &self.node.inner().options.limits;
+                let limits = &self.node.inner().base.options.limits;
                 let output = Output::new(self.settings.len(), limits, sink.take());
                 read.finish(output).await?.finish()
             }
@@ -138,7 +138,7 @@ impl Session {
         let writes = request.kind == RequestKind::Execute;
         let mut route = caller.route.clone();
         if writes {
-            self.node.open_inner()?.writes.check_session_rules()?;
+            self.node.open_inner()?.serving.writes.check_session_rules()?;
             // A forwarded write must hear that the lock stayed busy, or its outcome would be unknown.
             route.timeout = route.timeout.saturating_add(self.node.transaction_limits().lock_wait);
         }

@@ -20,7 +20,7 @@ impl Session {
             (Intent::Commit, _) => return self.commit(caller).await,
             (Intent::Rollback, true) => "cannot rollback - no transaction is active",
             (Intent::Rollback, false) => {
-                self.node.inner().metrics.transactions.rolled_back.add(1);
+                self.node.inner().base.metrics.transactions.rolled_back.add(1);
                 self.end_transaction();
                 return Ok(());
             }
@@ -37,7 +37,7 @@ impl Session {
     }
 
     async fn begin(&mut self, begin: Begin, caller: &Caller) -> Result<(), SessionError> {
-        let transactions = Arc::clone(&self.node.open_inner()?.transactions);
+        let transactions = Arc::clone(&self.node.open_inner()?.serving.transactions);
         let settings = self.setting_statements();
         let mut open =
             Box::new(Coordinator::new(transactions, begin, self.state, settings, caller)?);

@@ -75,7 +75,7 @@ impl Session {
         self.transaction =
             match std::mem::replace(&mut self.transaction, TransactionStatus::Autocommit) {
                 TransactionStatus::Open(open) => {
-                    self.node.inner().metrics.transactions.aborted.add(1);
+                    self.node.inner().base.metrics.transactions.aborted.add(1);
                     TransactionStatus::Over(open.end(reason))
                 }
                 status => status,

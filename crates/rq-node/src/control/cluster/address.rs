@@ -44,7 +44,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         drop(node);
         tokio::time::sleep(CHECK_INTERVAL + random).await;
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() || node.progress.stop_reason().is_some() {
+        if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
             return;
         }
         node.check_own_entry().await;
@@ -72,34 +72,38 @@ impl Membership {
     }
 
     fn own_entry(&self) -> Option<RaftMember> {
-        self.consensus.members().into_iter().find(|member| member.raft_id == self.cluster.raft_id)
+        self.replication
+            .consensus
+            .members()
+            .into_iter()
+            .find(|member| member.raft_id == self.base.identity.raft_id)
     }
 
     async fn check_own_entry(self: Arc<Self>) {
-        let Some(leader) = self.consensus.leader() else {
-            if self.own_entry().is_none() && !self.consensus.members().is_empty() {
+        let Some(leader) = self.replication.consensus.leader() else {
+            if self.own_entry().is_none() && !self.replication.consensus.members().is_empty() {
                 self.record_removed();
-            } else if !self.consensus.is_alone() {
+            } else if !self.replication.consensus.is_alone() {
                 let credentials = lock(&self.join_credentials).clone();
                 self.announce(&[], credentials.as_ref()).await;
             }
             return;
         };
-        if self.own_entry().is_some() && self.cluster.removed_ms().is_some() {
+        if self.own_entry().is_some() && self.base.identity.removed_ms().is_some() {
             // The node that reported the removal was no longer the leader.
-            if let Err(reason) = self.cluster.record_removed(None) {
+            if let Err(reason) = self.base.identity.record_removed(None) {
                 tracing::warn!(
                     component = "store",
                     "cannot record that this node is a member again: {reason}"
                 );
             }
         }
-        if leader.id == self.cluster.name {
-            self.compare_settings(&self.options.settings());
+        if leader.id == self.base.identity.name {
+            self.compare_settings(&self.base.options.settings());
             return self.refresh_addresses().await;
         }
         // The first release reports no settings.
-        let metadata = self.client.metadata(&leader.raft_addr, CONTACT_TIMEOUT).await;
+        let metadata = self.replication.client.metadata(&leader.raft_addr, CONTACT_TIMEOUT).await;
         let settings = metadata.ok().and_then(|metadata| metadata.settings).map(Into::into);
         if let Some(settings) = &settings {
             self.compare_settings(settings);
@@ -125,16 +129,16 @@ impl Membership {
                     known.raft_addr, known.api_url
                 )
             };
-            self.log_limit.warn("cluster-join", &warning);
+            self.base.log_limit.warn("cluster-join", &warning);
         }
     }
 
     async fn request_entry_update(&self, leader: &Member) -> Result<(), Error> {
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let known = members.iter().find(|member| member.peer.name == leader.id);
         let at = known.map_or_else(
             || leader.raft_addr.clone(),
-            |known| self.cluster.address(known.raft_id, &known.peer.raft_addr),
+            |known| self.base.identity.address(known.raft_id, &known.peer.raft_addr),
         );
         let credentials = lock(&self.join_credentials).clone();
         self.join_at(&at, credentials.as_ref(), &mut BTreeSet::new()).await.map(drop)

@@ -65,7 +65,7 @@ impl Membership {
             bootstrap.register_candidate(newcomer, Instant::now()).map_err(Error::Membership)
         });
         if let Err(error) = &registration {
-            self.log_limit.warn(
+            self.base.log_limit.warn(
                 "cluster-bootstrap",
                 &format!(
                     "cannot bootstrap a cluster with node {name:.64} at {address:.64}: {error}"
@@ -87,19 +87,19 @@ impl Membership {
 
     /// Checks that another node's ID and address differ from this node's.
     fn check_different(&self, other: &Newcomer) -> Result<(), Error> {
-        if other.raft_id == self.cluster.raft_id {
+        if other.raft_id == self.base.identity.raft_id {
             return Ok(());
         }
-        if other.name == self.cluster.name {
+        if other.name == self.base.identity.name {
             return Err(Error::Membership(format!(
                 "node {} is already at {}; node IDs must be unique",
-                self.cluster.name, self.options.raft_addr
+                self.base.identity.name, self.base.options.raft_addr
             )));
         }
-        if other.raft_addr == self.options.raft_addr {
+        if other.raft_addr == self.base.options.raft_addr {
             return Err(Error::Membership(format!(
                 "node {} is already at {}; node addresses must be unique",
-                self.cluster.name, self.options.raft_addr
+                self.base.identity.name, self.base.options.raft_addr
             )));
         }
         Ok(())
@@ -113,8 +113,8 @@ impl Membership {
         let Some(founders) = lock(&self.candidates.state).founders(Instant::now()) else {
             return Ok(());
         };
-        if founders.first().is_none_or(|first| first.raft_id != self.cluster.raft_id)
-            || self.consensus.is_initialized().await?
+        if founders.first().is_none_or(|first| first.raft_id != self.base.identity.raft_id)
+            || self.replication.consensus.is_initialized().await?
         {
             return Ok(());
         }
@@ -126,7 +126,7 @@ impl Membership {
         for other in &founders {
             if let Err(error) = self.propose_bootstrap(other, &cluster, credentials).await {
                 // The candidate will announce itself again if it is still running.
-                if other.raft_id != self.cluster.raft_id {
+                if other.raft_id != self.base.identity.raft_id {
                     lock(&self.candidates.state).newcomers.remove(&other.name);
                 }
                 return Err(error);
@@ -138,7 +138,7 @@ impl Membership {
                 "the bootstrap round timed out, so some nodes may have accepted another proposal",
             );
         }
-        if !self.cluster.settle_if_matches(&cluster) {
+        if !self.base.identity.settle_if_matches(&cluster) {
             return refuse("this node has accepted another bootstrap proposal in the meantime");
         }
         let members = founders.into_iter().map(|founder| {
@@ -151,7 +151,7 @@ impl Membership {
             "expected number of nodes ({}) reached, bootstrapping cluster {cluster}",
             members.len()
         );
-        self.consensus.bootstrap(members).await
+        self.replication.consensus.bootstrap(members).await
     }
 
     async fn propose_bootstrap(
@@ -162,14 +162,17 @@ impl Membership {
     ) -> Result<(), Error> {
         let founder = self.newcomer().await?;
         let Newcomer { name, raft_id, raft_addr, .. } = other;
-        if *raft_id == self.cluster.raft_id {
+        if *raft_id == self.base.identity.raft_id {
             return self.accept_bootstrap(founder, cluster, (name, *raft_id)).await;
         }
         let (cluster, name) = (cluster.to_owned(), name.clone());
         let request =
             RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id: *raft_id });
-        let response =
-            self.client.call(raft_addr, request, credentials.cloned(), CONTACT_TIMEOUT).await;
+        let response = self
+            .replication
+            .client
+            .call(raft_addr, request, credentials.cloned(), CONTACT_TIMEOUT)
+            .await;
         response.map(drop)
     }
 
@@ -186,7 +189,8 @@ impl Membership {
     ) -> Result<(), Error> {
         let agreed = self.check_and_accept(founder, cluster, meant).await;
         if let Err(error) = &agreed {
-            self.log_limit
+            self.base
+                .log_limit
                 .warn("cluster-bootstrap", &format!("rejected a bootstrap proposal: {error}"));
         }
         agreed
@@ -199,11 +203,11 @@ impl Membership {
         (name, raft_id): (&str, u64),
     ) -> Result<(), Error> {
         let refuse = |reason: String| Err(Error::Membership(reason));
-        if name != self.cluster.name || raft_id != self.cluster.raft_id {
+        if name != self.base.identity.name || raft_id != self.base.identity.raft_id {
             return refuse(format!(
                 "the proposal is for node {name:.64} with Raft ID {raft_id:016x}, but this is node {} with Raft ID \
                  {:016x}",
-                self.cluster.name, self.cluster.raft_id
+                self.base.identity.name, self.base.identity.raft_id
             ));
         }
         if cluster.is_empty() || cluster.len() > CLUSTER_BYTES_MAX {
@@ -212,14 +216,17 @@ impl Membership {
         validate_newcomer(&founder)?;
         check_rules(&founder, OLDEST_RULES)?;
         self.check_different(&founder)?;
-        if self.consensus.is_initialized().await? {
-            return refuse(format!("node {} is already a member of a cluster", self.cluster.name));
+        if self.replication.consensus.is_initialized().await? {
+            return refuse(format!(
+                "node {} is already a member of a cluster",
+                self.base.identity.name
+            ));
         }
         let mut bootstrap = lock(&self.candidates.state);
         if bootstrap.expect == 0 {
             return refuse(format!(
                 "node {} was not started with -bootstrap-expect",
-                self.cluster.name
+                self.base.identity.name
             ));
         }
         if let Some((name, until)) = &bootstrap.accepted_founder
@@ -228,10 +235,10 @@ impl Membership {
         {
             return refuse(format!(
                 "node {} has already accepted the bootstrap proposal of node {name}",
-                self.cluster.name
+                self.base.identity.name
             ));
         }
-        self.cluster.adopt(cluster, true).map_err(Error::Membership)?;
+        self.base.identity.adopt(cluster, true).map_err(Error::Membership)?;
         bootstrap.accepted_founder = Some((founder.name, Instant::now() + AGREEMENT_TTL));
         Ok(())
     }

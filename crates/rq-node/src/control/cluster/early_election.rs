@@ -33,18 +33,19 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut has_exited = false;
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() || node.consensus.has_ended() {
+        if node.state.progress.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
-        let delay = node.consensus.early_election_delay();
-        let since_contact = node.progress.time_since_leader_contact().unwrap_or(Duration::MAX);
-        let is_early = since_contact < node.consensus.timeouts().lease;
-        let pause = match node.consensus.silent_term() {
-            Some(term) if is_early && node.consensus.rules() >= SESSIONS => {
+        let delay = node.replication.consensus.early_election_delay();
+        let since_contact =
+            node.state.progress.time_since_leader_contact().unwrap_or(Duration::MAX);
+        let is_early = since_contact < node.replication.consensus.timeouts().lease;
+        let pause = match node.replication.consensus.silent_term() {
+            Some(term) if is_early && node.replication.consensus.rules() >= SESSIONS => {
                 has_exited = has_exited || node.leader_has_exited().await;
                 if has_exited && node.is_best_candidate(term).await {
                     tracing::info!(component = "store", "the leader is gone; starting an election");
-                    node.consensus.elect_early(term).await;
+                    node.replication.consensus.elect_early(term).await;
                 }
                 POLL_INTERVAL
             }
@@ -79,39 +80,41 @@ impl From<&Metadata> for Rank {
 impl Membership {
     /// Whether the leader refuses connections or no longer leads (condition 2 of the module documentation).
     async fn leader_has_exited(&self) -> bool {
-        let Some(leader) = self.consensus.leader() else { return false };
-        let lease = self.consensus.timeouts().lease;
+        let Some(leader) = self.replication.consensus.leader() else { return false };
+        let lease = self.replication.consensus.timeouts().lease;
         // The call's own timeout is never reached, so that it cannot be mistaken for a refusal.
-        let probe = self.client.metadata(&leader.raft_addr, lease * 2);
+        let probe = self.replication.client.metadata(&leader.raft_addr, lease * 2);
         let response = tokio::time::timeout(lease, probe).await;
         response.is_ok_and(|response| !response.is_ok_and(|metadata| metadata.leads))
     }
 
     /// Whether a majority of the voters misses the leader, and this node is their best candidate (conditions 3 and 4).
     async fn is_best_candidate(&self, term: u64) -> bool {
-        let mut voters = self.consensus.members();
+        let mut voters = self.replication.consensus.members();
         voters.retain(|member| member.voter);
-        let known = [Some(self.cluster.raft_id), self.consensus.leader_state().leader];
-        let timeout = REPORT_TIMEOUT + self.consensus.round_trips(2);
+        let known =
+            [Some(self.base.identity.raft_id), self.replication.consensus.leader_state().leader];
+        let timeout = REPORT_TIMEOUT + self.replication.consensus.round_trips(2);
         let others = voters.iter().filter(|voter| !known.contains(&Some(voter.raft_id)));
         let reports = others.map(|voter| async move {
-            let address = self.cluster.address(voter.raft_id, &voter.peer.raft_addr);
-            let report = self.client.metadata(&address, timeout).await.ok()?;
+            let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
+            let report = self.replication.client.metadata(&address, timeout).await.ok()?;
             (report.raft_id == voter.raft_id && report.silent_term == Some(term)).then_some(report)
         });
         let reports: Vec<Metadata> = join_all(reports).await.into_iter().flatten().collect();
-        let last_log = self.log.state().last.map_or((0, 0), |last| (last.term, last.index));
+        let last_log =
+            self.replication.log.state().last.map_or((0, 0), |last| (last.term, last.index));
         let own_rank = Rank {
             last_log,
-            priority: self.options.leader_priority,
-            raft_id: self.cluster.raft_id,
+            priority: self.base.options.leader_priority,
+            raft_id: self.base.identity.raft_id,
         };
         let votes = 1 + reports.iter().filter(|report| report.last_log() <= last_log).count();
         let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
         votes > voters.len() / 2
             && rivals.all(|rival| Rank::from(rival) < own_rank)
-            && self.progress.disk() != DiskState::Stuck
-            && !self.consensus.is_joint_consensus()
-            && self.consensus.silent_term() == Some(term)
+            && self.state.progress.disk() != DiskState::Stuck
+            && !self.replication.consensus.is_joint_consensus()
+            && self.replication.consensus.silent_term() == Some(term)
     }
 }

@@ -41,43 +41,47 @@ impl Membership {
                 known.name, newcomer.raft_addr
             )
         };
-        if newcomer.raft_id == self.cluster.raft_id {
-            let is_other = process != self.process && self.progress.stop_reason().is_none();
-            return is_other.then(|| duplicate(&self.options.raft_addr));
+        if newcomer.raft_id == self.base.identity.raft_id {
+            let is_other = process != self.process && self.state.progress.stop_reason().is_none();
+            return is_other.then(|| duplicate(&self.base.options.raft_addr));
         }
-        let dialled = self.cluster.address(newcomer.raft_id, &known.raft_addr);
+        let dialled = self.base.identity.address(newcomer.raft_id, &known.raft_addr);
         let mut former = BTreeSet::from([known.raft_addr.clone(), dialled]);
         former.remove(&newcomer.raft_addr);
         let probes = former.into_iter().map(|address| async move {
-            let metadata = self.client.metadata(&address, FORMER_ADDRESS_TIMEOUT).await.ok()?;
+            let metadata =
+                self.replication.client.metadata(&address, FORMER_ADDRESS_TIMEOUT).await.ok()?;
             let runs_there = metadata.raft_id == newcomer.raft_id
                 && metadata.process.is_some_and(|other| other != process);
             runs_there.then_some(address)
         });
         let found = join_all(probes).await.into_iter().flatten().next();
         let reason = duplicate(&found?);
-        self.log_limit.warn("store", &reason);
+        self.base.log_limit.warn("store", &reason);
         Some(reason)
     }
 
     /// Checks whether a rejoining member lacks entries that it had acknowledged to this leader; if so, returns the
     /// reason for excluding it. An unreachable member passes, because replication will detect the loss soon.
     pub(crate) async fn detect_lost_entries(&self, newcomer: &Newcomer) -> Option<String> {
-        let acknowledged = self.consensus.acknowledged(newcomer.raft_id)?;
-        let metadata = self.client.metadata(&newcomer.raft_addr, LOSS_TIMEOUT).await.ok()?;
+        let acknowledged = self.replication.consensus.acknowledged(newcomer.raft_id)?;
+        let metadata =
+            self.replication.client.metadata(&newcomer.raft_addr, LOSS_TIMEOUT).await.ok()?;
         let reach = metadata.last_index.max(metadata.commit_index);
         if metadata.raft_id != newcomer.raft_id || reach >= acknowledged {
             return None;
         }
         let reason = acknowledged::exclusion_reason(reach, acknowledged);
-        self.log_limit.warn("store", &format!("node {} was rejected: {reason}", newcomer.name));
+        self.base
+            .log_limit
+            .warn("store", &format!("node {} was rejected: {reason}", newcomer.name));
         Some(reason)
     }
 
     /// Marks this node as excluded, and stops its Raft.
     pub(crate) fn exclude_itself(&self, reason: &str) {
-        if self.progress.set_excluded(reason) {
-            let consensus = self.consensus.clone();
+        if self.state.progress.set_excluded(reason) {
+            let consensus = self.replication.consensus.clone();
             // In a task of its own, because shutdown waits for the entry being applied.
             tokio::spawn(async move { consensus.shutdown().await });
         }

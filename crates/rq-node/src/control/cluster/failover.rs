@@ -13,20 +13,22 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let mut is_due = false;
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() || node.consensus.has_ended() {
+        if node.state.progress.is_stopping() || node.replication.consensus.has_ended() {
             return;
         }
-        let timeouts = *node.consensus.timeouts();
-        let pause = match node.progress.time_since_leader_contact() {
+        let timeouts = *node.replication.consensus.timeouts();
+        let pause = match node.state.progress.time_since_leader_contact() {
             Some(since_contact) if since_contact < timeouts.lease => {
                 is_due = false;
                 timeouts.lease.saturating_sub(since_contact)
             }
             Some(since_contact) if since_contact < timeouts.lease * 2 => {
                 if std::mem::replace(&mut is_due, true) {
-                    node.consensus.challenge_leader().await;
+                    node.replication.consensus.challenge_leader().await;
                 }
-                node.random_below(timeouts.election_jitter + node.consensus.round_trips(3))
+                node.random_below(
+                    timeouts.election_jitter + node.replication.consensus.round_trips(3),
+                )
             }
             // No leader was heard yet, or openraft's timer has expired by now.
             _ => {

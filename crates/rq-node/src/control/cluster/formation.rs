@@ -131,11 +131,11 @@ impl Membership {
     /// See [`crate::Node::form`].
     pub(crate) async fn form(&self, formation: &Formation) -> Result<(), String> {
         // Raft reports its members only once it runs; until then every node looks pristine.
-        self.consensus.is_initialized().await.map_err(|error| error.to_string())?;
+        self.replication.consensus.is_initialized().await.map_err(|error| error.to_string())?;
         self.remember_credentials(formation.credentials());
-        if let Some(at_ms) = self.cluster.removed_ms() {
+        if let Some(at_ms) = self.base.identity.removed_ms() {
             // The join flags are the same at every start, so they do not mean that a removed node should join again.
-            self.progress.record_removed(at_ms);
+            self.state.progress.record_removed(at_ms);
             return Ok(());
         }
         self.is_joining.store(!matches!(formation, Formation::Alone), Ordering::Relaxed);
@@ -147,7 +147,7 @@ impl Membership {
     async fn enter_cluster(&self, formation: &Formation) -> Result<(), String> {
         match formation {
             Formation::Alone => {
-                if !self.consensus.is_alone() {
+                if !self.replication.consensus.is_alone() {
                     self.announce(&[], None).await;
                 }
                 self.start_without_join().await.map_err(|error| error.to_string())
@@ -161,10 +161,10 @@ impl Membership {
                         Ok(()) => return Ok(()),
                         Err(JoinFailure { refused }) => is_refused = refused,
                     }
-                    if self.progress.is_stopping() {
+                    if self.state.progress.is_stopping() {
                         return Err("stopped while joining".to_owned());
                     }
-                    if let Some(reason) = self.progress.stop_reason() {
+                    if let Some(reason) = self.state.progress.stop_reason() {
                         return Err(reason);
                     }
                     // An existing member does not need the join to succeed; it has announced its address.
@@ -180,8 +180,9 @@ impl Membership {
                     }
                 }
                 // A member that is rejected and has no leader may belong to an abandoned cluster.
-                let own = self.cluster.raft_id;
-                let commit = self.consensus.wait_for_committed_member(own, Instant::now());
+                let own = self.base.identity.raft_id;
+                let commit =
+                    self.replication.consensus.wait_for_committed_member(own, Instant::now());
                 if self.is_member() && !is_refused && (was_member || commit.await) {
                     tracing::warn!(
                         component = "cluster-join",
@@ -216,8 +217,8 @@ struct JoinFailure {
 
 impl Membership {
     async fn start_without_join(&self) -> Result<(), Error> {
-        if self.consensus.is_initialized().await? {
-            if self.consensus.members().is_empty() {
+        if self.replication.consensus.is_initialized().await? {
+            if self.replication.consensus.members().is_empty() {
                 return Err(Error::Membership(
                     "this node has voted in a cluster before, but neither its log nor its database contains a \
                      membership: files are missing from its data directory. Restore the whole directory, or start \
@@ -225,9 +226,9 @@ impl Membership {
                         .to_owned(),
                 ));
             }
-            return self.consensus.elect_if_alone().await;
+            return self.replication.consensus.elect_if_alone().await;
         }
-        if self.options.replica {
+        if self.base.options.replica {
             return Err(Error::Membership(
                 "cannot create a new non-voting node without joining it to an existing cluster"
                     .to_owned(),
@@ -237,8 +238,11 @@ impl Membership {
         tracing::info!(component = "store", "bootstrapping single new node");
         // Always use a new ID: the stored one may belong to a cluster that other nodes are bootstrapping without this
         // one.
-        self.cluster.settle(&self.new_cluster_id(), true).map_err(Error::Membership)?;
-        self.consensus.bootstrap(BTreeMap::from([(self.cluster.raft_id, self.own_peer())])).await
+        self.base.identity.settle(&self.new_cluster_id(), true).map_err(Error::Membership)?;
+        self.replication
+            .consensus
+            .bootstrap(BTreeMap::from([(self.base.identity.raft_id, self.own_peer())]))
+            .await
     }
 
     /// Waits briefly for Raft requests from an existing cluster, which would mean that this node has lost its data.
@@ -246,9 +250,14 @@ impl Membership {
     /// # Errors
     /// Such a request arrived.
     async fn listen_for_earlier_incarnation(&self) -> Result<(), Error> {
-        match self.progress.earlier_incarnation(self.options.listen_before_founding).await {
+        match self
+            .state
+            .progress
+            .earlier_incarnation(self.base.options.listen_before_founding)
+            .await
+        {
             Some(cluster) => {
-                Err(Error::Membership(earlier_incarnation(&self.cluster.name, &cluster)))
+                Err(Error::Membership(earlier_incarnation(&self.base.identity.name, &cluster)))
             }
             None => Ok(()),
         }
@@ -278,21 +287,26 @@ impl Membership {
     /// Whether this node has a leader and a committed membership. Waits briefly for the commit.
     async fn has_joined(&self) -> bool {
         let deadline = Instant::now() + CONTACT_TIMEOUT;
-        self.consensus.leader().is_some()
-            && self.consensus.wait_for_committed_member(self.cluster.raft_id, deadline).await
+        self.replication.consensus.leader().is_some()
+            && self
+                .replication
+                .consensus
+                .wait_for_committed_member(self.base.identity.raft_id, deadline)
+                .await
     }
 
     /// Whether this node is a member of a multi-node cluster, according to its own log.
     fn is_member(&self) -> bool {
-        let members = self.consensus.members();
-        members.len() > 1 && members.iter().any(|member| member.raft_id == self.cluster.raft_id)
+        let members = self.replication.consensus.members();
+        members.len() > 1
+            && members.iter().any(|member| member.raft_id == self.base.identity.raft_id)
     }
 
     /// Refuses to join if this node is a single-node cluster, because joining would discard its data.
     fn refuse_join_of_single_node(&self) -> Result<(), String> {
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         if let [only] = members.as_slice()
-            && only.raft_id == self.cluster.raft_id
+            && only.raft_id == self.base.identity.raft_id
         {
             return Err("node is the only node in a single-node cluster, joining other clusters not supported: it \
                  would lose its data. Remove -join from its flags, or discard its data by starting it with an empty \
@@ -334,7 +348,7 @@ impl Membership {
                 tracing::info!(
                     component = "cluster-bootstrap",
                     "succeeded directly joining cluster via node at {at} as {}",
-                    if self.options.replica { "NON_VOTER" } else { "VOTER" }
+                    if self.base.options.replica { "NON_VOTER" } else { "VOTER" }
                 );
                 return true;
             }
@@ -342,7 +356,7 @@ impl Membership {
         };
         for (address, error) in failures {
             if !matches!(error, Error::Unreachable(_) | Error::LeaderNotFound | Error::NotOpen) {
-                self.log_limit.warn(
+                self.base.log_limit.warn(
                     "cluster-bootstrap",
                     &format!(
                         "joining via node at {address} was refused: {error}{}",
@@ -379,7 +393,7 @@ impl Membership {
         credentials: Option<&Credentials>,
     ) -> Result<String, Vec<(String, Error)>> {
         let probes = addresses.iter().map(|address| async move {
-            (address, self.client.metadata(address, CONTACT_TIMEOUT).await)
+            (address, self.replication.client.metadata(address, CONTACT_TIMEOUT).await)
         });
         let mut probes: FuturesUnordered<_> = probes.collect();
         let mut unreachable = BTreeSet::new();
@@ -408,10 +422,15 @@ impl Membership {
         let mut at = address.to_owned();
         for _ in 0..REDIRECTS_MAX {
             let request = RpcRequest::Join(self.newcomer().await?);
-            match self.client.call(&at, request, credentials.cloned(), JOIN_TIMEOUT).await {
+            match self
+                .replication
+                .client
+                .call(&at, request, credentials.cloned(), JOIN_TIMEOUT)
+                .await
+            {
                 Ok(RpcResponse::Joined(Joined { cluster, already: _ })) => {
-                    let pristine = !self.consensus.is_initialized().await?;
-                    self.cluster.settle(&cluster, pristine).map_err(Error::Membership)?;
+                    let pristine = !self.replication.consensus.is_initialized().await?;
+                    self.base.identity.settle(&cluster, pristine).map_err(Error::Membership)?;
                     return Ok(at);
                 }
                 Ok(RpcResponse::Excluded(reason)) => {
@@ -439,15 +458,15 @@ impl Membership {
 
     /// How this node describes itself to others.
     pub(crate) async fn newcomer(&self) -> Result<Newcomer, Error> {
-        let member = self.consensus.is_initialized().await?;
+        let member = self.replication.consensus.is_initialized().await?;
         Ok(Newcomer {
-            name: self.cluster.name.clone(),
-            raft_id: self.cluster.raft_id,
-            raft_addr: self.options.raft_addr.clone(),
-            api_url: self.options.api_url.clone(),
-            replica: self.options.replica,
+            name: self.base.identity.name.clone(),
+            raft_id: self.base.identity.raft_id,
+            raft_addr: self.base.options.raft_addr.clone(),
+            api_url: self.base.options.api_url.clone(),
+            replica: self.base.options.replica,
             rules: self.rules(),
-            cluster: self.cluster.id().filter(|_| member),
+            cluster: self.base.identity.id().filter(|_| member),
             process: Some(self.process),
             ..Newcomer::default()
         })
@@ -461,16 +480,16 @@ impl Membership {
     ) -> Result<(), String> {
         self.candidates.expect(expect);
         loop {
-            if self.progress.is_stopping() {
+            if self.state.progress.is_stopping() {
                 return Err("stopped while forming a cluster".to_owned());
             }
-            if let Some(reason) = self.progress.stop_reason() {
+            if let Some(reason) = self.state.progress.stop_reason() {
                 return Err(reason);
             }
             if !self.has_moved() && self.has_joined().await {
                 return Ok(());
             }
-            let is_led = self.consensus.leader().is_some();
+            let is_led = self.replication.consensus.leader().is_some();
             let lookup = tokio::select! {
                 biased;
                 lookup = directory.lookup() => lookup,
@@ -487,7 +506,7 @@ impl Membership {
                 return Ok(());
             }
             self.candidates.expect(self.founders_needed(&addresses, expect).await);
-            if !self.options.replica
+            if !self.base.options.replica
                 && let Err(error) = self.bootstrap_if_ready(credentials).await
             {
                 tracing::info!(component = "cluster-bootstrap", "not bootstrapped yet: {error}");
@@ -502,7 +521,7 @@ impl Membership {
     /// With fewer, a split brain would be possible.
     fn at_least_a_majority(&self, addresses: &[String], expect: usize) -> usize {
         let mut named: BTreeSet<&str> = addresses.iter().map(String::as_str).collect();
-        named.insert(&self.options.raft_addr);
+        named.insert(&self.base.options.raft_addr);
         let majority = named.len() / 2 + 1;
         if expect < majority {
             tracing::warn!(
@@ -521,17 +540,19 @@ impl Membership {
         if expect == 0 || expect > addresses.len() / 2 {
             return expect;
         }
-        let probes = addresses.iter().map(|address| self.client.metadata(address, CONTACT_TIMEOUT));
+        let probes = addresses
+            .iter()
+            .map(|address| self.replication.client.metadata(address, CONTACT_TIMEOUT));
         let others = join_all(probes).await.into_iter().flatten().filter(|other| other.bootstraps);
         let all: BTreeSet<_> =
-            others.map(|other| other.raft_id).chain([self.cluster.raft_id]).collect();
+            others.map(|other| other.raft_id).chain([self.base.identity.raft_id]).collect();
         expect.max(all.len() / 2 + 1)
     }
 
     /// Waits until a leader is known. Never returns on a node that has stopped.
     pub(crate) async fn leader_known(&self) {
-        let mut changes = self.consensus.changes();
-        while self.consensus.leader().is_none() {
+        let mut changes = self.replication.consensus.changes();
+        while self.replication.consensus.leader().is_none() {
             if !changes.next().await {
                 pending::<()>().await;
             }
@@ -547,7 +568,7 @@ impl Membership {
             return;
         }
         let joins = !addresses.is_empty();
-        let members = self.consensus.members().into_iter();
+        let members = self.replication.consensus.members().into_iter();
         let members = members.map(|member| self.current_address(member.raft_id, &member.peer));
         let mut to: BTreeSet<String> = addresses.iter().cloned().chain(members).collect();
         to.remove(&own.raft_addr);
@@ -555,11 +576,12 @@ impl Membership {
             let request = RpcRequest::Notify(own.clone());
             async move {
                 let response = self
+                    .replication
                     .client
                     .call(&address, request, credentials.cloned(), CONTACT_TIMEOUT)
                     .await;
                 match response {
-                    Err(error @ Error::Membership(_)) => self.log_limit.warn(
+                    Err(error @ Error::Membership(_)) => self.base.log_limit.warn(
                         "cluster-bootstrap",
                         &format!("{address} rejected this node's announcement: {error}"),
                     ),
@@ -584,10 +606,10 @@ impl Membership {
             return;
         }
         let now_ms = self.now_ms();
-        if self.progress.is_stopping() || !self.progress.record_removed(now_ms) {
+        if self.state.progress.is_stopping() || !self.state.progress.record_removed(now_ms) {
             return;
         }
-        if let Err(reason) = self.cluster.record_removed(Some(now_ms)) {
+        if let Err(reason) = self.base.identity.record_removed(Some(now_ms)) {
             tracing::warn!(
                 component = "store",
                 "cannot record that this node was removed: {reason}"
@@ -596,7 +618,7 @@ impl Membership {
     }
 
     fn current_address(&self, raft_id: u64, peer: &Peer) -> String {
-        self.cluster.address(raft_id, &peer.raft_addr)
+        self.base.identity.address(raft_id, &peer.raft_addr)
     }
 
     /// Handles the announcement of a bootstrap candidate, or of a member that reports its address.
@@ -604,20 +626,21 @@ impl Membership {
     /// # Errors
     /// Raft has stopped, the candidate is invalid, or its host name does not resolve.
     pub(crate) async fn notified(&self, newcomer: Newcomer) -> Result<RpcResponse, Error> {
-        if !self.consensus.is_initialized().await? {
+        if !self.replication.consensus.is_initialized().await? {
             return self.register_candidate(newcomer).map(|()| RpcResponse::Done(()));
         }
-        let same_cluster = newcomer.cluster.as_ref().is_some_and(|theirs| self.cluster.is(theirs));
-        let members = self.consensus.members();
+        let same_cluster =
+            newcomer.cluster.as_ref().is_some_and(|theirs| self.base.identity.is(theirs));
+        let members = self.replication.consensus.members();
         let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
         let Some(known) = known.filter(|_| same_cluster) else {
             // Only the leader can tell: other nodes may not know yet that the sender is a member.
-            let was_removed = same_cluster && self.consensus.leads();
+            let was_removed = same_cluster && self.replication.consensus.leads();
             return Ok(if was_removed { RpcResponse::Removed(()) } else { RpcResponse::Done(()) });
         };
         if self.current_address(known.raft_id, &known.peer) != newcomer.raft_addr {
             validate_newcomer(&newcomer)?;
-            self.client.resolve(&newcomer.raft_addr).await?;
+            self.replication.client.resolve(&newcomer.raft_addr).await?;
             if let Some(reason) = self.find_duplicate(&newcomer, &known.peer).await {
                 return Ok(RpcResponse::Excluded(reason));
             }
@@ -627,7 +650,7 @@ impl Membership {
                 known.peer.name,
                 newcomer.raft_addr
             );
-            self.cluster.record_address(newcomer.raft_id, &newcomer.raft_addr);
+            self.base.identity.record_address(newcomer.raft_id, &newcomer.raft_addr);
         }
         Ok(RpcResponse::Done(()))
     }

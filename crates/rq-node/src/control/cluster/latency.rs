@@ -131,11 +131,11 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     let (mut logged, mut preference) = (Vec::new(), Preference::default());
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() || node.is_retired.load(Ordering::Acquire) {
+        if node.state.progress.is_stopping() || node.is_retired.load(Ordering::Acquire) {
             return;
         }
         let (prober, targets) = (node.prober(), node.probe_targets());
-        let committed = node.consensus.view().commit_index;
+        let committed = node.replication.consensus.view().commit_index;
         // A slow probe must not keep a stopped node alive.
         drop(node);
         prober.latencies.retain(|node_id| targets.iter().any(|(target, _)| target == node_id));
@@ -144,7 +144,9 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         let Some(node) = membership.upgrade() else { return };
         let farthest = node.farthest_voter(1).map_or(Duration::ZERO, |(_, round_trip)| round_trip);
         // Capped, so that one sample from a stalled member cannot stretch the timeouts of requests without limit.
-        prober.latencies.set_voter_round_trip(farthest.min(node.consensus.timeouts().lease));
+        prober
+            .latencies
+            .set_voter_round_trip(farthest.min(node.replication.consensus.timeouts().lease));
         log_changes(&mut logged, &node.latency_warnings());
         node.follow_priority(&mut preference, &reports, committed).await;
         drop(node);
@@ -170,28 +172,37 @@ impl Membership {
     /// Creates a prober that records into this node's latencies.
     pub(crate) fn prober(&self) -> Prober {
         Prober {
-            client: self.client.clone(),
-            clock: Arc::clone(&self.environment.clock),
-            latencies: Arc::clone(self.consensus.latencies()),
+            client: self.replication.client.clone(),
+            clock: Arc::clone(&self.base.environment.clock),
+            latencies: Arc::clone(self.replication.consensus.latencies()),
         }
     }
 
     /// The latency of each other member that has been measured, sorted by node ID.
     pub(crate) fn latencies(&self, samples_min: usize) -> Vec<(String, Latency)> {
         let measure = |node_id: String| {
-            let latency = self.consensus.latencies().of(&node_id, samples_min)?;
+            let latency = self.replication.consensus.latencies().of(&node_id, samples_min)?;
             Some((node_id, latency))
         };
-        self.consensus.view().members.into_iter().filter_map(|member| measure(member.id)).collect()
+        self.replication
+            .consensus
+            .view()
+            .members
+            .into_iter()
+            .filter_map(|member| measure(member.id))
+            .collect()
     }
 
     /// The current warnings: at most one of each kind, for the member with the worst value.
     pub(crate) fn latency_warnings(&self) -> Vec<LatencyWarning> {
-        let (own, supported) = (&self.cluster.name, self.consensus.timeouts().round_trip_max);
+        let (own, supported) =
+            (&self.base.identity.name, self.replication.consensus.timeouts().round_trip_max);
         // Read replicas take no part in elections or quorums, so they may be at any distance.
         let too_far = self
             .farthest_voter(WARNING_SAMPLES_MIN)
-            .filter(|(_, measured)| *measured > supported && self.consensus.view().voter)
+            .filter(|(_, measured)| {
+                *measured > supported && self.replication.consensus.view().voter
+            })
             .map(|(other, measured)| LatencyWarning::round_trip(own, &other, measured, supported));
         let skews =
             self.latencies(WARNING_SAMPLES_MIN).into_iter().filter_map(|(other, latency)| {
@@ -207,9 +218,10 @@ impl Membership {
 
     /// The node ID and round-trip time of the most distant voter.
     fn farthest_voter(&self, samples_min: usize) -> Option<(String, Duration)> {
-        let voters = self.consensus.members().into_iter().filter(|member| member.voter);
+        let voters = self.replication.consensus.members().into_iter().filter(|member| member.voter);
         let measured = voters.filter_map(|voter| {
-            let latency = self.consensus.latencies().of(&voter.peer.name, samples_min)?;
+            let latency =
+                self.replication.consensus.latencies().of(&voter.peer.name, samples_min)?;
             Some((voter.peer.name, latency.round_trip))
         });
         measured.max_by_key(|(_, round_trip)| *round_trip)
@@ -217,12 +229,14 @@ impl Membership {
 
     /// The node ID and address of each member that this node probes.
     fn probe_targets(&self) -> Vec<(String, String)> {
-        let leads = self.consensus.leads();
-        let members = self.consensus.members().into_iter();
+        let leads = self.replication.consensus.leads();
+        let members = self.replication.consensus.members().into_iter();
         members
-            .filter(|member| member.raft_id != self.cluster.raft_id && (leads || member.voter))
+            .filter(|member| {
+                member.raft_id != self.base.identity.raft_id && (leads || member.voter)
+            })
             .map(|member| {
-                let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
+                let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
                 (member.peer.name, address)
             })
             .collect()

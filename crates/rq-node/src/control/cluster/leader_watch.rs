@@ -22,14 +22,17 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reacts to changes of the leader and the membership, until the node or its Raft stops.
 pub(crate) async fn observe(membership: Weak<Membership>) {
-    let Some(mut changes) = membership.upgrade().map(|membership| membership.consensus.changes())
+    let Some(mut changes) =
+        membership.upgrade().map(|membership| membership.replication.consensus.changes())
     else {
         return;
     };
     let mut observed = ObservedState::default();
     loop {
         match membership.upgrade() {
-            Some(membership) if !membership.consensus.has_ended() => observed.update(&membership),
+            Some(membership) if !membership.replication.consensus.has_ended() => {
+                observed.update(&membership)
+            }
             Some(membership) => return report_raft_stopped(&membership),
             None => return,
         }
@@ -50,16 +53,16 @@ struct ObservedState {
 
 impl ObservedState {
     fn update(&mut self, membership: &Arc<Membership>) {
-        let state = membership.consensus.leader_state();
+        let state = membership.replication.consensus.leader_state();
         if self.state == Some(state) {
             return;
         }
         self.state = Some(state);
         membership.record_leadership(&state);
         self.record_address_changes(membership);
-        let leader = membership.consensus.leader();
+        let leader = membership.replication.consensus.leader();
         if leader != self.leader {
-            membership.metrics.leader_changes.add(1);
+            membership.base.metrics.leader_changes.add(1);
             log_leader(membership, leader.as_ref());
             self.leader = leader;
             if state.leads {
@@ -72,12 +75,12 @@ impl ObservedState {
     /// Stores the new addresses of members that have moved. Without this, existing connections would keep dialling the
     /// old ones.
     fn record_address_changes(&mut self, membership: &Membership) {
-        let members = membership.consensus.members().into_iter();
+        let members = membership.replication.consensus.members().into_iter();
         let addresses = members.map(|member| (member.raft_id, member.peer.raft_addr)).collect();
         let before = std::mem::replace(&mut self.addresses, addresses);
         for (id, address) in &self.addresses {
             if before.get(id).is_some_and(|before| before != address) {
-                membership.cluster.record_address(*id, address);
+                membership.base.identity.record_address(*id, address);
             }
         }
     }
@@ -90,7 +93,7 @@ impl Membership {
             // This node was the leader until now, so its last contact with a leader is now.
             Some(_) if !state.leads => {
                 *leadership = None;
-                self.progress.record_leader_contact(None, None);
+                self.state.progress.record_leader_contact(None, None);
             }
             None if !state.leads => {}
             Some((term, _)) if term == state.term => {}
@@ -100,8 +103,9 @@ impl Membership {
 
     /// Updates this node's entry in the membership if it is outdated. Must be called on the leader.
     pub(crate) async fn refresh_addresses(&self) {
-        let members = self.consensus.members();
-        let Some(own) = members.iter().find(|member| member.raft_id == self.cluster.raft_id) else {
+        let members = self.replication.consensus.members();
+        let Some(own) = members.iter().find(|member| member.raft_id == self.base.identity.raft_id)
+        else {
             return;
         };
         let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
@@ -111,7 +115,7 @@ impl Membership {
         let deadline = tokio::time::Instant::now() + ADDRESS_TIMEOUT;
         let store = async {
             self.record_downgrades(deadline).await?;
-            self.consensus.update_peer(self.cluster.raft_id, peer, deadline).await
+            self.replication.consensus.update_peer(self.base.identity.raft_id, peer, deadline).await
         };
         if let Err(error) = store.await {
             tracing::warn!(component = "store", "could not store this node's new address: {error}");
@@ -120,17 +124,17 @@ impl Membership {
 }
 
 fn report_raft_stopped(membership: &Membership) {
-    let Some(reason) = membership.consensus.view().exit_reason else { return };
+    let Some(reason) = membership.replication.consensus.view().exit_reason else { return };
     let is_intentional = membership.is_retired.load(Ordering::Acquire)
-        || membership.progress.stop_reason().is_some();
-    if !membership.progress.is_stopping() && !is_intentional {
-        membership.progress.set_stopped(reason);
+        || membership.state.progress.stop_reason().is_some();
+    if !membership.state.progress.is_stopping() && !is_intentional {
+        membership.state.progress.set_stopped(reason);
     }
 }
 
 fn log_leader(membership: &Membership, leader: Option<&Member>) {
     match leader {
-        Some(member) if member.id == membership.cluster.name => tracing::info!(
+        Some(member) if member.id == membership.base.identity.name => tracing::info!(
             component = "store",
             "this node (ID={}, addr={}) is now Leader",
             member.id,

@@ -23,7 +23,8 @@ const CAUGHT_UP_ENTRIES: u64 = 64;
 /// The maintenance task, which acts while this node is the leader. It completes changes that an earlier leader left
 /// unfinished, promotes members that have caught up, and logs and reaps unreachable members.
 pub(crate) async fn maintain(membership: Weak<Membership>) {
-    let Some(mut changes) = membership.upgrade().map(|membership| membership.consensus.changes())
+    let Some(mut changes) =
+        membership.upgrade().map(|membership| membership.replication.consensus.changes())
     else {
         return;
     };
@@ -31,10 +32,10 @@ pub(crate) async fn maintain(membership: Weak<Membership>) {
     let mut next_check = Instant::now();
     loop {
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() {
+        if node.state.progress.is_stopping() {
             return;
         }
-        let leads = node.consensus.leads();
+        let leads = node.replication.consensus.leads();
         if leads {
             node.promote_caught_up().await;
         }
@@ -42,7 +43,7 @@ pub(crate) async fn maintain(membership: Weak<Membership>) {
             next_check = Instant::now() + MAINTENANCE_INTERVAL;
             if leads {
                 let response_ages = tracker.update(
-                    node.consensus.members(),
+                    node.replication.consensus.members(),
                     node.leadership_duration(),
                     Instant::now(),
                 );
@@ -100,7 +101,7 @@ impl ContactTracker {
 impl Membership {
     /// A member counts as unreachable after this long without a response.
     pub(super) fn unreachable_after(&self) -> Duration {
-        self.options.timing.election_timeout.max(MAINTENANCE_INTERVAL) * 2
+        self.base.options.timing.election_timeout.max(MAINTENANCE_INTERVAL) * 2
     }
 
     /// Logs once when a member becomes unreachable, and once when it is reachable again.
@@ -112,11 +113,12 @@ impl Membership {
         let limit = self.unreachable_after();
         for (member, since_response) in response_ages {
             let Peer { name, raft_addr, .. } = &member.peer;
-            let is_unreachable = member.raft_id != self.cluster.raft_id && *since_response > limit;
+            let is_unreachable =
+                member.raft_id != self.base.identity.raft_id && *since_response > limit;
             if is_unreachable && unreachable.insert(member.raft_id) {
                 // The announced address is unreachable, so fall back to the one in the membership.
-                self.cluster.record_address(member.raft_id, raft_addr);
-                self.metrics.failed_heartbeats.add(1);
+                self.base.identity.record_address(member.raft_id, raft_addr);
+                self.base.metrics.failed_heartbeats.add(1);
                 tracing::warn!(
                     component = "store",
                     "node {name} at {raft_addr} is unreachable; retrying"
@@ -131,23 +133,25 @@ impl Membership {
     }
 
     async fn promote_caught_up(&self) {
-        if let Err(error) = self.consensus.finish_change(Instant::now() + CHANGE_TIMEOUT).await {
+        if let Err(error) =
+            self.replication.consensus.finish_change(Instant::now() + CHANGE_TIMEOUT).await
+        {
             tracing::warn!(
                 component = "store",
                 "could not complete a change of voters, retrying: {error}"
             );
             return;
         }
-        let last = self.log.state().last.map_or(0, |last| last.index);
+        let last = self.replication.log.state().last.map_or(0, |last| last.index);
         let unreachable_after = self.unreachable_after();
-        for member in self.consensus.members() {
+        for member in self.replication.consensus.members() {
             let due = is_ready_for_promotion(&member, last, unreachable_after);
             // A member that lacks the chunks of a load receives no entries, so it could not help to commit any.
-            if !due || !self.incoming_loads.unlogged.permits(member.raft_id) {
+            if !due || !self.state.engine.incoming_loads.unlogged.permits(member.raft_id) {
                 continue;
             }
             let deadline = Instant::now() + CHANGE_TIMEOUT;
-            match self.consensus.promote(member.raft_id, deadline).await {
+            match self.replication.consensus.promote(member.raft_id, deadline).await {
                 Ok(()) => tracing::info!(
                     component = "store",
                     "node {} has caught up and is now a voter",
@@ -169,11 +173,13 @@ impl Membership {
     pub(crate) async fn reap(&self, response_ages: &[(RaftMember, Duration)]) {
         for (member, since_response) in response_ages {
             let limit = if member.peer.replica {
-                self.options.reap.replicas_after
+                self.base.options.reap.replicas_after
             } else {
-                self.options.reap.voters_after
+                self.base.options.reap.voters_after
             };
-            if limit.is_zero() || member.raft_id == self.cluster.raft_id || *since_response < limit
+            if limit.is_zero()
+                || member.raft_id == self.base.identity.raft_id
+                || *since_response < limit
             {
                 continue;
             }
@@ -181,14 +187,14 @@ impl Membership {
             match self.remove_if_unreachable(member, limit).await {
                 Ok(false) => {}
                 Ok(true) => {
-                    self.metrics.nodes_reaped.add(1);
+                    self.base.metrics.nodes_reaped.add(1);
                     tracing::info!(
                         component = "store",
                         "node {name} was unreachable for {since_response:.1?} and has been removed"
                     );
                 }
                 Err(error) => {
-                    self.metrics.nodes_reaped_failed.add(1);
+                    self.base.metrics.nodes_reaped_failed.add(1);
                     tracing::warn!(component = "store", "node {name} could not be reaped: {error}");
                 }
             }
@@ -204,10 +210,10 @@ impl Membership {
         limit: Duration,
     ) -> Result<bool, Error> {
         let _one_at_a_time = self.joins.lock().await;
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let Some(member) = members.iter().find(|member| member.raft_id == seen.raft_id) else {
             return Ok(false);
         };

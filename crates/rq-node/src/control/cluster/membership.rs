@@ -45,20 +45,20 @@ impl Membership {
         newcomer: Newcomer,
         may: JoinPermission,
     ) -> Result<RpcResponse, Error> {
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        let cluster = self.cluster.id().ok_or(Error::LeaderNotFound)?;
-        check_newcomer(&newcomer, &cluster, self.consensus.rules())?;
+        let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
+        check_newcomer(&newcomer, &cluster, self.replication.consensus.rules())?;
         let is_present = |member: &RaftMember| {
             member.raft_id == newcomer.raft_id && member.peer.raft_addr == newcomer.raft_addr
         };
-        if !self.consensus.members().iter().any(is_present) {
-            self.client.resolve(&newcomer.raft_addr).await?;
+        if !self.replication.consensus.members().iter().any(is_present) {
+            self.replication.client.resolve(&newcomer.raft_addr).await?;
         }
         let _one_at_a_time = self.joins.lock().await;
         let deadline = Instant::now() + CHANGE_TIMEOUT;
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let peer = newcomer.peer();
         let same_address = members.iter().find(|member| {
             member.peer.raft_addr == peer.raft_addr && member.peer.name != peer.name
@@ -92,8 +92,8 @@ impl Membership {
                 if let Some(known) = known {
                     self.replace(known, &members, deadline).await?;
                 }
-                self.consensus.add(newcomer.raft_id, peer.clone(), deadline).await?;
-                self.metrics.joins.add(1);
+                self.replication.consensus.add(newcomer.raft_id, peer.clone(), deadline).await?;
+                self.base.metrics.joins.add(1);
                 tracing::info!(
                     component = "store",
                     "node with ID {}, at {}, joined successfully as {}",
@@ -124,16 +124,16 @@ impl Membership {
         if let Some(reason) = self.detect_lost_entries(newcomer).await {
             return Ok(RpcResponse::Excluded(reason));
         }
-        if !self.consensus.wait_for_committed_member(known.raft_id, deadline).await {
+        if !self.replication.consensus.wait_for_committed_member(known.raft_id, deadline).await {
             return Err(Error::OutcomeUnknown("the join was not committed in time".to_owned()));
         }
-        let cluster = self.cluster.id().ok_or(Error::LeaderNotFound)?;
+        let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
         // Only an operator changes whether a member votes.
         let peer = Peer { replica: known.peer.replica, ..peer };
         // This replaces any address that the member announced before.
-        self.cluster.record_address(known.raft_id, &peer.raft_addr);
+        self.base.identity.record_address(known.raft_id, &peer.raft_addr);
         if peer == known.peer {
-            self.metrics.ignored_joins.add(1);
+            self.base.metrics.ignored_joins.add(1);
             tracing::info!(
                 component = "store",
                 "node {} at {} already member of cluster, ignoring join request",
@@ -154,7 +154,7 @@ impl Membership {
             );
         }
         self.record_downgrades(deadline).await?;
-        self.consensus.update_peer(known.raft_id, peer, deadline).await?;
+        self.replication.consensus.update_peer(known.raft_id, peer, deadline).await?;
         Ok(RpcResponse::Joined(Joined { cluster, already: false }))
     }
 
@@ -181,20 +181,20 @@ impl Membership {
             component = "store",
             "node {name} rejoined without its data; removing its previous membership"
         );
-        self.metrics.removed_before_joins.add(1);
-        self.consensus.remove(old, deadline).await
+        self.base.metrics.removed_before_joins.add(1);
+        self.replication.consensus.remove(old, deadline).await
     }
 
     /// The address at which a member responds, if any: the one in the membership, or one that it has announced since.
     async fn find_alive(&self, member: &RaftMember) -> Option<String> {
         let known = &member.peer.raft_addr;
-        if member.raft_id == self.cluster.raft_id {
+        if member.raft_id == self.base.identity.raft_id {
             return Some(known.clone());
         }
-        let dialled = self.cluster.address(member.raft_id, known);
+        let dialled = self.base.identity.address(member.raft_id, known);
         let addresses = BTreeSet::from([known.clone(), dialled]);
         let probes = addresses.into_iter().map(|address| async move {
-            let metadata = self.client.metadata(&address, ALIVE_TIMEOUT).await.ok()?;
+            let metadata = self.replication.client.metadata(&address, ALIVE_TIMEOUT).await.ok()?;
             (metadata.raft_id == member.raft_id).then_some(address)
         });
         join_all(probes).await.into_iter().flatten().next()
@@ -205,11 +205,11 @@ impl Membership {
     /// # Errors
     /// This node is not the leader, or the member is the last voter.
     pub(crate) async fn remove_here(&self, name: &str) -> Result<(), Error> {
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let _one_at_a_time = self.joins.lock().await;
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         match members.iter().find(|member| member.peer.name == name) {
             Some(member) => self.remove_member(member, &members).await,
             None => Ok(()),
@@ -228,7 +228,7 @@ impl Membership {
                 "need at least one voter in configuration: {[]}".to_owned(),
             ));
         }
-        self.consensus.remove(member, Instant::now() + CHANGE_TIMEOUT).await?;
+        self.replication.consensus.remove(member, Instant::now() + CHANGE_TIMEOUT).await?;
         tracing::info!(component = "store", "node {} removed successfully", member.peer.name);
         Ok(())
     }
@@ -239,12 +239,12 @@ impl Membership {
     /// # Errors
     /// This node is not the leader, the node ID is unknown, or the member is the leader or needed for the quorum.
     pub(crate) async fn set_vote_here(&self, name: &str, votes: bool) -> Result<(), Error> {
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let _one_at_a_time = self.joins.lock().await;
         let refuse = |reason: &str| Err(Error::Membership(format!("node {name} {reason}")));
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let Some(member) = members.iter().find(|member| member.peer.name == name) else {
             return refuse("is not in the cluster");
         };
@@ -252,15 +252,15 @@ impl Membership {
         if loses_vote && members.iter().filter(|member| member.voter).count() == 1 {
             return refuse("is the only voter");
         }
-        if loses_vote && member.raft_id == self.cluster.raft_id {
+        if loses_vote && member.raft_id == self.base.identity.raft_id {
             return refuse("is the leader: transfer leadership first");
         }
         // A newly elected leader has not received responses from all voters yet.
-        let (own, quorum_deadline) = (self.cluster.raft_id, Instant::now() + ALIVE_TIMEOUT);
-        let mut changes = self.consensus.changes();
+        let (own, quorum_deadline) = (self.base.identity.raft_id, Instant::now() + ALIVE_TIMEOUT);
+        let mut changes = self.replication.consensus.changes();
         while loses_vote
             && !has_quorum_without(
-                &self.consensus.members(),
+                &self.replication.consensus.members(),
                 member.raft_id,
                 own,
                 self.unreachable_after(),
@@ -274,10 +274,10 @@ impl Membership {
         // Store the role before demoting the member, or the maintenance task would promote it again.
         if member.peer.replica == votes {
             let peer = Peer { replica: !votes, ..member.peer.clone() };
-            self.consensus.update_peer(member.raft_id, peer, deadline).await?;
+            self.replication.consensus.update_peer(member.raft_id, peer, deadline).await?;
         }
         if loses_vote {
-            self.consensus.demote(member.raft_id, deadline).await?;
+            self.replication.consensus.demote(member.raft_id, deadline).await?;
         }
         let now = if votes { "a voter (promoted once it has caught up)" } else { "a read replica" };
         tracing::info!(component = "store", "node {name} is now {now}");
@@ -290,16 +290,16 @@ impl Membership {
     /// Nothing was done if this node is not the leader, or no other node can take over. [`Error::OutcomeUnknown`] if no
     /// node took over in time, or a node other than the target did; this node has stepped down by then.
     pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let to = self.successor(target).await?;
-        let term = self.consensus.view().term;
+        let term = self.replication.consensus.view().term;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
-        let mut changes = self.consensus.changes();
-        self.consensus.transfer(to.raft_id).await?;
+        let mut changes = self.replication.consensus.changes();
+        self.replication.consensus.transfer(to.raft_id).await?;
         loop {
-            let view = self.consensus.view();
+            let view = self.replication.consensus.view();
             if !view.leads
                 && view.term > term
                 && let Some(leader) = view.leader
@@ -327,9 +327,9 @@ impl Membership {
     /// No suitable voter exists.
     async fn successor(&self, target: Option<&str>) -> Result<RaftMember, Error> {
         let refuse = |reason: &str| Err(Error::Membership(reason.to_owned()));
-        let mut members = self.consensus.members();
+        let mut members = self.replication.consensus.members();
         if let Some(target) = target {
-            if target == self.cluster.name {
+            if target == self.base.identity.name {
                 return refuse("cannot step down to the current Leader");
             }
             let named = members.into_iter().find(|member| member.peer.name == target);
@@ -339,7 +339,7 @@ impl Membership {
                 Some(member) => self.check_successor(&member).await.map(|()| member),
             };
         }
-        members.retain(|member| member.voter && member.raft_id != self.cluster.raft_id);
+        members.retain(|member| member.voter && member.raft_id != self.base.identity.raft_id);
         let farthest = members.into_iter().max_by_key(|member| {
             // A voter that has not responded recently is the last choice.
             (responded_recently(member), member.matched)
@@ -357,7 +357,7 @@ impl Membership {
         let refuse = |reason: &str| {
             Err(Error::Membership(format!("node {name} cannot become the leader: {reason}")))
         };
-        match self.client.metadata(raft_addr, ALIVE_TIMEOUT).await {
+        match self.replication.client.metadata(raft_addr, ALIVE_TIMEOUT).await {
             Ok(metadata) if metadata.raft_id != member.raft_id => {
                 refuse(&format!("a different node is running at {raft_addr}"))
             }

@@ -25,19 +25,12 @@ use std::{
 };
 
 use rq_security::Credentials;
-use rq_storage::Log;
 use rq_sync::lock;
 
 use crate::{
-    base::{
-        environment::Environment, identity::LocalIdentity, log_limit::LogLimit,
-        observe::metrics::Metrics, options::Options,
-    },
-    replication::{
-        raft::{Peer, consensus::Consensus},
-        rpc::client::Client,
-    },
-    state_machine::{apply::incoming_loads::IncomingLoads, progress::Progress},
+    base::BaseLayer,
+    replication::{ReplicationLayer, raft::Peer},
+    state_machine::StateLayer,
 };
 
 /// Makes this node a member of a cluster, and manages the members while this node is the leader.
@@ -57,16 +50,9 @@ pub(crate) struct Membership {
     /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
     pub(crate) is_retired: AtomicBool,
 
-    pub(crate) incoming_loads: Arc<IncomingLoads>,
-    pub(crate) log: Log,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) client: Client,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) log_limit: Arc<LogLimit>,
-    pub(crate) options: Arc<Options>,
-    pub(crate) environment: Environment,
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Membership {
@@ -77,32 +63,32 @@ impl Membership {
 
     pub(crate) fn own_peer(&self) -> Peer {
         Peer {
-            name: self.cluster.name.clone(),
-            raft_addr: self.options.raft_addr.clone(),
-            api_url: self.options.api_url.clone(),
-            replica: self.options.replica,
+            name: self.base.identity.name.clone(),
+            raft_addr: self.base.options.raft_addr.clone(),
+            api_url: self.base.options.api_url.clone(),
+            replica: self.base.options.replica,
             rules: self.rules(),
         }
     }
 
     fn new_cluster_id(&self) -> String {
-        crate::base::identity::new_cluster_id(&self.environment)
+        crate::base::identity::new_cluster_id(&self.base.environment)
     }
 
     /// The time, in milliseconds since 1970.
     fn now_ms(&self) -> i64 {
-        self.environment.clock.now_ms()
+        self.base.environment.clock.now_ms()
     }
 
     /// The newest apply rules that this node supports.
     fn rules(&self) -> u32 {
-        self.environment.rules
+        self.base.environment.rules
     }
 
     /// A random duration below `limit`.
     fn random_below(&self, limit: Duration) -> Duration {
         let mut bytes = [0; 4];
-        self.environment.entropy.fill(&mut bytes);
+        self.base.environment.entropy.fill(&mut bytes);
         limit.mul_f64(f64::from(u32::from_le_bytes(bytes)) / f64::from(u32::MAX))
     }
 }

@@ -66,7 +66,7 @@ impl Membership {
         tracing::info!(
             component = "store",
             "transferring leadership to node {name}: its priority is {leader_priority}, this node's is {}",
-            self.options.leader_priority
+            self.base.options.leader_priority
         );
         if let Err(error) = self.step_down_here(Some(name)).await {
             tracing::warn!(component = "store", "the leadership transfer failed: {error}");
@@ -76,12 +76,14 @@ impl Membership {
     /// The voter that should be the leader instead of this node, if any.
     fn preferred_voter<'a>(&self, reports: &'a [Metadata], committed: u64) -> Option<&'a Metadata> {
         // A transfer would abort a load.
-        if !self.consensus.leads() || self.incoming_loads.needed_from().is_some() {
+        if !self.replication.consensus.leads()
+            || self.state.engine.incoming_loads.needed_from().is_some()
+        {
             return None;
         }
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let is_eligible = |report: &&Metadata| {
-            report.leader_priority > self.options.leader_priority
+            report.leader_priority > self.base.options.leader_priority
                 && report.disk_state() == DiskState::Healthy
                 && report.applied_index.saturating_add(CAUGHT_UP_ENTRIES) >= committed
                 && members.iter().any(|member| member.voter && member.raft_id == report.raft_id)

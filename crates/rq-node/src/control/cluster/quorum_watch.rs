@@ -24,10 +24,10 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(node) = membership.upgrade() else { return };
-        if node.progress.is_stopping() || node.progress.stop_reason().is_some() {
+        if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
             return;
         }
-        if node.consensus.leader().is_some() {
+        if node.replication.consensus.leader().is_some() {
             leaderless_since = None;
             if let Some(since) = logged.take() {
                 let since: Instant = since;
@@ -52,17 +52,17 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
 impl Membership {
     /// Logs the unreachable voters if the remaining ones are not a majority; returns whether it did.
     async fn log_lost_quorum(self: Arc<Self>, since: Instant) -> bool {
-        let members = self.consensus.members();
+        let members = self.replication.consensus.members();
         let voters: Vec<RaftMember> = members.into_iter().filter(|member| member.voter).collect();
         if voters.is_empty() {
             return false;
         }
         let unreachable = voters.iter().map(|voter| async {
-            if voter.raft_id == self.cluster.raft_id {
+            if voter.raft_id == self.base.identity.raft_id {
                 return None;
             }
-            let address = self.cluster.address(voter.raft_id, &voter.peer.raft_addr);
-            let response = self.client.metadata(&address, PROBE_TIMEOUT).await;
+            let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
+            let response = self.replication.client.metadata(&address, PROBE_TIMEOUT).await;
             let is_reachable = response.is_ok_and(|metadata| metadata.raft_id == voter.raft_id);
             (!is_reachable).then(|| format!("{} at {address}", voter.peer.name))
         });

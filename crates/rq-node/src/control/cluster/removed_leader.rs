@@ -10,11 +10,11 @@ use crate::control::cluster::Membership;
 impl Membership {
     /// See [`crate::Node::retire_when_removed`].
     pub(crate) async fn retire_when_removed(&self) {
-        let mut changes = self.consensus.changes();
+        let mut changes = self.replication.consensus.changes();
         let mut was_leader = false;
         loop {
-            let view = self.consensus.view();
-            let is_member = view.members.iter().any(|member| member.id == self.cluster.name);
+            let view = self.replication.consensus.view();
+            let is_member = view.members.iter().any(|member| member.id == self.base.identity.name);
             if was_leader && !view.leads && !is_member {
                 // Wait for the removal to finish, because its caller is still waiting for Raft's response.
                 let _done = self.joins.lock().await;
@@ -23,7 +23,7 @@ impl Membership {
                     "this node was removed from its cluster while it was the leader; shutting down Raft"
                 );
                 self.is_retired.store(true, Ordering::Release);
-                self.consensus.shutdown().await;
+                self.replication.consensus.shutdown().await;
                 return;
             }
             // Remember that this node was the leader: once removed, it steps down, and `leads` may already be false.

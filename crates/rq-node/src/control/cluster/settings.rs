@@ -37,8 +37,8 @@ pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
 impl Membership {
     /// Compares this node's settings with the leader's, and logs once if they differ.
     pub(crate) fn compare_settings(&self, leaders: &Settings) {
-        let differing = difference(&self.options.settings(), leaders);
-        if let Some(warning) = self.progress.record_settings_mismatch(differing) {
+        let differing = difference(&self.base.options.settings(), leaders);
+        if let Some(warning) = self.state.progress.record_settings_mismatch(differing) {
             tracing::warn!(component = "store", "{warning}");
         }
     }

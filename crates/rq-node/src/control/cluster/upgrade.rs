@@ -19,12 +19,13 @@ impl Membership {
     /// # Errors
     /// The membership could not be changed.
     pub(crate) async fn record_downgrades(&self, deadline: Instant) -> Result<(), Error> {
-        let in_force = self.consensus.rules();
-        let mut members = self.consensus.members();
-        members.retain(|it| it.peer.rules > in_force && it.raft_id != self.cluster.raft_id);
+        let in_force = self.replication.consensus.rules();
+        let mut members = self.replication.consensus.members();
+        members.retain(|it| it.peer.rules > in_force && it.raft_id != self.base.identity.raft_id);
         let probes = members.into_iter().map(async |member| {
-            let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
-            let metadata = self.client.metadata(&address, CONTACT_TIMEOUT).await.ok()?;
+            let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
+            let metadata =
+                self.replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok()?;
             let rules = metadata.newest_rules();
             (metadata.raft_id == member.raft_id && rules < member.peer.rules)
                 .then_some((member, rules))
@@ -35,7 +36,8 @@ impl Membership {
                 "node {} was downgraded to an older version",
                 member.peer.name
             );
-            self.consensus
+            self.replication
+                .consensus
                 .update_peer(member.raft_id, Peer { rules, ..member.peer }, deadline)
                 .await?;
         }

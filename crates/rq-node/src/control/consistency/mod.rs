@@ -18,7 +18,6 @@ use std::{
 use futures_util::future::join_all;
 use rq_sqlite::Tracker;
 use rq_sync::lock;
-use rq_transport::Network;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep},
@@ -26,17 +25,10 @@ use tokio::{
 
 use self::verdict::{Verdict, verdict};
 use crate::{
-    base::{
-        archiving::ArchivePosition, identity::LocalIdentity, log_limit::LogLimit,
-        observe::metrics::Metrics, options::Options,
-    },
+    base::BaseLayer,
     control::consistency::repair::RepairInbox,
-    replication::{
-        raft::consensus::Consensus,
-        rpc::client::{CONTACT_TIMEOUT, Client},
-        snapshot::Transfers,
-    },
-    state_machine::{engine::Engine, progress::Progress},
+    replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
+    state_machine::{StateLayer, engine::Engine},
 };
 
 /// Number of recent checksums kept for members that lag.
@@ -53,36 +45,29 @@ pub(crate) struct Checks {
     /// Locked during a repair.
     pub(crate) repair_lock: tokio::sync::Mutex<()>,
 
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) transfers: Arc<Transfers>,
-    pub(crate) archived: Arc<ArchivePosition>,
-    pub(crate) network: Arc<dyn Network>,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) client: Client,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) log_limit: Arc<LogLimit>,
-    pub(crate) options: Arc<Options>,
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 /// Runs checks until the node stops.
 pub(crate) async fn watch(node: Weak<Checks>) {
-    let running = || node.upgrade().filter(|node| !node.progress.is_stopping());
-    let Some(interval) = running().map(|node| node.options.check_interval) else { return };
+    let running = || node.upgrade().filter(|node| !node.state.progress.is_stopping());
+    let Some(interval) = running().map(|node| node.base.options.check_interval) else { return };
     let mut tracker = None;
     loop {
         if tracker.is_none() {
             sleep(interval).await;
         }
         let Some(checks) = running() else { return };
-        if checks.consensus.is_alone() || checks.progress.stop_reason().is_some() {
-            checks.progress.set_divergence(None);
+        if checks.replication.consensus.is_alone() || checks.state.progress.stop_reason().is_some()
+        {
+            checks.state.progress.set_divergence(None);
             tracker = None;
             continue;
         }
-        let known = tracker.take().unwrap_or_else(|| Tracker::new(&checks.engine.readers));
-        let engine = Arc::clone(&checks.engine);
+        let known = tracker.take().unwrap_or_else(|| Tracker::new(&checks.state.engine.readers));
+        let engine = Arc::clone(&checks.state.engine);
         drop(checks);
         let Some((known, check)) = next_check(known, engine, interval).await else { continue };
         tracker = Some(known);
@@ -131,22 +116,23 @@ impl Checks {
 
     async fn compare(&self) {
         let own = lock(&self.checksums).clone();
-        let mut voters = self.consensus.members();
+        let mut voters = self.replication.consensus.members();
         voters.retain(|member| member.voter);
         let probes = voters.iter().map(async |voter| {
-            if voter.raft_id == self.cluster.raft_id {
+            if voter.raft_id == self.base.identity.raft_id {
                 return own.clone();
             }
-            let address = self.cluster.address(voter.raft_id, &voter.peer.raft_addr);
-            let response = self.client.metadata(&address, CONTACT_TIMEOUT).await.ok();
+            let address = self.base.identity.address(voter.raft_id, &voter.peer.raft_addr);
+            let response = self.replication.client.metadata(&address, CONTACT_TIMEOUT).await.ok();
             let response = response
-                .filter(|it| it.raft_id == voter.raft_id && it.cluster == self.cluster.id());
+                .filter(|it| it.raft_id == voter.raft_id && it.cluster == self.base.identity.id());
             response.map(|metadata| metadata.checks).unwrap_or_default()
         });
         let Some((index, verdict)) = verdict(&own, &join_all(probes).await) else { return };
-        self.metrics.checks.add(1);
+        self.base.metrics.checks.add(1);
         let is_outvoted = matches!(verdict, Verdict::Outvoted(_));
         let is_new = self
+            .state
             .progress
             .set_divergence((verdict != Verdict::Agreed).then_some((index, is_outvoted)));
         match verdict {
@@ -158,7 +144,7 @@ impl Checks {
             Verdict::Split => {}
             Verdict::Outvoted(by) => {
                 if is_new {
-                    self.metrics.divergences.add(1);
+                    self.base.metrics.divergences.add(1);
                     tracing::warn!(
                         component = "store",
                         "the database here differs from that of most voters after entry {index}: this node stops \
@@ -166,7 +152,7 @@ impl Checks {
                          the file, or the disk is failing"
                     );
                 }
-                if is_new && self.archived.is_used() {
+                if is_new && self.base.archived.is_used() {
                     tracing::warn!(
                         component = "archive",
                         "the last restore points that this node has archived may have the same difference"
@@ -176,6 +162,7 @@ impl Checks {
                 match self.repair(&voters[by]).await {
                     Ok(()) => sleep(began.elapsed() * PAUSE_FACTOR).await,
                     Err(error) => self
+                        .base
                         .log_limit
                         .warn("store", &format!("the repair failed and will be retried: {error}")),
                 }

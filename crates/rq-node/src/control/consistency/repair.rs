@@ -74,41 +74,47 @@ impl Checks {
     /// Fetches a voter's database, and replaces this node's with it.
     pub(crate) async fn repair(&self, from: &RaftMember) -> Result<(), String> {
         // `disk_watch` transfers the leadership.
-        until(|| !self.consensus.leads(), "leadership could not be transferred to another node")
-            .await?;
+        until(
+            || !self.replication.consensus.leads(),
+            "leadership could not be transferred to another node",
+        )
+        .await?;
         self.copy_from(from).await
     }
 
     /// Like [`Self::repair`], but also on the leader: the operator may choose a node that cannot become the leader.
     pub(crate) async fn copy_from(&self, from: &RaftMember) -> Result<(), String> {
         let _guard = self.repair_lock.lock().await;
-        let pause = self.engine.applier.pause().await?;
+        let pause = self.state.engine.applier.pause().await?;
         let (awaited, arrived) = oneshot::channel();
         *lock(&self.repair) = Some(awaited);
-        let address = self.cluster.address(from.raft_id, &from.peer.raft_addr);
+        let address = self.base.identity.address(from.raft_id, &from.peer.raft_addr);
         let request = RpcRequest::Repair(Repair {
-            raft_id: self.cluster.raft_id,
-            index: self.progress.applied().index,
+            raft_id: self.base.identity.raft_id,
+            index: self.state.progress.applied().index,
         });
         let (arrival, done) = tokio::select! {
             Ok(arrived) = arrived => arrived,
-            response = self.client.call(&address, request, None, TRANSFER_TIMEOUT) => {
+            response = self.replication.client.call(&address, request, None, TRANSFER_TIMEOUT) => {
                 return Err(response.map_or_else(|error| error.to_string(), |_| "no database came".to_owned()));
             }
         };
         let index = arrival.state.applied.unwrap_or_default().index;
-        until(|| self.consensus.view().commit_index >= index, "this node's log is not up to date")
-            .await?;
+        until(
+            || self.replication.consensus.view().commit_index >= index,
+            "this node's log is not up to date",
+        )
+        .await?;
         pause.replace(arrival).await?;
         let _sender_may_be_gone = done.send(());
         lock(&self.checksums).clear();
-        while self.progress.wait_applied(index, POLL_INTERVAL).await.is_err() {
-            if self.progress.is_stopping() || self.progress.stop_reason().is_some() {
+        while self.state.progress.wait_applied(index, POLL_INTERVAL).await.is_err() {
+            if self.state.progress.is_stopping() || self.state.progress.stop_reason().is_some() {
                 return Err("this node has stopped".to_owned());
             }
         }
-        self.progress.set_divergence(None);
-        self.metrics.repairs.add(1);
+        self.state.progress.set_divergence(None);
+        self.base.metrics.repairs.add(1);
         tracing::info!(
             component = "store",
             "the database was repaired with the pages of node {}",
@@ -119,15 +125,21 @@ impl Checks {
 
     /// Sends this node's database to a member that has asked for it, once it reaches `index`.
     pub(crate) async fn send_for_repair(&self, raft_id: u64, index: u64) -> Result<(), Error> {
-        let member = self.consensus.members().into_iter().find(|member| member.raft_id == raft_id);
+        let member = self
+            .replication
+            .consensus
+            .members()
+            .into_iter()
+            .find(|member| member.raft_id == raft_id);
         let peer = member
             .ok_or_else(|| Error::Membership("the requesting node is not a member".to_owned()))?
             .peer;
-        self.progress.wait_applied(index, STEP_TIMEOUT).await?;
-        if self.progress.is_outvoted() {
+        self.state.progress.wait_applied(index, STEP_TIMEOUT).await?;
+        if self.state.progress.is_outvoted() {
             return Err(Error::NotReady);
         }
-        let (cluster, from) = (self.cluster.id().unwrap_or_default(), self.cluster.raft_id);
+        let (cluster, from) =
+            (self.base.identity.id().unwrap_or_default(), self.base.identity.raft_id);
         let header = Header {
             cluster,
             to: raft_id,
@@ -137,16 +149,19 @@ impl Checks {
             acknowledged: None,
         };
         let snapshot_source = SnapshotSource {
-            readers: self.engine.readers.clone(),
-            wal: self.engine.wal.clone(),
-            incoming_loads: Arc::clone(&self.engine.incoming_loads),
+            readers: self.state.engine.readers.clone(),
+            wal: self.state.engine.wal.clone(),
+            incoming_loads: Arc::clone(&self.state.engine.incoming_loads),
             header: header.encode(),
-            term: self.consensus.term(),
+            term: self.replication.consensus.term(),
             closing: Bytes::from_static(REPAIR),
         };
-        let to = self.cluster.address(raft_id, &peer.raft_addr);
-        let sent =
-            self.transfers.send(&self.network, &to, snapshot_source, sleep(TRANSFER_TIMEOUT)).await;
+        let to = self.base.identity.address(raft_id, &peer.raft_addr);
+        let sent = self
+            .replication
+            .transfers
+            .send(&self.base.environment.network, &to, snapshot_source, sleep(TRANSFER_TIMEOUT))
+            .await;
         sent.map(drop).map_err(|error| Error::Request(error.to_string()))
     }
 }

@@ -52,7 +52,7 @@ pub(crate) async fn watch(maintainer: Weak<Maintainer>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let Some(node) = maintainer.upgrade() else { return };
-        if node.progress.is_stopping() {
+        if node.state.progress.is_stopping() {
             return;
         }
         node.check_disk(&mut watch).await;
@@ -145,29 +145,30 @@ impl DiskWatch {
 
 impl Maintainer {
     async fn check_disk(&self, watch: &mut DiskWatch) {
-        let election = self.options.timing.election_timeout;
-        let stuck = watch.is_stuck(&self.log.state(), election);
-        let state = if stuck || self.progress.is_unwritable() || self.progress.is_outvoted() {
-            DiskState::Stuck
-        } else if self.progress.is_short_of_space() {
-            DiskState::Short
-        } else {
-            DiskState::Healthy
-        };
-        self.progress.set_disk(state);
-        if !self.progress.is_outvoted() {
+        let election = self.base.options.timing.election_timeout;
+        let stuck = watch.is_stuck(&self.replication.log.state(), election);
+        let state =
+            if stuck || self.state.progress.is_unwritable() || self.state.progress.is_outvoted() {
+                DiskState::Stuck
+            } else if self.state.progress.is_short_of_space() {
+                DiskState::Short
+            } else {
+                DiskState::Healthy
+            };
+        self.state.progress.set_disk(state);
+        if !self.state.progress.is_outvoted() {
             watch.log_state_change(state);
         }
-        let leader_known = self.consensus.leader().is_some();
+        let leader_known = self.replication.consensus.leader().is_some();
         let leaderless = watch.is_leaderless(leader_known, election * LEADERLESS_ELECTIONS);
         let elections_disabled = state == DiskState::Stuck && !leaderless;
         if elections_disabled != watch.elections_disabled {
             watch.elections_disabled = elections_disabled;
-            self.consensus.set_elections_enabled(!elections_disabled);
+            self.replication.consensus.set_elections_enabled(!elections_disabled);
         }
         let now = Instant::now();
         let due = watch.handovers.is_due(now);
-        if state == DiskState::Healthy || !due || !self.consensus.leads() {
+        if state == DiskState::Healthy || !due || !self.replication.consensus.leads() {
             return;
         }
         let Some(to) = self.healthier_voter(state).await else {
@@ -175,9 +176,9 @@ impl Maintainer {
             return;
         };
         watch.handovers.record(now);
-        let reason = if self.progress.is_outvoted() {
+        let reason = if self.state.progress.is_outvoted() {
             "this node's database has diverged"
-        } else if self.progress.is_apply_stalled() {
+        } else if self.state.progress.is_apply_stalled() {
             "entries cannot be applied here"
         } else {
             "this node's disk is full or unresponsive"
@@ -187,10 +188,12 @@ impl Maintainer {
             "transferring leadership to node {}: {reason}",
             to.peer.name
         );
-        let term = self.consensus.term();
-        match self.consensus.transfer(to.raft_id).await {
+        let term = self.replication.consensus.term();
+        match self.replication.consensus.transfer(to.raft_id).await {
             // Only if the disk is stuck: otherwise entries already proposed may still complete.
-            Ok(()) if state == DiskState::Stuck => self.consensus.mark_transferred(term),
+            Ok(()) if state == DiskState::Stuck => {
+                self.replication.consensus.mark_transferred(term)
+            }
             Ok(()) => {}
             Err(error) => {
                 tracing::warn!(component = "store", "the leadership transfer failed: {error}");
@@ -201,15 +204,16 @@ impl Maintainer {
     /// The voter whose disk is in the best state, if that is better than this node's; among equals, the one with the
     /// most of the log. Voters that lag are left out: they cannot be elected, and trying would only cost an election.
     async fn healthier_voter(&self, own_state: DiskState) -> Option<RaftMember> {
-        let last = self.log.state().last.map_or(0, |last| last.index);
-        let others = self.consensus.members().into_iter().filter(|member| {
+        let last = self.replication.log.state().last.map_or(0, |last| last.index);
+        let others = self.replication.consensus.members().into_iter().filter(|member| {
             member.voter
-                && member.raft_id != self.cluster.raft_id
+                && member.raft_id != self.base.identity.raft_id
                 && member.since_response.is_some_and(|elapsed| elapsed < RECENT)
                 && member.matched.is_some_and(|matched| matched + CLOSE_ENTRIES >= last)
         });
         let probes = others.map(|member| async move {
-            let response = self.client.metadata(&member.peer.raft_addr, DISK_STATE_TIMEOUT).await;
+            let response =
+                self.replication.client.metadata(&member.peer.raft_addr, DISK_STATE_TIMEOUT).await;
             match response {
                 Ok(metadata) if metadata.raft_id == member.raft_id => {
                     (metadata.disk_state(), member)

@@ -56,7 +56,7 @@ const TASK_INTERVAL: Duration = Duration::from_millis(500);
 /// A thread could not be started.
 pub(crate) fn start(maintainer: &Arc<Maintainer>) -> std::io::Result<Vec<PeriodicThread>> {
     let mut threads = Vec::new();
-    if maintainer.execution == Execution::Threads {
+    if maintainer.base.environment.execution == Execution::Threads {
         // Two threads, because the last step of a checkpoint waits for the statement being applied, and the disk must
         // still be watched meanwhile.
         let checkpoints = CheckpointTask::new(maintainer);
@@ -78,8 +78,9 @@ struct CheckpointTask {
 
 impl CheckpointTask {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
-        let (parts, progress) = (Arc::clone(&maintainer.engine), Arc::clone(&maintainer.progress));
-        Self { parts, progress, limits: maintainer.options.limits }
+        let (parts, progress) =
+            (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
+        Self { parts, progress, limits: maintainer.base.options.limits }
     }
 
     fn start_maintenance(&self) {
@@ -102,8 +103,9 @@ struct DiskPoller {
 
 impl DiskPoller {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
-        let (parts, progress) = (Arc::clone(&maintainer.engine), Arc::clone(&maintainer.progress));
-        Self { parts, log: maintainer.log.clone(), progress }
+        let (parts, progress) =
+            (Arc::clone(&maintainer.state.engine), Arc::clone(&maintainer.state.progress));
+        Self { parts, log: maintainer.replication.log.clone(), progress }
     }
 
     fn poll_disk(&self) {
@@ -137,15 +139,15 @@ impl MaintenanceTask {
     fn new(maintainer: &Arc<Maintainer>) -> Self {
         let now = tokio::time::Instant::now();
         Self {
-            snapshots: maintainer.options.snapshots,
-            next_snapshot_check: now + maintainer.options.snapshots.interval,
-            vacuum: Interval::new(maintainer.options.auto_vacuum_interval, now),
-            optimize: Interval::new(maintainer.options.auto_optimize_interval, now),
+            snapshots: maintainer.base.options.snapshots,
+            next_snapshot_check: now + maintainer.base.options.snapshots.interval,
+            vacuum: Interval::new(maintainer.base.options.auto_vacuum_interval, now),
+            optimize: Interval::new(maintainer.base.options.auto_optimize_interval, now),
             next_warning_bytes: 0,
             slow_entry: 0,
             unlogged: None,
             is_upgraded: false,
-            inline: (maintainer.execution == Execution::Inline)
+            inline: (maintainer.base.environment.execution == Execution::Inline)
                 .then(|| (CheckpointTask::new(maintainer), DiskPoller::new(maintainer))),
         }
     }
@@ -154,24 +156,24 @@ impl MaintenanceTask {
         loop {
             tokio::time::sleep(TASK_INTERVAL).await;
             let Some(maintainer) = maintainer.upgrade() else { return };
-            if maintainer.progress.is_stopping() {
+            if maintainer.state.progress.is_stopping() {
                 return;
             }
             if let Some((checkpoints, disk)) = &self.inline {
                 disk.poll_disk();
                 checkpoints.start_maintenance();
             }
-            maintainer.receiver.discard(ABANDONED_AFTER).await;
-            maintainer.loads.abort_abandoned().await;
-            if let Err(error) = maintainer.loads.purge_unlogged(&mut self.unlogged).await {
+            maintainer.replication.receiver.discard(ABANDONED_AFTER).await;
+            maintainer.serving.loads.abort_abandoned().await;
+            if let Err(error) = maintainer.serving.loads.purge_unlogged(&mut self.unlogged).await {
                 let sentence =
                     format!("a new member waits until the log is purged of a load: {error}");
-                maintainer.log_limit.warn("store", &sentence);
+                maintainer.base.log_limit.warn("store", &sentence);
             }
             self.warn_of_unpurgeable_log(&maintainer);
-            self.warn_of_slow_entry(&maintainer.progress);
+            self.warn_of_slow_entry(&maintainer.state.progress);
             if let Some(sentence) = maintainer.wal_holder() {
-                maintainer.log_limit.warn("db-checkpoint", &sentence);
+                maintainer.base.log_limit.warn("db-checkpoint", &sentence);
             }
             self.snapshot_if_due(&maintainer).await;
             self.maintain_if_due(&maintainer).await;
@@ -214,38 +216,38 @@ impl MaintenanceTask {
     }
 
     async fn snapshot_if_due(&mut self, maintainer: &Maintainer) {
-        let log_bytes = maintainer.log.state().bytes_on_disk;
+        let log_bytes = maintainer.replication.log.state().bytes_on_disk;
         let forced = log_bytes > self.snapshots.log_bytes_max;
         let now = tokio::time::Instant::now();
         if now < self.next_snapshot_check && !forced {
             return;
         }
         self.next_snapshot_check = now + self.snapshots.interval;
-        let durable = maintainer.progress.durable().map_or(0, |id| id.index);
-        let entries = maintainer.progress.applied().index.saturating_sub(durable);
+        let durable = maintainer.state.progress.durable().map_or(0, |id| id.index);
+        let entries = maintainer.state.progress.applied().index.saturating_sub(durable);
         let by_entries = self.snapshots.entries > 0 && entries >= self.snapshots.entries;
         let by_wal = self.snapshots.wal_bytes > 0
             && entries > 0
-            && maintainer.engine.wal_bytes() >= self.snapshots.wal_bytes;
+            && maintainer.state.engine.wal_bytes() >= self.snapshots.wal_bytes;
         if !(by_entries || by_wal || forced) {
             return;
         }
         if by_wal && !by_entries {
-            maintainer.metrics.wal_snapshots.add(1);
+            maintainer.base.metrics.wal_snapshots.add(1);
         }
         if let Err(error) = maintainer.snapshot(None).await {
-            maintainer.metrics.snapshots_failed.add(1);
+            maintainer.base.metrics.snapshots_failed.add(1);
             tracing::warn!(component = "snapshot", "failed to make a snapshot: {error}");
         }
     }
 
     async fn maintain_if_due(&mut self, maintainer: &Maintainer) {
-        if !maintainer.consensus.leads() {
+        if !maintainer.replication.consensus.leads() {
             return;
         }
-        let metrics = &maintainer.metrics;
+        let metrics = &maintainer.base.metrics;
         // A vacuum would make a new database count as non-empty, and no backup could be restored into it at startup.
-        if self.vacuum.is_due() && !maintainer.loads.is_untouched().unwrap_or(false) {
+        if self.vacuum.is_due() && !maintainer.serving.loads.is_untouched().unwrap_or(false) {
             let vacuum = Maintenance::Vacuum { page_size: None, auto_vacuum: None };
             match timed(maintainer, vacuum).await {
                 Ok(took) => {
@@ -278,22 +280,24 @@ impl MaintenanceTask {
 /// Proposes an entry if the database waits for one to leave the oldest rules: an idle cluster would have no backups
 /// otherwise. Returns whether it has left them.
 async fn end_upgrade(maintainer: &Maintainer) -> bool {
-    if !maintainer.consensus.leads() || maintainer.consensus.rules() == OLDEST_RULES {
+    if !maintainer.replication.consensus.leads()
+        || maintainer.replication.consensus.rules() == OLDEST_RULES
+    {
         return false;
     }
-    let has_old_rules = maintainer.engine.readers.has_old_rules();
+    let has_old_rules = maintainer.state.engine.readers.has_old_rules();
     if has_old_rules == Ok(true) {
         let write = Request::execute(vec![Statement::new("SELECT 1")]);
         // The next check shows whether the write succeeded.
-        drop(maintainer.writes.propose(write, None).await);
+        drop(maintainer.serving.writes.propose(write, None).await);
     }
     has_old_rules == Ok(false)
 }
 
 async fn timed(maintainer: &Maintainer, maintenance: Maintenance) -> Result<Duration, Error> {
-    maintainer.progress.admit_write()?;
+    maintainer.state.progress.admit_write()?;
     let began = Instant::now();
-    let proposed = maintainer.writes.maintain(maintenance, None).await?;
+    let proposed = maintainer.serving.writes.maintain(maintenance, None).await?;
     let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
         rq_sql::Outcome::Error(error) => Some(error.message.clone()),
         _ => None,
@@ -311,50 +315,53 @@ impl Maintainer {
     /// A failed sync, or raft has stopped.
     pub(crate) async fn snapshot(&self, trailing_logs: Option<u64>) -> Result<bool, Error> {
         let began = Instant::now();
-        let applied = self.progress.applied();
-        if applied.index == 0 || self.consensus.view().snapshot.index >= applied.index {
+        let applied = self.state.progress.applied();
+        if applied.index == 0 || self.replication.consensus.view().snapshot.index >= applied.index {
             return Ok(false);
         }
         // A repaired database is ahead of entries that the applier still reads from the log.
-        if self.progress.is_outvoted() {
+        if self.state.progress.is_outvoted() {
             return Ok(false);
         }
-        let snapshot = self.consensus.snapshot(applied.index).await?;
+        let snapshot = self.replication.consensus.snapshot(applied.index).await?;
         let keep = trailing_logs.unwrap_or_else(|| self.trailing_logs());
-        let upto = snapshot.checked_sub(keep).map(|upto| match self.transfers.oldest_index() {
-            // A member that is receiving the database needs the entries after it. Keep them, unless the log is too
-            // large.
-            Some(sent) if !self.log_is_too_large() => upto.min(sent),
-            _ => upto,
+        let upto = snapshot.checked_sub(keep).map(|upto| {
+            match self.replication.transfers.oldest_index() {
+                // A member that is receiving the database needs the entries after it. Keep them, unless the log is too
+                // large.
+                Some(sent) if !self.log_is_too_large() => upto.min(sent),
+                _ => upto,
+            }
         });
         // A load whose first entry is already purged was superseded by a snapshot, and a crash has left its file.
-        if let Some(purged) = self.log.state().purged {
-            self.engine.incoming_loads.forget_before(purged.index);
+        if let Some(purged) = self.replication.log.state().purged {
+            self.state.engine.incoming_loads.forget_before(purged.index);
         }
         // Keep the entries of a database being loaded: after a restart it is loaded from its first one.
-        let loaded = self.engine.incoming_loads.needed_from().unwrap_or(u64::MAX);
+        let loaded = self.state.engine.incoming_loads.needed_from().unwrap_or(u64::MAX);
         if let Some(upto) = upto.map(|upto| upto.min(loaded)).filter(|upto| *upto > 0) {
-            self.consensus.purge(upto).await?;
+            self.replication.consensus.purge(upto).await?;
         }
-        self.metrics.snapshots.add(1);
-        self.metrics.snapshot_create_duration.set(milliseconds(began.elapsed()));
+        self.base.metrics.snapshots.add(1);
+        self.base.metrics.snapshot_create_duration.set(milliseconds(began.elapsed()));
         Ok(true)
     }
 
     /// The bytes of the log, if it is longer than it should be and cannot be purged, because nothing is applied.
     pub(crate) fn unpurgeable_log_bytes(&self) -> Option<u64> {
-        let bytes = self.log.state().bytes_on_disk;
-        (bytes > self.options.snapshots.log_bytes_max && self.progress.is_apply_stalled())
-            .then_some(bytes)
+        let bytes = self.replication.log.state().bytes_on_disk;
+        (bytes > self.base.options.snapshots.log_bytes_max
+            && self.state.progress.is_apply_stalled())
+        .then_some(bytes)
     }
 
     /// A message about another process that may be preventing a WAL reset, if the WAL exceeds its limit.
     pub(crate) fn wal_holder(&self) -> Option<String> {
-        let max = self.options.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
-        if self.engine.wal_bytes() <= max || !self.engine.is_wal_pinned() {
+        let max = self.base.options.limits.wal_bytes_max.max(CHECKPOINT_WAL_BYTES);
+        if self.state.engine.wal_bytes() <= max || !self.state.engine.is_wal_pinned() {
             return None;
         }
-        let process = self.engine.other_user()?;
+        let process = self.state.engine.other_user()?;
         Some(format!(
             "the WAL has grown beyond {max} bytes because a read prevents its reset, and process {process} has the \
              database open: end its transaction, or the WAL grows until the disk is full"
@@ -363,16 +370,16 @@ impl Maintainer {
 
     /// Whether the log has grown to twice its limit.
     fn log_is_too_large(&self) -> bool {
-        self.log.state().bytes_on_disk / 2 > self.options.snapshots.log_bytes_max
+        self.replication.log.state().bytes_on_disk / 2 > self.base.options.snapshots.log_bytes_max
     }
 
     /// Number of entries to keep in the log before a snapshot: as configured, but at most half of the log's size limit.
     fn trailing_logs(&self) -> u64 {
-        let state = self.log.state();
+        let state = self.replication.log.state();
         let entries = (state.next - state.first).max(1);
         let entry_bytes = (state.bytes_on_disk / entries).max(1);
-        let affordable = self.options.snapshots.log_bytes_max / 2 / entry_bytes;
-        self.options.snapshots.trailing_entries.min(affordable)
+        let affordable = self.base.options.snapshots.log_bytes_max / 2 / entry_bytes;
+        self.base.options.snapshots.trailing_entries.min(affordable)
     }
 }
 

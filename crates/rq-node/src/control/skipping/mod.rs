@@ -57,22 +57,24 @@ const GRACE: Duration = Duration::from_secs(1);
 const FENCE_INTERVAL: Duration = Duration::from_millis(50);
 
 fn running(node: &Weak<Checks>) -> Option<Arc<Checks>> {
-    node.upgrade()
-        .filter(|node| !node.progress.is_stopping() && node.progress.stop_reason().is_none())
+    node.upgrade().filter(|node| {
+        !node.state.progress.is_stopping() && node.state.progress.stop_reason().is_none()
+    })
 }
 
 /// Sets the fence to a read index, as soon as there is a leader.
 pub(crate) async fn obtain_fence(node: Weak<Checks>, router: Weak<Router>) {
     loop {
-        let Some(node) = running(&node).filter(|node| node.engine.parking.fence.is_awaited())
+        let Some(node) = running(&node).filter(|node| node.state.engine.parking.fence.is_awaited())
         else {
             return;
         };
-        if let Some(router) = router.upgrade().filter(|_| node.consensus.leader().is_some())
+        if let Some(router) =
+            router.upgrade().filter(|_| node.replication.consensus.leader().is_some())
             && let Ok(index) = router.read_index().await
         {
-            let fence = Arc::clone(&node.engine.parking.fence);
-            node.engine.applier.borrow_writer(move |_| fence.set(index)).await;
+            let fence = Arc::clone(&node.state.engine.parking.fence);
+            node.state.engine.applier.borrow_writer(move |_| fence.set(index)).await;
         }
         drop(node);
         sleep(FENCE_INTERVAL).await;
@@ -81,20 +83,20 @@ pub(crate) async fn obtain_fence(node: Weak<Checks>, router: Weak<Router>) {
 
 /// Resolves the entries at which the applier parks, until the node stops.
 pub(crate) async fn watch(node: Weak<Checks>) {
-    let Some(has_parked) = running(&node).map(|it| Arc::clone(&it.engine.parking.has_parked))
+    let Some(has_parked) = running(&node).map(|it| Arc::clone(&it.state.engine.parking.has_parked))
     else {
         return;
     };
     let mut current: Option<Case> = None;
     while let Some(node) = running(&node) {
         let mut pause = POLL_INTERVAL_MAX;
-        current = node.engine.parking.parked().map(|parked| match current.take() {
+        current = node.state.engine.parking.parked().map(|parked| match current.take() {
             Some(case) if case.parked == parked => case,
             _ => Case::new(parked),
         });
         if let Some(case) = &mut current {
             if let Err(error) = case.advance(&node).await {
-                node.log_limit.warn(
+                node.base.log_limit.warn(
                     "store",
                     &format!("entry {} is still not applied: {error}", case.parked.index),
                 );
@@ -112,10 +114,10 @@ pub(crate) async fn watch(node: Weak<Checks>) {
 /// # Errors
 /// The reason why the entry was not skipped.
 pub(crate) async fn force(node: &Checks, index: u64) -> Result<(), String> {
-    let name = &node.cluster.name;
-    let case = match node.engine.parking.parked() {
+    let name = &node.base.identity.name;
+    let case = match node.state.engine.parking.parked() {
         Some(parked) if parked.index == index => Case::new(parked),
-        _ if node.engine.parking.is_skipped(index) => return Ok(()),
+        _ if node.state.engine.parking.is_skipped(index) => return Ok(()),
         _ => return Err(format!("node {name} is not stopped at entry {index}; see rqctl status")),
     };
     if case.parked.skippable == Skippable::Never
@@ -137,7 +139,7 @@ pub(crate) async fn force(node: &Checks, index: u64) -> Result<(), String> {
     }
     tracing::warn!(component = "store", "skipping entry {index} at the operator's request");
     case.carry_out(node, Decision::Skip).await?;
-    if node.engine.parking.is_skipped(index) {
+    if node.state.engine.parking.is_skipped(index) {
         Ok(())
     } else {
         Err(format!("another node has just applied entry {index}; see rqctl status"))
@@ -161,11 +163,17 @@ impl Case {
     /// Promises if possible, polls the other nodes once, and acts as soon as their reports are enough.
     async fn advance(&mut self, node: &Checks) -> Result<(), String> {
         self.while_parked(node, |parking, _| parking.promise()).await?;
-        let own = Report { applied_index: 0, parking: node.engine.parking.report() };
-        self.reports.insert(node.cluster.raft_id, own);
+        let own = Report { applied_index: 0, parking: node.state.engine.parking.report() };
+        self.reports.insert(node.base.identity.raft_id, own);
         let deciders: Vec<u64> = self.deciders.iter().map(|it| it.raft_id).collect();
-        let voters: Vec<u64> =
-            node.consensus.members().iter().filter(|it| it.voter).map(|it| it.raft_id).collect();
+        let voters: Vec<u64> = node
+            .replication
+            .consensus
+            .members()
+            .iter()
+            .filter(|it| it.voter)
+            .map(|it| it.raft_id)
+            .collect();
         let mut responses = self.poll(node);
         loop {
             if let Some(decision) = decide(&self.parked, &deciders, &voters, &self.reports) {
@@ -185,21 +193,26 @@ impl Case {
     /// Requests the reports of the deciders and of the current members.
     fn poll<'a>(&self, node: &'a Checks) -> impl Stream<Item = (u64, Report)> + Unpin + use<'a> {
         let deciders = self.deciders.iter().map(|it| (it.raft_id, it.peer.raft_addr.clone()));
-        let members =
-            node.consensus.members().into_iter().map(|it| (it.raft_id, it.peer.raft_addr));
+        let members = node
+            .replication
+            .consensus
+            .members()
+            .into_iter()
+            .map(|it| (it.raft_id, it.peer.raft_addr));
         let mut addresses: BTreeMap<u64, String> = deciders.chain(members).collect();
-        addresses.remove(&node.cluster.raft_id);
+        addresses.remove(&node.base.identity.raft_id);
         let requests = addresses.into_iter().map(|(id, address)| async move {
             let it = node
+                .replication
                 .client
-                .metadata(&node.cluster.address(id, &address), CONTACT_TIMEOUT)
+                .metadata(&node.base.identity.address(id, &address), CONTACT_TIMEOUT)
                 .await
                 .ok()?;
             let report = Report {
                 applied_index: it.applied_index,
                 parking: *it.parking.unwrap_or_default(),
             };
-            (it.raft_id == id && it.cluster == node.cluster.id()).then_some((id, report))
+            (it.raft_id == id && it.cluster == node.base.identity.id()).then_some((id, report))
         });
         requests.collect::<FuturesUnordered<_>>().filter_map(std::future::ready)
     }
@@ -214,7 +227,7 @@ impl Case {
                 if let Obstacle::Failed(failure) = &self.parked.obstacle
                     && (self.deciders.len() == 1 || failure.contains("malformed"))
                 {
-                    node.progress.record_possible_damage(index, failure.clone());
+                    node.state.progress.record_possible_damage(index, failure.clone());
                 }
             }
             Decision::Follow { confirmed, mut skipped } => {
@@ -231,11 +244,12 @@ impl Case {
                     "most voters have applied it, so this node is being repaired",
                 )
                 .await;
-                let source = node.consensus.members().into_iter().find(|it| it.raft_id == id);
+                let source =
+                    node.replication.consensus.members().into_iter().find(|it| it.raft_id == id);
                 return Box::pin(node.repair(&source.ok_or("the membership has changed")?)).await;
             }
         }
-        node.engine.applier.resume();
+        node.state.engine.applier.resume();
         Ok(())
     }
 
@@ -245,12 +259,12 @@ impl Case {
         node: &Checks,
         change: impl FnOnce(&Parking, &mut Writer) -> Result<(), String> + Send + 'static,
     ) -> Result<(), String> {
-        let parking = Arc::clone(&node.engine.parking);
+        let parking = Arc::clone(&node.state.engine.parking);
         let expected = Some(self.parked.clone());
         let work = move |writer: &mut Writer| {
             if parking.parked() == expected { change(&parking, writer) } else { Ok(()) }
         };
-        node.engine.applier.borrow_writer(work).await.ok_or("the applier has stopped")?
+        node.state.engine.applier.borrow_writer(work).await.ok_or("the applier has stopped")?
     }
 
     /// Refuses writes, and shows the failure and `advice` in the status, until the applier continues.
@@ -262,7 +276,7 @@ impl Case {
             }
         };
         let stall = Stall { index: self.parked.index, reason, disk_full: false };
-        let progress = Arc::clone(&node.progress);
+        let progress = Arc::clone(&node.state.progress);
         let show = move |_: &Parking, _: &mut Writer| {
             progress.set_apply_stalled(Some(stall));
             Ok(())
@@ -306,7 +320,8 @@ impl Case {
     }
 
     fn name_of(&self, node: &Checks, raft_id: u64) -> String {
-        let members = node.consensus.members().into_iter().map(|it| (it.raft_id, it.peer.name));
+        let members =
+            node.replication.consensus.members().into_iter().map(|it| (it.raft_id, it.peer.name));
         let mut known =
             members.chain(self.deciders.iter().map(|it| (it.raft_id, it.peer.name.clone())));
         known.find(|(id, _)| *id == raft_id).unwrap_or_default().1

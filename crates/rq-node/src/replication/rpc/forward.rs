@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::{
     Error, Member,
-    base::{identity::LocalIdentity, observe::metrics::Metrics, options::Options},
+    base::BaseLayer,
     replication::{
         raft::consensus::Consensus,
         rpc::{
@@ -63,10 +63,9 @@ pub(crate) struct Router {
     pub(crate) write_slots: WriteSlots,
 
     pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
     pub(crate) client: Client,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) options: Arc<Options>,
+
+    pub(crate) base: Arc<BaseLayer>,
 }
 
 /// Whether the leader is this node or another.
@@ -151,7 +150,7 @@ impl Router {
         if self.consensus.is_alone() {
             return Duration::ZERO;
         }
-        self.options.timing.election_timeout.max(Duration::from_millis(500)) * 3
+        self.base.options.timing.election_timeout.max(Duration::from_millis(500)) * 3
             + self.consensus.round_trips(ELECTION_ROUND_TRIPS)
     }
 
@@ -169,7 +168,7 @@ impl Router {
     pub(crate) async fn find_leader(&self, attempt: &mut Attempt<'_>) -> Result<Leader, Error> {
         let found = self.wait_for_leader(attempt).await?;
         attempt.last_leader = Some(match &found {
-            Leader::Local => self.cluster.name.clone(),
+            Leader::Local => self.base.identity.name.clone(),
             Leader::Remote(leader) => leader.id.clone(),
         });
         Ok(found)
@@ -186,7 +185,7 @@ impl Router {
                 return Ok(Leader::Local);
             }
             match self.consensus.leader() {
-                Some(leader) if leader.id != self.cluster.name => {
+                Some(leader) if leader.id != self.base.identity.name => {
                     if !attempt.route.forward {
                         return Err(Error::NotLeader { leader: Some(leader) });
                     }
@@ -228,7 +227,7 @@ impl Router {
                     Leader::Remote(_) => self.unless_replaced(Duration::ZERO, pending_call).await,
                 }
             };
-            let limit = self.options.leader_response_timeout()
+            let limit = self.base.options.leader_response_timeout()
                 + self.consensus.round_trips(READ_INDEX_ROUND_TRIPS);
             let found = match tokio::time::timeout(limit, pending_call).await {
                 Ok(found) => found,
@@ -323,10 +322,10 @@ impl Router {
     /// # Errors
     /// This node is not the leader, or no quorum responds.
     async fn confirm_leadership(&self) -> Result<u64, Error> {
-        self.metrics.verify_leader.add(1);
+        self.base.metrics.verify_leader.add(1);
         let confirmed = self.consensus.confirm().await;
         if confirmed.is_err() {
-            self.metrics.verify_leader_failed.add(1);
+            self.base.metrics.verify_leader_failed.add(1);
         }
         confirmed
     }

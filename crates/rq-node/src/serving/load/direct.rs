@@ -55,9 +55,12 @@ impl Loads {
     /// Makes all members record a load that began with this entry.
     pub(super) async fn open_direct(&self, load: u64, begun: u64) -> DirectTransfer {
         // This node may not be the leader, and must know the membership as of that entry.
-        drop(self.progress.wait_applied(begun, CHUNK_TIMEOUT).await);
-        let direct =
-            DirectTransfer { holders: self.consensus.members(), begun, has_failed: false.into() };
+        drop(self.state.progress.wait_applied(begun, CHUNK_TIMEOUT).await);
+        let direct = DirectTransfer {
+            holders: self.replication.consensus.members(),
+            begun,
+            has_failed: false.into(),
+        };
         self.send_direct(&direct, &ReplacementStep::new(load, Part::Begin)).await;
         direct
     }
@@ -75,10 +78,10 @@ impl Loads {
         let marker = UnloggedMarker { begun: direct.begun, holders };
         let send = async |member: &RaftMember| {
             let (step, marker) = (step.clone(), marker.clone());
-            let result = if member.raft_id == self.cluster.raft_id {
+            let result = if member.raft_id == self.base.identity.raft_id {
                 self.take_direct(step, marker).await
             } else {
-                let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
+                let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
                 let (to, UnloggedMarker { begun, holders }) = (member.raft_id, marker);
                 let request = RpcRequest::DirectLoad(DirectLoadStep {
                     to,
@@ -86,7 +89,7 @@ impl Loads {
                     begun,
                     holders,
                 });
-                self.client.call(&address, request, None, CHUNK_TIMEOUT).await.map(drop)
+                self.replication.client.call(&address, request, None, CHUNK_TIMEOUT).await.map(drop)
             };
             result.map_err(|error| format!("node {}: {error}", member.peer.name))
         };
@@ -110,9 +113,9 @@ impl Loads {
         marker: UnloggedMarker,
     ) -> Result<(), Error> {
         let refused = |reason: &dyn std::fmt::Display| Error::Request(reason.to_string());
-        self.progress.wait_applied(marker.begun, CHUNK_TIMEOUT).await?;
-        self.progress.admit_write()?;
-        let incoming_loads = Arc::clone(&self.incoming_loads);
+        self.state.progress.wait_applied(marker.begun, CHUNK_TIMEOUT).await?;
+        self.state.progress.admit_write()?;
+        let incoming_loads = Arc::clone(&self.state.engine.incoming_loads);
         match step.part {
             Part::Begin if !incoming_loads.is_open(step.load) => Err(refused(&NO_SUCH_LOAD)),
             Part::Begin => {
@@ -138,7 +141,7 @@ impl Loads {
 
     /// Whether the cluster has no members other than the given ones.
     fn has_only(&self, holders: &[u64]) -> bool {
-        self.consensus.members().iter().all(|member| holders.contains(&member.raft_id))
+        self.replication.consensus.members().iter().all(|member| holders.contains(&member.raft_id))
     }
 
     /// Removes the marker once its loads are purged from the log, and purges them if a member is waiting for that. `seen`
@@ -150,30 +153,35 @@ impl Loads {
         &self,
         seen: &mut Option<(UnloggedMarker, u64)>,
     ) -> Result<(), Error> {
-        let Some(marker) = self.incoming_loads.unlogged.get() else { return Ok(()) };
-        let voters = self.consensus.members().into_iter().filter(|member| member.voter);
-        self.incoming_loads.unlogged.set_voters(voters.map(|member| member.raft_id).collect());
-        let open = self.incoming_loads.needed_from();
+        let Some(marker) = self.state.engine.incoming_loads.unlogged.get() else { return Ok(()) };
+        let voters = self.replication.consensus.members().into_iter().filter(|member| member.voter);
+        self.state
+            .engine
+            .incoming_loads
+            .unlogged
+            .set_voters(voters.map(|member| member.raft_id).collect());
+        let open = self.state.engine.incoming_loads.needed_from();
         // A repaired database is ahead of entries that the applier still reads from the log.
-        if open.is_some_and(|before| before < marker.begun) || self.progress.is_outvoted() {
+        if open.is_some_and(|before| before < marker.begun) || self.state.progress.is_outvoted() {
             return Ok(());
         }
         // The loads are closed, so the applied index is at or after their last entry.
         let earlier = seen.take().filter(|(seen, _)| *seen == marker);
-        let end = earlier.map_or(self.progress.applied().index, |(_, end)| end);
+        let end = earlier.map_or(self.state.progress.applied().index, |(_, end)| end);
         *seen = Some((marker.clone(), end));
-        let Some(purged) = self.log.state().purged.filter(|purged| purged.index >= end) else {
+        let Some(purged) = self.replication.log.state().purged.filter(|purged| purged.index >= end)
+        else {
             // Another load may have begun before that end, and keeps its entries.
             if !self.has_only(&marker.holders) && open.is_none_or(|before| before >= end) {
-                self.consensus.snapshot(end).await?;
-                self.consensus.purge(end).await?;
+                self.replication.consensus.snapshot(end).await?;
+                self.replication.consensus.purge(end).await?;
             }
             return Ok(());
         };
         let failed = |error: io::Error| Error::Request(error.to_string());
         // Repeating the last purge waits until that purge is durable.
-        wait(|done| self.log.purge(purged, done)).await.map_err(failed)?;
-        let incoming_loads = Arc::clone(&self.incoming_loads);
+        wait(|done| self.replication.log.purge(purged, done)).await.map_err(failed)?;
+        let incoming_loads = Arc::clone(&self.state.engine.incoming_loads);
         blocking(move || incoming_loads.unlogged.forget(&marker).map_err(failed)).await
     }
 }

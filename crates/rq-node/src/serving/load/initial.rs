@@ -24,7 +24,12 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 impl Loads {
     /// See [`crate::Node::is_untouched`].
     pub(crate) fn is_untouched(&self) -> Result<bool, ReplacementError> {
-        Ok(self.readers.is_untouched().map_err(|error| CopyError::Export(error.into()))?)
+        Ok(self
+            .state
+            .engine
+            .readers
+            .is_untouched()
+            .map_err(|error| CopyError::Export(error.into()))?)
     }
 
     /// See [`crate::Node::begin_with`].
@@ -34,9 +39,9 @@ impl Loads {
     ) -> Result<bool, ReplacementError> {
         let begun = self.begin_when_leading(file).await;
         match &begun {
-            Ok(true) => self.metrics.initial_loads.add(1),
-            Ok(false) => self.metrics.initial_loads_skipped.add(1),
-            Err(_) => self.metrics.initial_loads_failed.add(1),
+            Ok(true) => self.base.metrics.initial_loads.add(1),
+            Ok(false) => self.base.metrics.initial_loads_skipped.add(1),
+            Err(_) => self.base.metrics.initial_loads_failed.add(1),
         }
         if begun.is_ok() {
             self.writes.awaits_initial_database.store(false, Ordering::Relaxed);
@@ -48,26 +53,26 @@ impl Loads {
         self: &Arc<Self>,
         file: ScratchFile,
     ) -> Result<bool, ReplacementError> {
-        self.progress.check_open()?;
+        self.state.progress.check_open()?;
         let mut adopted = self.adopt(file).await?;
         adopted.check().await?;
         // The file may be sent more than once.
         (adopted.is_checked, adopted.is_kept) = (true, false);
         loop {
-            if self.progress.is_stopping() {
+            if self.state.progress.is_stopping() {
                 return Err(Error::ShuttingDown.into());
             }
             // The database cannot be read while another node's backup is replacing it.
             if matches!(self.is_untouched(), Ok(false)) {
                 return Ok(false);
             }
-            if self.consensus.leads() && self.reads.sync(SYNC_TIMEOUT).await.is_ok() {
+            if self.replication.consensus.leads() && self.reads.sync(SYNC_TIMEOUT).await.is_ok() {
                 match self.begin_here(&adopted).await {
                     Ok(is_done) => return Ok(is_done),
                     // Another node is the leader now, or has written to the database.
                     Err(ReplacementError::Node(Error::Request(reason))) if reason == CHANGED => {}
                     Err(ReplacementError::Node(error))
-                        if error.is_retryable() || !self.consensus.leads() => {}
+                        if error.is_retryable() || !self.replication.consensus.leads() => {}
                     Err(error) => return Err(error),
                 }
             }
@@ -79,7 +84,7 @@ impl Loads {
         let route = Route { credentials: None, forward: true, timeout: STEP_TIMEOUT, retries: 0 };
         let unless_changed =
             Some(self.step(ReplacementStep::new(0, Part::ChangeMark), &route).await?);
-        if !self.readers.is_untouched().unwrap_or(true) {
+        if !self.state.engine.readers.is_untouched().unwrap_or(true) {
             return Ok(false);
         }
         self.send(adopted, unless_changed, &route, &LoadProgress::default()).await.map(|_| true)

@@ -43,8 +43,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, future, stream};
-use rq_sqlite::{AdoptError, OLDEST_RULES, Readers, ScriptError};
-use rq_storage::Log;
+use rq_sqlite::{AdoptError, OLDEST_RULES, ScriptError};
 use thiserror::Error;
 
 use self::direct::DirectTransfer;
@@ -52,28 +51,18 @@ pub use self::script::ScriptRun;
 use crate::{
     CopyError, Error, Route,
     base::{
+        BaseLayer,
         command::{
             checksum,
             step::{CHANGED, Part, ReplacementStep},
         },
-        environment::Environment,
-        identity::LocalIdentity,
-        observe::metrics::Metrics,
-        options::Options,
     },
-    replication::{
-        raft::consensus::Consensus,
-        rpc::client::{CONTACT_TIMEOUT, Client},
-    },
+    replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
     serving::{
         read::Reads,
         write::{Writes, holds},
     },
-    state_machine::{
-        apply::incoming_loads::IncomingLoads,
-        backup::{DatabaseCopier, ScratchFile},
-        progress::Progress,
-    },
+    state_machine::{StateLayer, backup::ScratchFile},
 };
 
 /// Chunk size in bytes: large enough for efficient disk writes, small enough for other writes to get in between.
@@ -221,17 +210,10 @@ impl AdoptedFile {
 pub(crate) struct Loads {
     pub(crate) writes: Arc<Writes>,
     pub(crate) reads: Arc<Reads>,
-    pub(crate) incoming_loads: Arc<IncomingLoads>,
-    pub(crate) readers: Readers,
-    pub(crate) copier: DatabaseCopier,
-    pub(crate) log: Log,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) client: Client,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) options: Arc<Options>,
-    pub(crate) environment: Environment,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Loads {
@@ -242,8 +224,8 @@ impl Loads {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
-        self.progress.check_open()?;
-        if self.consensus.rules() == OLDEST_RULES {
+        self.state.progress.check_open()?;
+        if self.replication.consensus.rules() == OLDEST_RULES {
             return Err(Error::Request(
                 "this cluster has not finished upgrading: run the newer version on all nodes first"
                     .to_owned(),
@@ -257,7 +239,7 @@ impl Loads {
             }
             Replacement::Script(script, limit, early) => (script, limit, early),
         };
-        let load = crate::base::identity::random(&self.environment);
+        let load = crate::base::identity::random(&self.base.environment);
         let _release = AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let hold = ReplacementStep::new(load, Part::ChangeMark);
         self.step(hold.clone(), route).await?;
@@ -301,7 +283,7 @@ impl Loads {
     }
 
     async fn adopt(&self, file: ScratchFile) -> Result<AdoptedFile, ReplacementError> {
-        let copier = self.copier.clone();
+        let copier = self.state.copier.clone();
         blocking(move || {
             let adopted = copier.new_file();
             let is_checked = rq_sqlite::adopt(file.path(), adopted.path())?;
@@ -320,16 +302,16 @@ impl Loads {
     ) -> Result<u64, ReplacementError> {
         let path = adopted.file.path();
         let length = std::fs::metadata(path)?.len();
-        let is_alone = adopted.is_kept && self.consensus.is_alone();
+        let is_alone = adopted.is_kept && self.replication.consensus.is_alone();
         self.examine_members(if is_alone { 0 } else { length }).await?;
-        let load = crate::base::identity::random(&self.environment);
+        let load = crate::base::identity::random(&self.base.environment);
         let mut unfinished =
             AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let checking = adopted.check();
         if adopted.is_kept {
             let own = path.to_owned();
             blocking::<_, ReplacementError>(move || Ok(rq_sqlite::sync_adopted(&own)?)).await?;
-            self.incoming_loads.expect(load, path);
+            self.state.engine.incoming_loads.expect(load, path);
         }
         let begun = self.step(ReplacementStep::new(load, Part::Begin), route).await?;
         // A single chunk is not worth a purge of the log.
@@ -378,11 +360,13 @@ impl Loads {
     /// member could apply nothing from the load on, until an operator intervenes.
     async fn examine_members(&self, length: u64) -> Result<(), ReplacementError> {
         // The chunks may be stored twice: in the log, and in the file beside the database.
-        let needed = length.saturating_mul(2).saturating_add(self.options.limits.free_bytes_min);
-        for member in self.consensus.members() {
-            let address = self.cluster.address(member.raft_id, &member.peer.raft_addr);
+        let needed =
+            length.saturating_mul(2).saturating_add(self.base.options.limits.free_bytes_min);
+        for member in self.replication.consensus.members() {
+            let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
             // An unreachable member catches up later.
-            let Ok(metadata) = self.client.metadata(&address, CONTACT_TIMEOUT).await else {
+            let Ok(metadata) = self.replication.client.metadata(&address, CONTACT_TIMEOUT).await
+            else {
                 continue;
             };
             let node = member.peer.name;
@@ -408,8 +392,10 @@ impl Loads {
     ) -> Result<u64, Error> {
         let failed =
             |error: io::Error| Error::Request(format!("reading {}: {error}", path.display()));
-        if direct.is_some_and(DirectTransfer::is_alone) && self.incoming_loads.is_whole(load) {
-            let file = self.environment.files.open(path).map_err(failed)?;
+        if direct.is_some_and(DirectTransfer::is_alone)
+            && self.state.engine.incoming_loads.is_whole(load)
+        {
+            let file = self.base.environment.files.open(path).map_err(failed)?;
             let summed = tokio::task::spawn_blocking(move || checksum::of_file(&*file)).await;
             return summed.map_err(|_| Error::ShuttingDown)?.map_err(failed);
         }

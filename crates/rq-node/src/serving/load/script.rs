@@ -60,7 +60,7 @@ impl Loads {
             is_complete: Arc::clone(&is_complete),
             copy: path.clone(),
         };
-        let foreign_keys = self.options.foreign_keys;
+        let foreign_keys = self.base.options.foreign_keys;
         let run = spawn_blocking(move || rq_sqlite::run_script(&path, foreign_keys, &mut text));
         Ok(ScriptRun { mark, copy, is_complete, run })
     }
@@ -73,12 +73,14 @@ impl Loads {
         place: &mut Option<ScriptRun>,
     ) -> Option<ReplacementError> {
         // An error here recurs, and is reported, when the upload is complete.
-        if self.consensus.rules() == OLDEST_RULES {
+        if self.replication.consensus.rules() == OLDEST_RULES {
             return None;
         }
         let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), route).await.ok()?;
         let early = place.insert(self.begin_run(text, mark).await.ok()?);
-        while !early.run.is_finished() && self.progress.last_change() <= early.copy.applied.index {
+        while !early.run.is_finished()
+            && self.state.progress.last_change() <= early.copy.applied.index
+        {
             sleep(POLL_INTERVAL).await;
         }
         // Before the upload is complete, a run ends only with an error.

@@ -43,9 +43,9 @@ impl Loads {
         // An attempt without a response may have committed the load. Once an abort is applied here, this node knows
         // whether it did.
         if let Ok(index) = self.step(ReplacementStep::new(load, Part::Abort), route).await {
-            drop(self.progress.wait_applied(index, STEP_TIMEOUT).await);
+            drop(self.state.progress.wait_applied(index, STEP_TIMEOUT).await);
         }
-        match self.incoming_loads.load_outcome(load) {
+        match self.state.engine.incoming_loads.load_outcome(load) {
             Some(LoadOutcome::Committed(index)) => {
                 self.writes.leases.wait_until_visible(index, None).await;
                 Ok(index)
@@ -68,7 +68,7 @@ impl Loads {
     ) -> (Result<u64, Error>, bool) {
         let (began, mut is_in_doubt) = (Instant::now(), false);
         loop {
-            let result = if self.consensus.leads() {
+            let result = if self.replication.consensus.leads() {
                 self.step_here(step.clone(), unless_changed).await
             } else {
                 self.forward_step(step.clone(), unless_changed, route).await
@@ -95,11 +95,11 @@ impl Loads {
         if step.part == Part::Abort {
             self.writes.batcher.holds.release(step.load);
         } else {
-            self.progress.admit_write()?;
+            self.state.progress.admit_write()?;
         }
         if step.part == Part::ChangeMark {
-            if !self.consensus.leads() {
-                return Err(self.consensus.not_leader(&self.cluster));
+            if !self.replication.consensus.leads() {
+                return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
             if step.load != 0 {
                 self.writes.batcher.holds.renew(step.load);
@@ -126,10 +126,14 @@ impl Loads {
         unless_changed: Option<u64>,
         route: &Route,
     ) -> Result<u64, Error> {
-        let leader = self.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        let leader = self.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
         let request = RpcRequest::Load(LoadStep { step: step.into(), unless_changed });
-        let response =
-            self.client.call(&leader.raft_addr, request, route.credentials.clone(), STEP_TIMEOUT);
+        let response = self.replication.client.call(
+            &leader.raft_addr,
+            request,
+            route.credentials.clone(),
+            STEP_TIMEOUT,
+        );
         match response.await? {
             RpcResponse::Index(index) => Ok(index),
             other => Err(unexpected(&leader.raft_addr, &other)),
@@ -138,13 +142,14 @@ impl Loads {
 
     /// Aborts abandoned loads, if this node is the leader.
     pub(crate) async fn abort_abandoned(&self) {
-        if !self.consensus.leads() {
+        if !self.replication.consensus.leads() {
             return;
         }
-        let members = self.consensus.members();
-        let is_awaited =
-            members.iter().any(|member| !self.incoming_loads.unlogged.permits(member.raft_id));
-        for load in self.incoming_loads.abandoned_loads(if is_awaited {
+        let members = self.replication.consensus.members();
+        let is_awaited = members
+            .iter()
+            .any(|member| !self.state.engine.incoming_loads.unlogged.permits(member.raft_id));
+        for load in self.state.engine.incoming_loads.abandoned_loads(if is_awaited {
             ABANDONED_SOONER
         } else {
             ABANDONED_AFTER

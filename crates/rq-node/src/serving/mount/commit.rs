@@ -61,7 +61,7 @@ impl Mounts {
         };
         let keeps_lock = self.end_turn(mount);
         // If the history has begun again, an unknown term makes the mount compare its pages.
-        let id = self.engine.readers.page_history(|history| history.id_at(index));
+        let id = self.state.engine.readers.page_history(|history| history.id_at(index));
         let position = position_of(id.unwrap_or(EntryId { term: 0, index }));
         self.leases.wait_until_visible(index, Some(mount)).await;
         Ok(Outcome::Committed(Receipt { position, keeps_lock }))
@@ -74,19 +74,20 @@ impl Mounts {
         position: EntryId,
         commit: Commit,
     ) -> Result<u64, CommitFailure> {
-        if let Some(index) = self.engine.commits.find_after(position.index, commit.id) {
+        if let Some(index) = self.state.engine.commits.find_after(position.index, commit.id) {
             return Ok(index);
         }
         let bytes = commit.records.len();
         self.check_limits(bytes as u64)?;
-        self.progress.wait_applied(position.index, CATCH_UP_TIMEOUT).await?;
-        let lock_wait = self.options.transactions.lock_wait;
+        self.state.progress.wait_applied(position.index, CATCH_UP_TIMEOUT).await?;
+        let lock_wait = self.base.options.transactions.lock_wait;
         let _lock = self.take_lock(mount, lock_wait).await.ok_or(Error::EnqueueTimeout)?;
         for _ in 0..ATTEMPTS_MAX {
-            let engine = Arc::clone(&self.engine);
+            let engine = Arc::clone(&self.state.engine);
             let attempt = commit.clone();
             let check = move |writer: &mut Writer| check(writer, &engine, mount, position, attempt);
-            let step = self.engine.applier.borrow_writer(check).await.ok_or(Error::ShuttingDown)?;
+            let step =
+                self.state.engine.applier.borrow_writer(check).await.ok_or(Error::ShuttingDown)?;
             let entry = match step? {
                 NextStep::Acknowledge(index) => return Ok(index),
                 NextStep::Propose { changes_schema: true, .. } if self.is_being_upgraded() => {
@@ -114,20 +115,20 @@ impl Mounts {
     }
 
     fn check_limits(&self, bytes: u64) -> Result<(), CommitFailure> {
-        if self.options.recording.keeps_undelivered {
+        if self.base.options.recording.keeps_undelivered {
             return Err(CommitFailure::Final(rejected(
                 "the cluster delivers row changes (-cdc-config), and a mount replicates pages, not rows; write over \
                  HTTP, or remove -cdc-config",
             )));
         }
-        let max = self.options.transactions.mount_commit_bytes;
+        let max = self.base.options.transactions.mount_commit_bytes;
         if bytes > max {
             let message = commit_too_large(bytes, max);
             return Err(CommitFailure::Final(Outcome::rejected(RejectionKind::Full, message)));
         }
         // The pages go into the log, the WAL and the database file.
-        let floor = self.options.limits.free_bytes_min.saturating_add(3 * bytes);
-        match self.progress.free_bytes() {
+        let floor = self.base.options.limits.free_bytes_min.saturating_add(3 * bytes);
+        match self.state.progress.free_bytes() {
             Some(free) if free < floor => Err(Error::DiskFull { free, floor }.into()),
             _ => Ok(self.writes.admit()?),
         }
@@ -135,8 +136,8 @@ impl Mounts {
 
     /// Whether the members know different apply rules. Each version of SQLite has rules of its own.
     fn is_being_upgraded(&self) -> bool {
-        let oldest = self.consensus.rules();
-        self.consensus.members().iter().any(|member| member.peer.rules > oldest)
+        let oldest = self.replication.consensus.rules();
+        self.replication.consensus.members().iter().any(|member| member.peer.rules > oldest)
     }
 }
 

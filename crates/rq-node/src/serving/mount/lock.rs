@@ -18,7 +18,9 @@ const TURN: Duration = Duration::from_millis(10);
 impl Mounts {
     pub(super) async fn lock(&self, mount: u64, wait: Duration) -> Outcome {
         match self.take_lock(mount, wait).await {
-            Some(_) => Outcome::Locked(self.engine.readers.page_history(PageHistory::last_change)),
+            Some(_) => {
+                Outcome::Locked(self.state.engine.readers.page_history(PageHistory::last_change))
+            }
             None => Outcome::NotLocked(()),
         }
     }
@@ -29,7 +31,10 @@ impl Mounts {
         let holds = &self.writes.batcher.holds;
         if holds.is_held() {
             self.write_lock.release(mount);
-            holds.wait_until_released(wait.min(self.options.transactions.lock_wait)).await.ok()?;
+            holds
+                .wait_until_released(wait.min(self.base.options.transactions.lock_wait))
+                .await
+                .ok()?;
         }
         match self.write_lock.enter(mount) {
             Some(in_use) => Some(in_use),

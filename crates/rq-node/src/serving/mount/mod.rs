@@ -23,13 +23,13 @@ use rq_sqlite::{EntryId, PageHistory, RULES_5};
 use tokio::sync::Notify;
 
 use crate::{
-    Error, Options,
-    base::identity::LocalIdentity,
+    Error,
+    base::BaseLayer,
     replication::{
-        raft::consensus::Consensus,
+        ReplicationLayer,
         rpc::{
             client::unexpected,
-            forward::{Leader, Route, Router},
+            forward::{Leader, Route},
             message::{RpcRequest, RpcResponse},
         },
     },
@@ -39,7 +39,7 @@ use crate::{
         transaction::lock::WriteLock,
         write::Writes,
     },
-    state_machine::{engine::Engine, progress::Progress},
+    state_machine::StateLayer,
 };
 
 /// How long a call waits for this node to apply entries that are known to be committed.
@@ -52,14 +52,12 @@ pub(crate) struct Mounts {
     pub(crate) registry_check: Arc<Notify>,
     pub(crate) page_readers: pages::PageReaders,
     pub(crate) write_lock: Arc<WriteLock>,
-    pub(crate) router: Arc<Router>,
     pub(crate) writes: Arc<Writes>,
     pub(crate) reads: Arc<Reads>,
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) options: Arc<Options>,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Mounts {
@@ -68,12 +66,14 @@ impl Mounts {
         if let Some(rejection) = self.admit(&call.origin)? {
             return Ok(MountReply { outcome: Some(rejection) });
         }
-        let mut attempt = self.router.attempt(route);
-        let Leader::Remote(leader) = self.router.find_leader(&mut attempt).await? else {
+        let mut attempt = self.replication.router.attempt(route);
+        let Leader::Remote(leader) = self.replication.router.find_leader(&mut attempt).await?
+        else {
             return self.serve(call).await;
         };
-        let response = self.router.call_leader(&leader, RpcRequest::Mount(call), &attempt);
-        match self.router.unless_replaced(Duration::ZERO, response).await? {
+        let response =
+            self.replication.router.call_leader(&leader, RpcRequest::Mount(call), &attempt);
+        match self.replication.router.unless_replaced(Duration::ZERO, response).await? {
             RpcResponse::Mount(reply) => Ok(reply),
             other => Err(unexpected(&leader.raft_addr, &other)),
         }
@@ -81,24 +81,24 @@ impl Mounts {
 
     /// Checks that this node can serve the mount. An error sends the mount to another node.
     fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
-        self.progress.check_open()?;
-        self.progress.admit_read()?;
-        if let Err(error) = self.options.check_own_database() {
+        self.state.progress.check_open()?;
+        self.state.progress.admit_read()?;
+        if let Err(error) = self.base.options.check_own_database() {
             return Ok(Some(rejected(error.to_string())));
         }
-        let cluster = self.cluster.id().ok_or(Error::NotReady)?;
+        let cluster = self.base.identity.id().ok_or(Error::NotReady)?;
         if !origin.cluster.is_empty() && origin.cluster != cluster {
             let message =
                 format!("the node belongs to cluster {cluster}, not to {}", origin.cluster);
             return Ok(Some(Outcome::rejected(RejectionKind::OtherCluster, message)));
         }
-        if self.progress.is_outvoted() || self.progress.apply_fault().is_some() {
+        if self.state.progress.is_outvoted() || self.state.progress.apply_fault().is_some() {
             return Err(Error::NotReady);
         }
-        if self.consensus.rules() >= RULES_5 {
+        if self.replication.consensus.rules() >= RULES_5 {
             return Ok(None);
         }
-        self.consensus.leader().ok_or(Error::LeaderNotFound)?;
+        self.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
         Ok(Some(rejected(
             "a mount needs rq 0.3.0 or later on every member of the cluster: finish the upgrade (rqctl status shows \
              the versions)",
@@ -108,10 +108,10 @@ impl Mounts {
     /// Runs a call on this node, which must be the leader. Dropping the future is safe at any point.
     pub(crate) async fn serve(&self, call: MountCall) -> Result<MountReply, Error> {
         let MountCall { origin: Origin { mount, position, .. }, action } = call;
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        self.progress.wait_term(self.consensus.term(), CATCH_UP_TIMEOUT).await?;
+        self.state.progress.wait_term(self.replication.consensus.term(), CATCH_UP_TIMEOUT).await?;
         self.leases.update(|table| table.confirm(mount, position.index));
         let position = entry_id(position);
         let outcome = match action {
@@ -139,10 +139,10 @@ impl Mounts {
 
     /// Lists the mounts; empty unless this node is the leader.
     pub(crate) fn status(&self) -> Vec<MountStatus> {
-        if !self.consensus.leads() {
+        if !self.replication.consensus.leads() {
             return Vec::new();
         }
-        let last_change = self.engine.readers.page_history(PageHistory::last_change);
+        let last_change = self.state.engine.readers.page_history(PageHistory::last_change);
         let holder = self.lock_holder();
         self.leases.with_table(|table| table.status(last_change, holder))
     }

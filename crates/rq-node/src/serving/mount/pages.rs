@@ -74,7 +74,7 @@ impl Mounts {
             let _permit = permit;
             this.collect(&request, &|| is_wanted.strong_count() > 0)
         };
-        match self.reads.execution {
+        match self.reads.base.environment.execution {
             Execution::Inline => collect(),
             Execution::Threads => {
                 tokio::task::spawn_blocking(collect).await.map_err(|_| Error::ShuttingDown)?
@@ -88,13 +88,14 @@ impl Mounts {
         let call = MountCall { origin: request.origin.clone(), action: Some(Action::Confirm(())) };
         // If the confirmation is lost, the next renewal repeats it.
         drop(timeout(POLL_TIME, self.call(call, route)).await);
-        self.progress.wait_applied(position.index.max(request.min_index), POLL_TIME).await?;
+        self.state.progress.wait_applied(position.index.max(request.min_index), POLL_TIME).await?;
         let change = async {
-            let readers = &self.engine.readers;
+            let readers = &self.state.engine.readers;
             while let Some(applied) =
                 readers.page_history(|it| it.is_current(position).then(|| it.applied().index))
-                && self.progress.wait_applied(applied + 1, POLL_TIME).await.is_ok()
-            {}
+                && self.state.progress.wait_applied(applied + 1, POLL_TIME).await.is_ok()
+            {
+            }
         };
         if request.waits {
             timeout(POLL_TIME, change).await.ok();
@@ -160,7 +161,7 @@ impl Mounts {
         {
             return Ok((reader, snapshot));
         }
-        let mut reader = self.engine.readers.page_reader().map_err(read_error)?;
+        let mut reader = self.state.engine.readers.page_reader().map_err(read_error)?;
         reader.begin().map(|snapshot| (reader, snapshot)).map_err(read_error)
     }
 
@@ -168,7 +169,7 @@ impl Mounts {
     fn pages_between(&self, from: EntryId, to: EntryId) -> Option<Vec<u32>> {
         for _ in 0..1000 {
             let (applied, pages) =
-                self.engine.readers.page_history(|it| (it.applied(), it.pages_since(from)));
+                self.state.engine.readers.page_history(|it| (it.applied(), it.pages_since(from)));
             if applied.index >= to.index {
                 return pages;
             }
@@ -180,8 +181,8 @@ impl Mounts {
 
     /// Appends to the scratch file, which is created if there is none yet.
     fn spool(&self, spool: Option<Spool>, bytes: &[u8]) -> Result<Spool, Error> {
-        let floor = self.options.limits.free_bytes_min.saturating_add(16 * bytes.len() as u64);
-        if let Some(free) = self.engine.free_bytes().filter(|free| *free < floor) {
+        let floor = self.base.options.limits.free_bytes_min.saturating_add(16 * bytes.len() as u64);
+        if let Some(free) = self.state.engine.free_bytes().filter(|free| *free < floor) {
             return Err(Error::Request(format!(
                 "only {free} bytes are free for a temporary copy of the pages that the mount lacks; free disk space \
                  on this node"
@@ -191,7 +192,7 @@ impl Mounts {
         let (name, mut file) = match spool {
             Some(spool) => spool,
             None => {
-                let name = self.reads.copier.new_file();
+                let name = self.reads.state.copier.new_file();
                 name.create().map(|file| (name, file)).map_err(failed)?
             }
         };

@@ -39,29 +39,29 @@ impl Mounts {
         if renewal.holds_lock {
             self.keep_lock(mount).await;
         }
-        let term = self.progress.applied().term;
+        let term = self.state.progress.applied().term;
         if let Err(reason) = self.leases.update(|table| table.renew(mount, renewal)) {
             return Ok(rejected(reason));
         }
         self.registry_check.notify_one();
-        let read_index = self.consensus.confirm().await?;
+        let read_index = self.replication.consensus.confirm().await?;
         let deadline = Instant::now() + RENEWAL_INTERVAL;
-        drop(self.progress.wait_applied(read_index, RENEWAL_INTERVAL).await);
+        drop(self.state.progress.wait_applied(read_index, RENEWAL_INTERVAL).await);
         let is_registered = |table: &mut LeaseTable| {
             table.version > 0 && (table.may_read(mount) || !renewal.wants_read_lease)
         };
         self.leases.wait_for(deadline, is_registered).await;
-        if self.consensus.term() != term || !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if self.replication.consensus.term() != term || !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        let has_applied = self.progress.applied().index >= read_index;
-        let view = self.consensus.view();
+        let has_applied = self.state.progress.applied().index >= read_index;
+        let view = self.replication.consensus.view();
         let members = view.leader.into_iter().chain(view.members).map(|it| it.api_url).collect();
         self.leases.update(|table| {
             if table.term != term || table.version == 0 || table.renew(mount, renewal).is_err() {
                 return Err(Error::NotReady);
             }
-            let readers = &self.engine.readers;
+            let readers = &self.state.engine.readers;
             let (applied, is_current) =
                 readers.page_history(|it| (it.applied(), it.is_current(position)));
             debug_assert!(
@@ -71,13 +71,13 @@ impl Mounts {
             table.confirm(mount, if is_current { applied.index } else { position.index });
             let (epoch, must_hand_over) = table.exclusive_lease(mount);
             Ok(Outcome::Leases(Leases {
-                cluster: self.cluster.id().unwrap_or_default(),
+                cluster: self.base.identity.id().unwrap_or_default(),
                 applied: position_of(applied),
                 is_current,
                 has_read_lease: renewal.wants_read_lease && has_applied && table.may_read(mount),
                 epoch,
                 must_hand_over,
-                commit_bytes_max: self.options.transactions.mount_commit_bytes,
+                commit_bytes_max: self.base.options.transactions.mount_commit_bytes,
                 members,
                 commit_index: read_index.max(applied.index),
             }))
@@ -87,9 +87,9 @@ impl Mounts {
 
 /// Proposes each change of the registry while this node is the leader. No other task does.
 pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
-    while let Some(mounts) = mounts.upgrade().filter(|it| !it.progress.is_stopping()) {
-        let term = mounts.consensus.term();
-        let leads = mounts.consensus.leads();
+    while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.progress.is_stopping()) {
+        let term = mounts.replication.consensus.term();
+        let leads = mounts.replication.consensus.leads();
         let (proposal, is_used) = mounts.leases.update(|table| {
             let may_propose = leads && table.term == term;
             (may_propose.then(|| table.next_proposal()).flatten(), table.version > 0)

@@ -40,19 +40,18 @@ use rq_storage::Execution;
 use crate::{
     Error, Level, Request, RequestKind, ServiceReport, TimedOutcome,
     base::{
-        identity::LocalIdentity,
+        BaseLayer,
         observe::shapes::{CountingSink, Shapes},
-        options::Options,
-        worker_permits::{PERMIT_STEPS, WorkerPermits},
+        worker_permits::PERMIT_STEPS,
     },
-    replication::raft::consensus::Consensus,
+    replication::ReplicationLayer,
     serving::read::{
         archive::ArchiveReaders, gather::ResultCollector, long::LongRead, rounds::Rounds,
         running::RunningReads,
     },
     state_machine::{
-        backup::{CopyError, CopyForm, DatabaseCopier, DatabaseCopy},
-        progress,
+        StateLayer,
+        backup::{CopyError, CopyForm, DatabaseCopy},
     },
 };
 
@@ -73,15 +72,11 @@ pub(crate) struct Reads {
     /// The reads that take long.
     pub(crate) running: Arc<RunningReads>,
 
-    pub(crate) readers: Readers,
-    pub(crate) permits: Arc<WorkerPermits>,
-    pub(crate) copier: DatabaseCopier,
     pub(crate) shapes: Arc<Shapes>,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) progress: Arc<progress::Progress>,
-    pub(crate) options: Arc<Options>,
-    pub(crate) execution: Execution,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Reads {
@@ -111,15 +106,18 @@ impl Reads {
             // The connections of an archive follower reject writes.
             return Ok((true, read));
         }
-        match classify(&self.readers, &read, Some(Instant::now())) {
+        match classify(&self.state.engine.readers, &read, Some(Instant::now())) {
             Err(QueryError::NoConnectionInTime) => {}
             are_all_reads => return Ok((are_all_reads.map_err(read_error)?, read)),
         }
         let deadline = self.deadline(&read);
-        if self.execution == Execution::Inline {
-            return Ok((classify(&self.readers, &read, deadline).map_err(read_error)?, read));
+        if self.base.environment.execution == Execution::Inline {
+            return Ok((
+                classify(&self.state.engine.readers, &read, deadline).map_err(read_error)?,
+                read,
+            ));
         }
-        let readers = self.readers.clone();
+        let readers = self.state.engine.readers.clone();
         let task = tokio::task::spawn_blocking(move || {
             classify(&readers, &read, deadline).map(|are_all_reads| (are_all_reads, read))
         });
@@ -127,7 +125,8 @@ impl Reads {
     }
 
     fn deadline(&self, read: &Request) -> Option<Instant> {
-        let own_limit = Some(self.options.limits.query_time_max).filter(|limit| !limit.is_zero());
+        let own_limit =
+            Some(self.base.options.limits.query_time_max).filter(|limit| !limit.is_zero());
         let limit = match (read.timeout, own_limit) {
             (Some(client_limit), Some(own)) => Some(client_limit.min(own)),
             (client_limit, own) => client_limit.or(own),
@@ -142,12 +141,12 @@ impl Reads {
         read: &Request,
         wait_timeout: Duration,
     ) -> Result<ServiceReport, Error> {
-        self.progress.admit_read()?;
+        self.state.progress.admit_read()?;
         if let Some(archive_readers) = &self.archive_readers {
             return Box::pin(archive_readers.establish(read)).await;
         }
-        if read.level != Level::None && self.progress.is_outvoted() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if read.level != Level::None && self.state.progress.is_outvoted() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let mut served = ServiceReport { level: read.level, index: None, served_by: None };
         match read.level {
@@ -156,45 +155,49 @@ impl Reads {
             }
             Level::Weak | Level::Auto => {
                 served.level = Level::Weak;
-                if !self.consensus.leads_unchallenged().await {
-                    return Err(self.consensus.not_leader(&self.cluster));
+                if !self.replication.consensus.leads_unchallenged().await {
+                    return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
                 self.wait_for_own_term().await?;
             }
             // A node that no longer participates never catches up, or has diverged.
-            Level::Linearizable if self.progress.stop_reason().is_some() => {
-                return Err(self.consensus.not_leader(&self.cluster));
+            Level::Linearizable if self.state.progress.stop_reason().is_some() => {
+                return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
-            Level::Linearizable => match self.consensus.committed_by_only_voter() {
+            Level::Linearizable => match self.replication.consensus.committed_by_only_voter() {
                 // A sole voter knows the commit index without a round.
                 Some(committed) => {
                     self.wait_for_own_term().await?;
-                    if self.progress.applied().index < committed {
-                        self.progress.wait_applied(committed, read.linearizable_timeout).await?;
+                    if self.state.progress.applied().index < committed {
+                        self.state
+                            .progress
+                            .wait_applied(committed, read.linearizable_timeout)
+                            .await?;
                     }
                 }
                 None => self.catch_up(read, wait_timeout).await?,
             },
             Level::Strong => {
-                if !self.consensus.leads() {
-                    return Err(self.consensus.not_leader(&self.cluster));
+                if !self.replication.consensus.leads() {
+                    return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
                 let wait = read.timeout.unwrap_or(ROUND_TIMEOUT);
                 served.index = Some(wait_for_round(read, wait, self.barriers.join()).await?);
             }
         }
         if let Some(index) = read.min_index {
-            self.progress.wait_applied(index, read.linearizable_timeout).await?;
+            self.state.progress.wait_applied(index, read.linearizable_timeout).await?;
         }
         Ok(served)
     }
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
     async fn wait_for_own_term(&self) -> Result<(), Error> {
-        let applied = self.progress.wait_term(self.consensus.term(), NEW_LEADER_TIMEOUT);
+        let applied =
+            self.state.progress.wait_term(self.replication.consensus.term(), NEW_LEADER_TIMEOUT);
         match applied.await {
-            Err(Error::NotReady) if !self.consensus.leads() => {
-                Err(self.consensus.not_leader(&self.cluster))
+            Err(Error::NotReady) if !self.replication.consensus.leads() => {
+                Err(self.replication.consensus.not_leader(&self.base.identity))
             }
             applied => applied,
         }
@@ -203,14 +206,14 @@ impl Reads {
     /// Waits until this node has applied everything up to the read index.
     async fn catch_up(&self, read: &Request, wait_timeout: Duration) -> Result<(), Error> {
         let wait_timeout = match read.kind {
-            RequestKind::Query if self.consensus.leads() => read.linearizable_timeout,
+            RequestKind::Query if self.replication.consensus.leads() => read.linearizable_timeout,
             RequestKind::Query => read.linearizable_timeout.min(wait_timeout),
             RequestKind::Execute | RequestKind::Unified => wait_timeout,
         };
         // On the leader the client's timeout is meant for the state machine, so the round gets a minimum time of its
         // own: it takes about a heartbeat if there is a quorum.
-        let least = if self.consensus.leads() {
-            self.options.leader_response_timeout()
+        let least = if self.replication.consensus.leads() {
+            self.base.options.leader_response_timeout()
         } else {
             Duration::ZERO
         };
@@ -219,36 +222,40 @@ impl Reads {
         // The round runs `Router::read_index`.
         let index = wait_for_round(read, limit, self.confirmations.join()).await;
         let index = match index {
-            Err(Error::DeadlineExceeded) if self.consensus.leader().is_none() => {
+            Err(Error::DeadlineExceeded) if self.replication.consensus.leader().is_none() => {
                 return Err(Error::LeaderNotFound);
             }
             index => index?,
         };
-        if self.progress.applied().index >= index {
+        if self.state.progress.applied().index >= index {
             return Ok(());
         }
         let time_left = limit.saturating_sub(began.elapsed()).min(read.linearizable_timeout);
         let deadline = tokio::time::Instant::now() + time_left;
         loop {
             let time_left = deadline.saturating_duration_since(tokio::time::Instant::now());
-            let applied =
-                self.progress.wait_applied(index, time_left.min(ISOLATION_POLL_INTERVAL)).await;
+            let applied = self
+                .state
+                .progress
+                .wait_applied(index, time_left.min(ISOLATION_POLL_INTERVAL))
+                .await;
             match applied {
                 Err(Error::WaitTimeout { .. }) if time_left > ISOLATION_POLL_INTERVAL => {}
                 end => return end,
             }
             if self.is_isolated() {
-                return Err(self.consensus.not_leader(&self.cluster));
+                return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
         }
     }
 
     /// Whether this node no longer learns of commits: it was removed, or the leader cannot reach it.
     fn is_isolated(&self) -> bool {
-        let since_contact = self.progress.time_since_leader_contact();
-        !self.consensus.leads()
-            && since_contact
-                .is_none_or(|since_contact| since_contact > self.options.leader_response_timeout())
+        let since_contact = self.state.progress.time_since_leader_contact();
+        !self.replication.consensus.leads()
+            && since_contact.is_none_or(|since_contact| {
+                since_contact > self.base.options.leader_response_timeout()
+            })
     }
 
     /// Rejects the read if this node cannot apply entries, or is not the leader and has not heard from it recently.
@@ -256,17 +263,18 @@ impl Reads {
         let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
             return Ok(());
         };
-        if self.progress.apply_fault().is_some() {
+        if self.state.progress.apply_fault().is_some() {
             return Err(Error::StaleRead);
         }
-        if self.consensus.leads() {
+        if self.replication.consensus.leads() {
             return Ok(());
         }
         let fresh = self
+            .state
             .progress
             .time_since_leader_contact()
             .is_some_and(|since_contact| since_contact <= freshness);
-        if fresh && !(read.freshness_strict && self.progress.lags_by_more_than(freshness)) {
+        if fresh && !(read.freshness_strict && self.state.progress.lags_by_more_than(freshness)) {
             return Ok(());
         }
         tracing::debug!(component = "store", "no contact within {freshness:?}: stale read");
@@ -275,7 +283,7 @@ impl Reads {
 
     /// Runs the query on a reader connection to its end, and returns its results.
     pub(crate) async fn collect(&self, read: Request) -> Result<Vec<TimedOutcome>, Error> {
-        let mut gather = ResultCollector::new(&self.options.limits);
+        let mut gather = ResultCollector::new(&self.base.options.limits);
         if let Some(long) = self.start(read, &mut gather).await? {
             gather = long.finish(gather).await?;
         }
@@ -290,15 +298,23 @@ impl Reads {
     ) -> Result<Option<LongRead>, Error> {
         let deadline = self.deadline(&read);
         let cancel = CancelFlag::new();
-        let inline = self.execution == Execution::Inline;
+        let inline = self.base.environment.execution == Execution::Inline;
         let allowance = (!inline).then_some(PERMIT_STEPS);
         // An archive's pages may come over the network, and an async worker must not wait for that.
         let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
-        let permit =
-            if inline || archive_readers.is_some() { None } else { self.permits.take().await };
+        let permit = if inline || archive_readers.is_some() {
+            None
+        } else {
+            self.state.engine.permits.take().await
+        };
         if inline || permit.is_some() {
             let mut counting = CountingSink::new(&self.shapes, &read.statements, sink);
-            match self.readers.query(&query(&read, deadline, &cancel, allowance), &mut counting) {
+            match self
+                .state
+                .engine
+                .readers
+                .query(&query(&read, deadline, &cancel, allowance), &mut counting)
+            {
                 Ok(QueryEnd::Done) => {
                     counting.finish();
                     return Ok(None);
@@ -313,8 +329,10 @@ impl Reads {
     /// Prepares the query for a thread that may block.
     pub(crate) fn long_read(&self, read: Request) -> Result<LongRead, Error> {
         let archive_readers = self.archive_readers.as_ref().map(|it| it.readers()).transpose()?;
-        let (readers, shapes) =
-            (archive_readers.unwrap_or(&self.readers).clone(), Arc::clone(&self.shapes));
+        let (readers, shapes) = (
+            archive_readers.unwrap_or(&self.state.engine.readers).clone(),
+            Arc::clone(&self.shapes),
+        );
         let (deadline, cancel) = (self.deadline(&read), CancelFlag::new());
         let _listing = self.running.add(&read, &cancel);
         Ok(LongRead { readers, read, deadline, cancel, shapes, _listing })
@@ -324,14 +342,14 @@ impl Reads {
     /// already waited for one as long as allowed.
     pub(crate) fn should_forward(&self, read: &Request, error: &Error) -> bool {
         let waited_for_leader =
-            read.level == Level::Linearizable && self.consensus.leader().is_none();
+            read.level == Level::Linearizable && self.replication.consensus.leader().is_none();
         error.leader_is_elsewhere() && !waited_for_leader
     }
 
     /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.
     pub(crate) fn resolve(&self, level: Level) -> Level {
         match level {
-            Level::Auto if self.consensus.view().voter => Level::Weak,
+            Level::Auto if self.replication.consensus.view().voter => Level::Weak,
             Level::Auto => Level::None,
             other => other,
         }
@@ -339,12 +357,12 @@ impl Reads {
 
     /// See [`crate::Node::sync`].
     pub(crate) async fn sync(&self, timeout: Duration) -> Result<(), Error> {
-        self.progress.check_open()?;
+        self.state.progress.check_open()?;
         let began = Instant::now();
         let index = tokio::time::timeout(timeout, self.confirmations.join())
             .await
             .map_err(|_| Error::DeadlineExceeded)??;
-        self.progress.wait_applied(index, timeout.saturating_sub(began.elapsed())).await
+        self.state.progress.wait_applied(index, timeout.saturating_sub(began.elapsed())).await
     }
 
     /// See [`crate::Node::copy_database`].
@@ -354,19 +372,19 @@ impl Reads {
         own: bool,
         wait_timeout: Duration,
     ) -> Result<DatabaseCopy, CopyError> {
-        self.progress.check_open()?;
-        self.options.check_own_database()?;
-        if !own && self.progress.is_outvoted() {
+        self.state.progress.check_open()?;
+        self.base.options.check_own_database()?;
+        if !own && self.state.progress.is_outvoted() {
             return Err(Error::NotReady.into());
         }
         if !own {
             self.sync(wait_timeout).await?;
         }
-        let copier = self.copier.clone();
-        if self.execution == Execution::Inline {
+        let copier = self.state.copier.clone();
+        if self.base.environment.execution == Execution::Inline {
             return copier.make(form);
         }
-        copier.make_in_background(form, &self.progress).await
+        copier.make_in_background(form, &self.state.progress).await
     }
 }
 

@@ -28,7 +28,7 @@ impl Reads {
         transcript: Transcript,
         valid_at: Option<u64>,
     ) -> Result<Option<Snapshot>, Error> {
-        let readers = self.readers.clone();
+        let readers = self.state.engine.readers.clone();
         let begin = move |limits: &ReadLimits| readers.snapshot(&transcript, valid_at, limits);
         self.run_blocking(Vec::new(), begin).await?.map_err(read_error)
     }
@@ -68,12 +68,12 @@ impl Reads {
         statements: Vec<Statement>,
         work: impl FnOnce(&ReadLimits) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        self.progress.admit_read()?;
+        self.state.progress.admit_read()?;
         let read = Request::query(statements, Level::Linearizable);
         let cancel = CancelFlag::new();
         let _guards = (self.running.add(&read, &cancel), CancelOnDrop(cancel.clone()));
         let limits = ReadLimits { deadline: self.deadline(&read), cancel };
-        if self.execution == Execution::Inline {
+        if self.base.environment.execution == Execution::Inline {
             return Ok(work(&limits));
         }
         tokio::task::spawn_blocking(move || work(&limits)).await.map_err(|_| Error::ShuttingDown)

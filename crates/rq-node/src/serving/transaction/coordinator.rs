@@ -206,7 +206,7 @@ impl Coordinator {
             self.call(Action::Commit, caller).await?;
             debug_assert_eq!(self.commit, CommitState::Committed);
         }
-        self.transactions.metrics.transactions.committed.add(1);
+        self.transactions.base.metrics.transactions.committed.add(1);
         Ok(())
     }
 
@@ -229,7 +229,7 @@ impl Coordinator {
 
     /// Checks the transaction against the size limits of one request, because it becomes one log entry.
     fn check_size(&self, statement: &Statement) -> Result<(), SessionError> {
-        let limits = &self.transactions.options.limits;
+        let limits = &self.transactions.base.options.limits;
         let (bytes, parameters) = self.size_with(statement);
         let limit = if self.transcript.steps().len() >= limits.statements_max {
             format!("{} statements (-limit-statements)", limits.statements_max)
@@ -287,7 +287,7 @@ impl Coordinator {
         for _ in 0..ATTEMPTS_MAX {
             let call = LeaderCall {
                 id: self.transcript.id,
-                node: self.transactions.cluster.name.clone(),
+                node: self.transactions.base.identity.name.clone(),
                 fingerprint: self.transcript.fingerprint(),
                 transcript: sends_transcript.then(|| self.transcript.clone()),
                 valid_at: self.valid_at,
@@ -333,7 +333,7 @@ impl Coordinator {
             reply = match Box::pin(lookup).await {
                 // A new entry would fail in the same way.
                 TransactionOutcome::NotCommitted(_)
-                    if self.transactions.engine.parking.is_skipped(base + 1) =>
+                    if self.transactions.state.engine.parking.is_skipped(base + 1) =>
                 {
                     Err(Error::Request(crate::state_machine::parking::SKIPPED.to_owned()).into())
                 }
@@ -371,7 +371,7 @@ impl Coordinator {
         sink: Option<RowSink>,
     ) -> Result<StatementOutput, SessionError> {
         let step: TransactionStep = self.transactions.stamper.step(statement);
-        let mut output = Output::new(0, &self.transactions.options.limits, sink);
+        let mut output = Output::new(0, &self.transactions.base.options.limits, sink);
         for _ in 0..ATTEMPTS_MAX {
             let snapshot = self.snapshot(caller).await?;
             let reads = &self.transactions.reads;
@@ -397,7 +397,7 @@ impl Coordinator {
         }
         let reads = &self.transactions.reads;
         if self.valid_at.is_some() {
-            self.transactions.metrics.transactions.revalidations.add(1);
+            self.transactions.base.metrics.transactions.revalidations.add(1);
         } else if caller.level != Level::None {
             let timeout = caller.route.timeout;
             let barrier = Request::query(Vec::new(), Level::Linearizable);

@@ -93,7 +93,7 @@ impl Transactions {
                 drop(writer.end_dry_run());
             }
         };
-        self.engine.applier.borrow_writer(end).await;
+        self.state.engine.applier.borrow_writer(end).await;
     }
 
     /// Takes the write lock, unless the claimant has it already. All acknowledged writes are applied here afterwards.
@@ -103,7 +103,7 @@ impl Transactions {
     ) -> Result<LockUseGuard<'_>, SessionError> {
         self.writes.leases.wait_until_reconnected().await;
         let holds = &self.writes.batcher.holds;
-        let limits = self.options.transactions;
+        let limits = self.base.options.transactions;
         let id = claimant.id;
         // A script that is being loaded would be rejected if this transaction committed meanwhile.
         if holds.is_held() {
@@ -137,19 +137,19 @@ impl Transactions {
         let interrupter = self.writer_use.begin(call.id);
         let context = WriterContext {
             cancel: interrupter.0.clone(),
-            rules: self.consensus.rules(),
-            revalidation_max: self.options.transactions.lock_hold,
+            rules: self.replication.consensus.rules(),
+            revalidation_max: self.base.options.transactions.lock_hold,
             writer_use: Arc::clone(&self.writer_use),
             stamper: Arc::clone(&self.stamper),
-            metrics: Arc::clone(&self.metrics),
+            metrics: Arc::clone(&self.base.metrics),
         };
         let work = move |writer: &mut Writer| advance(writer, call, &context);
         let advance = tokio::select! {
             biased;
-            advance = self.engine.applier.borrow_writer(work) => advance.ok_or(Error::ShuttingDown)?,
+            advance = self.state.engine.applier.borrow_writer(work) => advance.ok_or(Error::ShuttingDown)?,
             index = self.blocked_entry() => {
                 drop(interrupter);
-                self.progress.wait_applied(index, ROUND_TIMEOUT).await?;
+                self.state.progress.wait_applied(index, ROUND_TIMEOUT).await?;
                 return Ok(Reply::SendTranscript);
             }
         };
@@ -177,9 +177,9 @@ impl Transactions {
                 Err(SessionError::Aborted(StatementError::of(*error)))
             }
             Err(DryRunError::Local(fault)) => {
-                self.engine.durability.record_failure(&fault);
+                self.state.engine.durability.record_failure(&fault);
                 Err(match fault.kind {
-                    LocalKind::DiskFull => self.progress.disk_full().into(),
+                    LocalKind::DiskFull => self.state.progress.disk_full().into(),
                     _ => Error::Request(fault.to_string()).into(),
                 })
             }
@@ -191,8 +191,8 @@ impl Transactions {
     async fn blocked_entry(&self) -> u64 {
         loop {
             tokio::time::sleep(PREEMPTION_INTERVAL).await;
-            let index = self.consensus.view().commit_index;
-            if index > self.progress.applied().index {
+            let index = self.replication.consensus.view().commit_index;
+            if index > self.state.progress.applied().index {
                 return index;
             }
         }

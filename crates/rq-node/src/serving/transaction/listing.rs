@@ -146,7 +146,7 @@ impl Transactions {
             let open = OpenTransaction {
                 id: *id,
                 user: listing.user.clone(),
-                node: self.cluster.name.clone(),
+                node: self.base.identity.name.clone(),
                 state: activity.state,
                 holds_lock: false,
                 age: listing.started_at.elapsed(),
@@ -161,7 +161,9 @@ impl Transactions {
         // Mounts have a list of their own, and keep the lock between their transactions.
         status.holder.take_if(|(claimant, ..)| claimant.is_mount());
         status.transactions.retain(|(claimant, _)| !claimant.is_mount());
-        if let Some((claimant, age, idle)) = status.holder.filter(|_| self.consensus.leads()) {
+        if let Some((claimant, age, idle)) =
+            status.holder.filter(|_| self.replication.consensus.leads())
+        {
             by_id.entry(claimant.id).or_insert(remote(claimant, age, idle)).holds_lock = true;
         }
         for (claimant, age) in status.transactions {

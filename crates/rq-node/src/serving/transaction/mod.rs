@@ -26,12 +26,13 @@ use std::{sync::Arc, time::Duration};
 
 use crate::{
     Error, Route,
-    base::{command::Stamper, identity::LocalIdentity, observe::metrics::Metrics, options::Options},
+    base::{BaseLayer, command::Stamper},
     replication::{
-        raft::consensus::{Consensus, LEADERSHIP_INTERVAL},
+        ReplicationLayer,
+        raft::consensus::LEADERSHIP_INTERVAL,
         rpc::{
             client::unexpected,
-            forward::{Attempt, Leader, Router},
+            forward::{Attempt, Leader},
             message::{RpcRequest, RpcResponse},
         },
     },
@@ -47,7 +48,7 @@ use crate::{
         },
         write::Writes,
     },
-    state_machine::{engine::Engine, progress::Progress},
+    state_machine::StateLayer,
 };
 
 /// The timeout for telling the leader that a transaction has ended. If that fails, its lock times out.
@@ -63,15 +64,12 @@ pub(crate) struct Transactions {
     pub(crate) writer_use: Arc<WriterUse>,
     pub(crate) stamper: Arc<Stamper>,
 
-    pub(crate) router: Arc<Router>,
     pub(crate) writes: Arc<Writes>,
     pub(crate) reads: Arc<Reads>,
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) options: Arc<Options>,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Transactions {
@@ -86,17 +84,19 @@ impl Transactions {
         may_wait: bool,
         route: &Route,
     ) -> Result<Reply, SessionError> {
-        let timeout = route.timeout.saturating_add(self.options.transactions.lock_wait);
+        let timeout = route.timeout.saturating_add(self.base.options.transactions.lock_wait);
         let route = Route { forward: true, timeout, ..route.clone() };
         let is_commit = call.action == Action::Commit;
-        let mut attempt = self.router.attempt(&route);
+        let mut attempt = self.replication.router.attempt(&route);
         loop {
-            let leader = self.router.find_leader(&mut attempt).await?;
+            let leader = self.replication.router.find_leader(&mut attempt).await?;
             let exchange =
                 Box::pin(async { Ok(self.send(&leader, &call, may_wait, &route, &attempt).await) });
             let response = match leader {
                 Leader::Local => self.unless_deposed(exchange).await,
-                Leader::Remote(_) => self.router.unless_replaced(Duration::ZERO, exchange).await,
+                Leader::Remote(_) => {
+                    self.replication.router.unless_replaced(Duration::ZERO, exchange).await
+                }
             };
             let error = match response {
                 Ok(Err(SessionError::Node(error))) => error,
@@ -112,7 +112,7 @@ impl Transactions {
                 }
                 error => error,
             };
-            if !self.router.wait_to_retry(&mut attempt, &error).await {
+            if !self.replication.router.wait_to_retry(&mut attempt, &error).await {
                 return Err(error.into());
             }
         }
@@ -129,8 +129,13 @@ impl Transactions {
             if let Ok(response) = tokio::time::timeout(LEADERSHIP_INTERVAL, &mut call).await {
                 return response;
             }
-            if self.consensus.leader().is_some_and(|leader| leader.id != self.cluster.name) {
-                return Err(self.consensus.not_leader(&self.cluster));
+            if self
+                .replication
+                .consensus
+                .leader()
+                .is_some_and(|leader| leader.id != self.base.identity.name)
+            {
+                return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
         }
     }
@@ -147,12 +152,12 @@ impl Transactions {
             return self.serve(call.clone(), route.credentials.as_ref()).await;
         };
         let _slot = if may_wait {
-            Some(self.router.write_slots.acquire(attempt.time_left()).await?)
+            Some(self.replication.router.write_slots.acquire(attempt.time_left()).await?)
         } else {
             None
         };
         let request = RpcRequest::Transaction(call.encode());
-        match self.router.call_leader(leader, request, attempt).await? {
+        match self.replication.router.call_leader(leader, request, attempt).await? {
             RpcResponse::Transaction(reply) => Reply::decode(reply, &call.action),
             other => Err(unexpected(&leader.raft_addr, &other).into()),
         }
@@ -169,9 +174,10 @@ impl Transactions {
         let route = Route { credentials: None, forward: true, timeout, retries: 0 };
         let append_barrier = async {
             loop {
-                let here = async { self.consensus.barrier().await.map(drop) };
-                let barrier = self.router.change_on_leader(&route, RpcRequest::Barrier(()), here);
-                if self.router.unless_replaced(Duration::ZERO, barrier).await.is_ok() {
+                let here = async { self.replication.consensus.barrier().await.map(drop) };
+                let barrier =
+                    self.replication.router.change_on_leader(&route, RpcRequest::Barrier(()), here);
+                if self.replication.router.unless_replaced(Duration::ZERO, barrier).await.is_ok() {
                     return std::future::pending().await;
                 }
                 tokio::time::sleep(BARRIER_RETRY).await;
@@ -179,10 +185,10 @@ impl Transactions {
         };
         tokio::select! {
             biased;
-            _ = self.progress.wait_applied(base + 1, timeout) => {}
+            _ = self.state.progress.wait_applied(base + 1, timeout) => {}
             () = append_barrier => {}
         }
-        let outcome = TransactionOutcome::in_log(&self.engine.commits, id, base);
+        let outcome = TransactionOutcome::in_log(&self.state.engine.commits, id, base);
         if matches!(outcome, TransactionOutcome::Committed) {
             self.writes.leases.wait_until_visible(base + 1, None).await;
         }
@@ -201,7 +207,9 @@ impl Transactions {
                 Ok(())
             };
             let request = RpcRequest::EndTransaction(id);
-            if let Err(error) = this.router.change_on_leader(&route, request, here).await {
+            if let Err(error) =
+                this.replication.router.change_on_leader(&route, request, here).await
+            {
                 tracing::debug!(component = "store", "cannot release the write lock: {error}");
             }
         });

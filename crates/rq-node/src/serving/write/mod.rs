@@ -32,20 +32,16 @@ use self::parts::RequestPart;
 use crate::{
     Error, Request, RequestKind,
     base::{
+        BaseLayer,
         command::tag::Tag,
-        identity::LocalIdentity,
-        observe::{
-            metrics::Metrics,
-            shapes::{Shape, Shapes},
-        },
-        options::Options,
+        observe::shapes::{Shape, Shapes},
     },
-    replication::raft::consensus::Consensus,
+    replication::ReplicationLayer,
     serving::{
         leases::MountLeases,
         write::{batcher::Batcher, in_flight::ProposalOutcome},
     },
-    state_machine::{engine::Engine, progress::Progress},
+    state_machine::StateLayer,
 };
 
 /// Accepts writes while this node is the leader.
@@ -55,13 +51,11 @@ pub(crate) struct Writes {
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
 
-    pub(crate) engine: Arc<Engine>,
     pub(crate) shapes: Arc<Shapes>,
-    pub(crate) consensus: Consensus,
-    pub(crate) cluster: Arc<LocalIdentity>,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) options: Arc<Options>,
+
+    pub(crate) base: Arc<BaseLayer>,
+    pub(crate) state: Arc<StateLayer>,
+    pub(crate) replication: Arc<ReplicationLayer>,
 }
 
 impl Writes {
@@ -102,19 +96,19 @@ impl Writes {
     /// # Errors
     /// This node is not the leader of the attempt's term.
     pub(crate) async fn revoke(&self, tag: Tag) -> Result<u64, Error> {
-        if self.consensus.term() != tag.term || !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        if self.replication.consensus.term() != tag.term || !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         self.batcher.revoke(tag).await;
-        self.consensus.barrier().await
+        self.replication.consensus.barrier().await
     }
 
     /// Checks that this node is the leader, and may accept writes now.
     pub(crate) fn admit(&self) -> Result<(), Error> {
-        self.options.check_own_database()?;
-        self.progress.admit_write()?;
-        if !self.consensus.leads() {
-            return Err(self.consensus.not_leader(&self.cluster));
+        self.base.options.check_own_database()?;
+        self.state.progress.admit_write()?;
+        if !self.replication.consensus.leads() {
+            return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         if self.awaits_initial_database.load(Ordering::Relaxed) {
             return Err(Error::NotReady);
@@ -124,11 +118,11 @@ impl Writes {
 
     /// Checks that all members can apply the entries of sessions.
     pub(crate) fn check_session_rules(&self) -> Result<(), Error> {
-        self.options.check_own_database()?;
-        if self.consensus.rules() >= SESSIONS {
+        self.base.options.check_own_database()?;
+        if self.replication.consensus.rules() >= SESSIONS {
             return Ok(());
         }
-        if self.consensus.leader().is_none() {
+        if self.replication.consensus.leader().is_none() {
             return Err(Error::LeaderNotFound);
         }
         Err(Error::Refused(
@@ -147,7 +141,7 @@ impl Writes {
                 Outcome::Empty => (0, false),
                 Outcome::Error(_) => (0, true),
             };
-            self.metrics.execution_errors.add(has_failed.into());
+            self.base.metrics.execution_errors.add(has_failed.into());
             self.shapes.count(shape, rows, has_failed, result.elapsed);
         }
     }
@@ -159,7 +153,7 @@ impl Writes {
         tag: Option<Tag>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
-            self.engine.check_space_for_vacuum()?;
+            self.state.engine.check_space_for_vacuum()?;
         }
         self.batcher.maintain(maintenance, tag).await
     }

@@ -161,9 +161,9 @@ async fn a_read_is_cancelled_when_its_client_disconnects() {
         let node = node.clone();
         tokio::spawn(async move { values(&node, ENDLESS, Level::None).await })
     };
-    until("it runs", || node.inner().engine.readers.status().busy > 0).await;
+    until("it runs", || node.inner().state.engine.readers.status().busy > 0).await;
     reader.abort();
-    until("it ends", || node.inner().engine.readers.status().busy == 0).await;
+    until("it ends", || node.inner().state.engine.readers.status().busy == 0).await;
     node.shutdown().await;
 }
 
@@ -181,7 +181,7 @@ async fn reads_time_out_and_do_not_block_shutdown() {
             node.query_here(reading(ENDLESS, Level::None), ValueCollector::default()).await
         })
     };
-    until("it runs", || node.inner().engine.readers.status().busy > 0).await;
+    until("it runs", || node.inner().state.engine.readers.status().busy > 0).await;
     tokio::time::timeout(TEST_TIMEOUT, node.shutdown()).await.expect("closing does not hang");
     let end = tokio::time::timeout(TEST_TIMEOUT, endless).await.expect("it is cancelled").unwrap();
     assert!(end.is_err() || end.is_ok_and(|(found, _)| found.error.is_some()));
@@ -322,7 +322,7 @@ async fn stopping_tells_every_client_what_became_of_its_write() {
             })
         })
         .collect();
-    until("writes are under way", || node.inner().progress.applied().index > 20).await;
+    until("writes are under way", || node.inner().state.progress.applied().index > 20).await;
     node.shutdown().await;
     node.shutdown().await;
     assert_eq!(node.execute_here(insert(-1)).await.unwrap_err(), Error::ShuttingDown);

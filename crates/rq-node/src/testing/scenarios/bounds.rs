@@ -95,7 +95,7 @@ fn the_log_is_purged_under_small_writes_while_a_reader_is_open() {
         let node = Node::open_alone(small, simulated(3)).await.unwrap();
         wait_ready(&node).await;
         done(&node, &["CREATE TABLE t (x)", "INSERT INTO t VALUES (1), (2)"]).await;
-        let held = hold(&node.inner().engine.readers, "SELECT x FROM t");
+        let held = hold(&node.inner().state.engine.readers, "SELECT x FROM t");
         let mut written = 0;
         for _ in 0..60 {
             for _ in 0..10 {
@@ -151,8 +151,8 @@ async fn a_reader_that_pins_the_wal_beyond_its_cap_is_cancelled() {
     // The query runs long enough after its first row to notice the cancellation.
     let sql = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 100000)
          SELECT i FROM t, c";
-    let held = hold(&node.inner().engine.readers, sql);
-    let engine = &node.inner().engine;
+    let held = hold(&node.inner().state.engine.readers, sql);
+    let engine = &node.inner().state.engine;
     while engine.wal_bytes() < 20 << 20 {
         done(&node, &["INSERT INTO t VALUES (zeroblob(1000000))"]).await;
     }
@@ -183,7 +183,7 @@ async fn wal_space_of_a_rejected_statement_is_freed() {
     done(&node, &["CREATE TABLE t (x)"]).await;
     let large = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 150)
          INSERT INTO t SELECT zeroblob(1000000) FROM c";
-    let engine = &node.inner().engine;
+    let engine = &node.inner().state.engine;
     let refused = node.execute_here(write(&[large])).await.unwrap();
     let Outcome::Error(error) = &refused.results[0].outcome else { panic!("{refused:?}") };
     assert!(error.message.contains("more than 30000 pages"), "{error:?}");

@@ -27,7 +27,7 @@ use crate::{
         node::{TEST_TIMEOUT, at_operations, options, simulated_runtime, values, write},
         seeded::Seeded,
         workload::Workload,
-        world::{Disks, Event, FAULTS, Fate},
+        world::{Disks, Event, FAULTS, Fate, scratch_directory},
     },
 };
 
@@ -99,11 +99,6 @@ impl Tally {
         assert!(self.acknowledged > self.lives && self.unknown > 0, "{self:?}");
         assert!(self.refused > 0 && self.purges > 0, "{self:?}");
     }
-}
-
-/// A temporary directory, in memory if possible, so that the tests never wait for a real disk.
-pub(super) fn scratch_directory() -> TempDir {
-    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
 fn run(seed: u64) -> Tally {
@@ -296,7 +291,7 @@ impl Story {
 
     /// Whether the node can continue.
     fn alive(&self, node: &Node) -> Result<(), Interrupted> {
-        let stopped = node.inner().progress.stopped();
+        let stopped = node.inner().state.progress.stopped();
         if self.disks.world.has_stopped() {
             return Err(Interrupted);
         }
@@ -333,11 +328,11 @@ impl Story {
         self.workload.check(found);
         let integrity = self.read(node, "PRAGMA integrity_check", Level::None).await?;
         assert_eq!(integrity, [Value::Text(b"ok".to_vec())]);
-        let image = node.inner().engine.durability.with_checkpointer(|c| c.image());
+        let image = node.inner().state.engine.durability.with_checkpointer(|c| c.image());
         let image = image.expect("it is open").unwrap();
         // A new node is ready before its first entry is applied.
         let Some(applied) = image.applied else { return Ok(()) };
-        assert_eq!(applied, node.inner().progress.applied());
+        assert_eq!(applied, node.inner().state.progress.applied());
         let expected = self.reference.image_at(&self.history, applied.index);
         assert_eq!(image.differing_pages(&expected), Vec::<usize>::new(), "at {applied:?}");
         Ok(())
@@ -437,5 +432,5 @@ impl Story {
 }
 
 fn checkpoint(node: &Node, due: u64) {
-    node.inner().engine.checkpoint_if_due(u64::MAX, due);
+    node.inner().state.engine.checkpoint_if_due(u64::MAX, due);
 }

@@ -271,7 +271,7 @@ async fn vacuum_returns_space_without_further_writes() {
         done(&node, &["DELETE FROM t WHERE rowid > 1"]).await;
         done(&node, &["VACUUM"]).await;
         if follows_regular_checkpoint {
-            node.inner().engine.checkpoint_if_due(u64::MAX, 0);
+            node.inner().state.engine.checkpoint_if_due(u64::MAX, 0);
         }
         tokio::time::sleep(Duration::from_secs(3)).await;
         let bytes = file_bytes(&directory, "db.sqlite") + file_bytes(&directory, "db.sqlite-wal");

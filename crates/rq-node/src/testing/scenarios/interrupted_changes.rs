@@ -9,12 +9,9 @@ use rq_sqlite::{ChangeListener as _, EntryId};
 use crate::{
     Recorded, Recording, Start,
     state_machine::cdc::Changes,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            seeded::Seeded,
-            world::{Disks, Event, FAULTS, Fate},
-        },
+    testing::simulator::{
+        seeded::Seeded,
+        world::{Disks, Event, FAULTS, Fate, scratch_directory},
     },
 };
 

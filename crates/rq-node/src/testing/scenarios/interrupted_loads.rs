@@ -14,14 +14,14 @@ use tempfile::TempDir;
 use crate::{
     CopyForm, Environment, Level, LoadProgress, Node, Options, Replacement, Route,
     testing::{
-        scenarios::{crash::scratch_directory, recovery::copy},
+        scenarios::recovery::copy,
         simulator::{
             node::{
                 TEST_TIMEOUT, at_operations, done, number, options, simulated, simulated_runtime,
                 values, wait_ready,
             },
             seeded::Seeded,
-            world::{Disks, Event, FAULTS, Fate},
+            world::{Disks, Event, FAULTS, Fate, scratch_directory},
         },
     },
 };

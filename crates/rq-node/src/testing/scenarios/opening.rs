@@ -95,7 +95,7 @@ async fn a_restart_keeps_all_data_and_accepts_writes() {
     let node = open(options(directory.path())).await;
     assert_eq!(node.id(), "first", "the stored name holds");
     assert!(node.is_leader());
-    let index = node.inner().progress.applied().index;
+    let index = node.inner().state.progress.applied().index;
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 30);
     assert!(done(&node, &["INSERT INTO t VALUES (1)"]).await.index > index);
     node.shutdown().await;

@@ -9,15 +9,10 @@ use tempfile::TempDir;
 
 use crate::{
     Environment, Level, Node, Options,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            node::{
-                TEST_TIMEOUT, at_operations, done, options, simulated, simulated_runtime, values,
-            },
-            seeded::Seeded,
-            world::{Disks, Event},
-        },
+    testing::simulator::{
+        node::{TEST_TIMEOUT, at_operations, done, options, simulated, simulated_runtime, values},
+        seeded::Seeded,
+        world::{Disks, Event, scratch_directory},
     },
 };
 
@@ -78,7 +73,7 @@ async fn inspect_node(node: &Node, data: &Path) -> Found {
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("it leads");
-    let records = node.inner().log.read(0..u64::MAX).unwrap();
+    let records = node.inner().replication.log.read(0..u64::MAX).unwrap();
     let is_recovery = |pair: &[rq_storage::Record]| pair[1].term == pair[0].term + 1_000_000;
     let mut files: Vec<_> = fs::read_dir(data.join("raft"))
         .unwrap()
@@ -87,7 +82,7 @@ async fn inspect_node(node: &Node, data: &Path) -> Found {
         .collect();
     files.sort();
     Found {
-        cluster: node.inner().cluster.id().unwrap(),
+        cluster: node.inner().base.identity.id().unwrap(),
         recoveries: records.windows(2).filter(|pair| is_recovery(pair)).count(),
         rows: values(node, "SELECT count(*) FROM t", Level::Linearizable).await.unwrap(),
         address: node.status().members[0].raft_addr.clone(),
@@ -258,7 +253,7 @@ fn a_database_that_is_ahead_of_the_log_is_kept() {
         let node = Node::open_alone(named(&data), simulated(2)).await.unwrap();
         let found = inspect_node(&node, &data).await;
         assert_eq!(found.rows, [Value::Integer(3)]);
-        let records = node.inner().log.read(0..u64::MAX).unwrap();
+        let records = node.inner().replication.log.read(0..u64::MAX).unwrap();
         assert_eq!(records[0].index, recovery.next, "behind what is applied");
         assert!(records[0].term > 1_000_000);
         node.shutdown().await;

@@ -15,13 +15,10 @@ use tempfile::TempDir;
 
 use crate::{
     Error, Node, Request,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            node::{Written, number, options, simulated_runtime, wait_ready},
-            workload::Workload,
-            world::Disks,
-        },
+    testing::simulator::{
+        node::{Written, number, options, simulated_runtime, wait_ready},
+        workload::Workload,
+        world::{Disks, scratch_directory},
     },
 };
 
@@ -64,8 +61,8 @@ fn run(seed: u64) -> Run {
     let runtime = simulated_runtime();
     let (records, image) = runtime.block_on(async {
         let node = open(root.path(), &disks, seed + (2 << 32)).await;
-        let log = node.inner().log.read(0..u64::MAX).unwrap();
-        let image = node.inner().engine.durability.with_checkpointer(|c| c.image().unwrap());
+        let log = node.inner().replication.log.read(0..u64::MAX).unwrap();
+        let image = node.inner().state.engine.durability.with_checkpointer(|c| c.image().unwrap());
         node.shutdown().await;
         (log, image.unwrap())
     });
@@ -93,7 +90,7 @@ async fn live(
     for _ in 0..40 {
         match workload.below(12) {
             0 => execute(&node, workload.maintenance(), answers).await,
-            1 => node.inner().engine.checkpoint_if_due(u64::MAX, 1 << 16),
+            1 => node.inner().state.engine.checkpoint_if_due(u64::MAX, 1 << 16),
             2 => drop(node.snapshot(Some(30 + workload.below(30))).await.unwrap()),
             3 => tokio::time::sleep(Duration::from_millis(workload.below(3000))).await,
             4 => drop(number(&node, "SELECT count(*) FROM marks").await),

@@ -29,7 +29,7 @@ pub(super) struct Busy {
 impl Busy {
     /// Returns once the applier is busy.
     pub(super) fn keep(node: &Node) -> Self {
-        let applier = node.inner().engine.applier.clone();
+        let applier = node.inner().state.engine.applier.clone();
         let (release, released) = mpsc::channel::<()>();
         let (begun, began) = mpsc::channel();
         let thread = thread::spawn(move || {
@@ -104,22 +104,26 @@ async fn the_change_mark_waits_for_writes_in_flight() {
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
     let busy = Busy::keep(&node);
-    let mark = node.inner().writes.batcher.change_mark();
+    let mark = node.inner().serving.writes.batcher.change_mark();
     let written = {
         let node = node.clone();
         tokio::spawn(async move { node.execute_here(plain(1)).await })
     };
-    until("it is proposed", || node.inner().writes.batcher.change_mark() != mark).await;
+    until("it is proposed", || node.inner().serving.writes.batcher.change_mark() != mark).await;
     let looked = {
         let node = node.clone();
         tokio::spawn(async move {
-            node.inner().loads.step_here(ReplacementStep::new(0, Part::ChangeMark), None).await
+            node.inner()
+                .serving
+                .loads
+                .step_here(ReplacementStep::new(0, Part::ChangeMark), None)
+                .await
         })
     };
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert!(!looked.is_finished());
     drop(busy);
-    assert_eq!(looked.await.unwrap(), Ok(node.inner().writes.batcher.change_mark()));
+    assert_eq!(looked.await.unwrap(), Ok(node.inner().serving.writes.batcher.change_mark()));
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 1);
     written.await.unwrap().unwrap();
     node.shutdown().await;
@@ -145,7 +149,8 @@ async fn a_load_is_aborted_when_its_client_disconnects() {
     load.abort();
     drop(busy);
     assert!(load.await.unwrap_err().is_cancelled());
-    until("its file is gone", || node.inner().engine.incoming_loads.needed_from().is_none()).await;
+    until("its file is gone", || node.inner().state.engine.incoming_loads.needed_from().is_none())
+        .await;
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 0);
     node.shutdown().await;
 }
@@ -161,7 +166,8 @@ async fn a_linearizable_read_ends_when_what_it_must_see_is_not_applied_in_time()
         let node = node.clone();
         tokio::spawn(async move { node.execute_here(plain(1)).await })
     };
-    until("it is committed", || node.inner().consensus.view().commit_index > index).await;
+    until("it is committed", || node.inner().replication.consensus.view().commit_index > index)
+        .await;
     let linearizable_timeout = Duration::from_millis(50);
     let read = reading("SELECT count(*) FROM t", Level::Linearizable);
     let early = Request { linearizable_timeout, ..read.clone() };
@@ -197,7 +203,8 @@ async fn committed_but_unapplied_writes_count_towards_the_backlog() {
         sent.push(send(key));
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    until("some are committed", || node.inner().consensus.view().commit_index > index).await;
+    until("some are committed", || node.inner().replication.consensus.view().commit_index > index)
+        .await;
     let over = |one: &tokio::task::JoinHandle<Result<Written, Error>>| one.is_finished();
     until("the others are refused", || sent.iter().filter(|one| over(one)).count() >= 44).await;
     drop(busy);

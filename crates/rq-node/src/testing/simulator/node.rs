@@ -244,7 +244,7 @@ impl Node {
         let node = Self::open(options, environment).await?;
         node.form(&crate::Formation::Alone).await.map_err(crate::OpenError::Raft)?;
         // An eligible node is elected within milliseconds. One that is not eligible is returned anyway.
-        let led = node.inner().membership.leader_known();
+        let led = node.inner().control.membership.leader_known();
         drop(tokio::time::timeout(Duration::from_secs(2), led).await);
         Ok(node)
     }

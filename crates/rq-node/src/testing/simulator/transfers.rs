@@ -35,12 +35,10 @@ use crate::{
         apply::{Applier, ApplierParts, durability::Durability},
         progress::Progress,
     },
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            node::{no_changes, no_incoming_loads},
-            seeded::Seeded,
-        },
+    testing::simulator::{
+        node::{no_changes, no_incoming_loads},
+        seeded::Seeded,
+        world::scratch_directory,
     },
 };
 

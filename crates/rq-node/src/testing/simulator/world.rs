@@ -323,3 +323,8 @@ impl Disks {
         state.happened = None;
     }
 }
+
+/// A temporary directory, in memory if possible, so that the tests never wait for a real disk.
+pub(crate) fn scratch_directory() -> tempfile::TempDir {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
+}

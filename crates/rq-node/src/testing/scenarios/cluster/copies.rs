@@ -129,7 +129,7 @@ async fn a_clone_is_excluded_while_its_original_runs() {
         let stopped = cluster.stop(original).await;
         let copied = stopped.copy();
         wait_ready(&cluster.start_again(stopped).await).await;
-        let raft_id = cluster.member(original).node.inner().cluster.raft_id;
+        let raft_id = cluster.member(original).node.inner().base.identity.raft_id;
 
         let copy = cluster.open_elsewhere(&copied).await;
         let formed = copy.form(&formation).await;
@@ -141,7 +141,7 @@ async fn a_clone_is_excluded_while_its_original_runs() {
         assert!(copy.status().impairments.contains(&Impairment::Excluded { reason }));
         assert!(!copy.is_ready() && insert(&copy, 99).await.is_err());
         for member in &cluster.members {
-            let dialled = member.node.inner().cluster.address(raft_id, &address(original));
+            let dialled = member.node.inner().base.identity.address(raft_id, &address(original));
             assert_eq!(dialled, address(original), "{}", member.name);
             let members = member.node.status().members;
             assert!(members.iter().all(|member| member.raft_addr != ELSEWHERE), "{members:?}");
@@ -205,25 +205,25 @@ async fn a_member_that_moved_is_not_mistaken_for_a_clone() {
     let cluster = Cluster::filled(&["a", "b", "c"]).await;
     for said in ["b", "c", "a"] {
         let node = &cluster.member(said).node;
-        let newcomer = node.inner().membership.newcomer().await.unwrap();
+        let newcomer = node.inner().control.membership.newcomer().await.unwrap();
         let newcomer = crate::replication::rpc::message::Newcomer {
             raft_addr: ELSEWHERE.to_owned(),
             ..newcomer
         };
         let dialled = |member: &str| {
             let inner = cluster.member(member).node.inner();
-            inner.cluster.address(newcomer.raft_id, &address(said))
+            inner.base.identity.address(newcomer.raft_id, &address(said))
         };
         for member in ["a", "b", "c"] {
             let inner = cluster.member(member).node.inner();
             let unknown =
                 crate::replication::rpc::message::Newcomer { process: None, ..newcomer.clone() };
-            inner.membership.notified(unknown).await.unwrap();
+            inner.control.membership.notified(unknown).await.unwrap();
             assert_eq!(dialled(member), ELSEWHERE, "an older program does not say who it is");
-            inner.cluster.record_address(newcomer.raft_id, &address(said));
-            inner.membership.notified(newcomer.clone()).await.unwrap();
+            inner.base.identity.record_address(newcomer.raft_id, &address(said));
+            inner.control.membership.notified(newcomer.clone()).await.unwrap();
             assert_eq!(dialled(member), ELSEWHERE);
-            inner.cluster.record_address(newcomer.raft_id, &address(said));
+            inner.base.identity.record_address(newcomer.raft_id, &address(said));
         }
     }
     cluster.close().await;
@@ -243,11 +243,18 @@ async fn a_member_keeps_its_id_at_its_announced_address() {
         raft_addr: "third:4002".to_owned(),
         cluster: None,
         process: None,
-        ..moved.inner().membership.newcomer().await.unwrap()
+        ..moved.inner().control.membership.newcomer().await.unwrap()
     };
     let may = crate::control::cluster::membership::JoinPermission::Everybody;
-    let refused =
-        leader.inner().membership.join(namesake, may).await.map(drop).unwrap_err().to_string();
+    let refused = leader
+        .inner()
+        .control
+        .membership
+        .join(namesake, may)
+        .await
+        .map(drop)
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("is a live member at elsewhere:4002"), "{refused}");
     wait_ready(&moved).await;
     moved.shutdown().await;

@@ -143,7 +143,7 @@ async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
     // Fill the second node first, so that it reports its state when the leader asks.
     tight.fill(1, true);
     let second = tight.node(1);
-    until("it has looked", || second.inner().progress.disk() != Default::default()).await;
+    until("it has looked", || second.inner().state.progress.disk() != Default::default()).await;
     tight.fill(0, true);
     until("the third leads", || tight.node(2).is_leader()).await;
     let term = tight.node(2).status().raft.term;
@@ -174,7 +174,7 @@ async fn leadership_is_transferred_while_a_membership_change_is_pending() {
     }
     let leader = cluster.members[0].node.clone();
     let inner = leader.inner();
-    let change = inner.membership.joins.lock().await;
+    let change = inner.control.membership.joins.lock().await;
     cluster.board.isolate(&address("r"), &cluster.addresses(), true);
     // Request the node's removal, which blocks until the membership change completes.
     tokio::time::sleep(Duration::from_secs(4)).await;
@@ -197,7 +197,7 @@ async fn a_leader_is_elected_although_all_disks_are_full() {
     };
     for number in 0..3 {
         let node = tight.node(number);
-        until("applying stalls", || node.inner().progress.is_unwritable()).await;
+        until("applying stalls", || node.inner().state.progress.is_unwritable()).await;
     }
     tokio::time::sleep(Duration::from_millis(500)).await;
     tight.stop(leader).await;
@@ -220,29 +220,29 @@ async fn a_follower_that_cannot_apply_keeps_storing_and_voting() {
     let (full, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let (leading, filled) = (tight.node(leader), tight.node(full));
     tight.world(full).fill_database(true);
-    let applied = filled.inner().progress.applied();
+    let applied = filled.inner().state.progress.applied();
     for n in 2..ENTRIES {
         insert_in_the_end(&leading, n).await;
     }
-    until("applying stalls", || filled.inner().progress.is_unwritable()).await;
-    assert!(filled.inner().progress.applied().index <= applied.index + 1);
+    until("applying stalls", || filled.inner().state.progress.is_unwritable()).await;
+    assert!(filled.inner().state.progress.applied().index <= applied.index + 1);
     // Only this node can form a majority with the leader now.
     tight.stop(other).await;
     insert_in_the_end(&leading, ENTRIES).await;
     let stored = || filled.inner().metadata().last_log() == leading.inner().metadata().last_log();
     until("everything is stored", stored).await;
     tight.world(full).fill_database(false);
-    let last = leading.inner().progress.applied().index;
-    until("the backlog is applied", || filled.inner().progress.applied().index >= last).await;
+    let last = leading.inner().state.progress.applied().index;
+    until("the backlog is applied", || filled.inner().state.progress.applied().index >= last).await;
     assert_eq!(count(&filled, Level::Linearizable).await, Ok(ENTRIES));
     insert_in_the_end(&filled, ENTRIES + 1).await;
     assert_eq!(count(&filled, Level::Linearizable).await, Ok(ENTRIES + 1));
     let image = |node: &Node| {
-        let durability = &node.inner().engine.durability;
+        let durability = &node.inner().state.engine.durability;
         durability.with_checkpointer(|checkpointer| checkpointer.image()).unwrap().unwrap()
     };
     until("both are as far", || {
-        filled.inner().progress.applied() == leading.inner().progress.applied()
+        filled.inner().state.progress.applied() == leading.inner().state.progress.applied()
     })
     .await;
     assert_eq!(image(&filled).differing_pages(&image(&leading)), Vec::<usize>::new());
@@ -257,7 +257,7 @@ async fn a_member_whose_log_is_full_votes() {
     let (leading, second, full) = (tight.node(0), tight.node(1), tight.node(2));
     tight.world(2).fill_log(true);
     let mut rows = 1;
-    while !full.inner().progress.is_unwritable() {
+    while !full.inner().state.progress.is_unwritable() {
         rows += 1;
         assert!(rows < 50_000, "its log takes everything");
         insert_in_the_end(&leading, rows).await;
@@ -357,7 +357,8 @@ async fn tier2_a_node_keeps_voting_while_a_snapshot_waits_to_be_installed() {
         until("the log forgets", || node.status().raft.first_log_index > 50).await;
     }
     tight.cluster.board.isolate(&address("c"), &addresses, false);
-    let is_received = || stalled.inner().receiver.status().is_some_and(|one| one.installing);
+    let is_received =
+        || stalled.inner().replication.receiver.status().is_some_and(|one| one.installing);
     until("the database is sent", is_received).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(stalled.leader().is_some(), "it hears its leader");

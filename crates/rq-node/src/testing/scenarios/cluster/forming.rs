@@ -45,7 +45,7 @@ fn together(names: &[&str], expect: usize) -> Formation {
 /// Node b, configured to bootstrap a cluster of three.
 async fn founder(cluster: &mut Cluster) -> Node {
     let node = cluster.open_with("b", |_| ()).await;
-    node.inner().membership.candidates.expect(3);
+    node.inner().control.membership.candidates.expect(3);
     node
 }
 
@@ -53,16 +53,17 @@ async fn founder(cluster: &mut Cluster) -> Node {
 async fn a_node_that_starts_alone_does_not_take_the_id_of_a_cluster_it_was_to_found_with_others() {
     let mut cluster = Cluster::new();
     let node = founder(&mut cluster).await;
-    let meant = ("b", node.inner().cluster.raft_id);
+    let meant = ("b", node.inner().base.identity.raft_id);
     node.inner()
+        .control
         .membership
         .accept_bootstrap(newcomer("a", 77), OTHER_CLUSTER_ID, meant)
         .await
         .unwrap();
-    assert!(node.inner().cluster.is(OTHER_CLUSTER_ID));
+    assert!(node.inner().base.identity.is(OTHER_CLUSTER_ID));
     node.form(&Formation::Alone).await.unwrap();
     wait_ready(&node).await;
-    assert!(node.inner().cluster.id().is_some_and(|own| own != OTHER_CLUSTER_ID));
+    assert!(node.inner().base.identity.id().is_some_and(|own| own != OTHER_CLUSTER_ID));
     drop(node);
     cluster.close().await;
 }
@@ -71,9 +72,10 @@ async fn a_node_that_starts_alone_does_not_take_the_id_of_a_cluster_it_was_to_fo
 async fn a_node_whose_raft_was_asked_for_one_cluster_is_not_taken_into_another() {
     let mut cluster = Cluster::new();
     let node = founder(&mut cluster).await;
-    let (inner, raft_id) = (node.inner(), node.inner().cluster.raft_id);
-    let agree =
-        |id: &'static str| inner.membership.accept_bootstrap(newcomer("a", 77), id, ("b", raft_id));
+    let (inner, raft_id) = (node.inner(), node.inner().base.identity.raft_id);
+    let agree = |id: &'static str| {
+        inner.control.membership.accept_bootstrap(newcomer("a", 77), id, ("b", raft_id))
+    };
     agree("another").await.unwrap();
     agree(OTHER_CLUSTER_ID).await.unwrap();
     // A vote has arrived but is not stored yet, so Raft still reports the node as pristine.
@@ -85,15 +87,15 @@ async fn a_node_whose_raft_was_asked_for_one_cluster_is_not_taken_into_another()
         leads: false,
         acknowledged: None,
     };
-    admit(&inner.cluster, &header).unwrap();
-    assert_eq!(inner.consensus.is_initialized().await, Ok(false));
+    admit(&inner.base.identity, &header).unwrap();
+    assert_eq!(inner.replication.consensus.is_initialized().await, Ok(false));
     for refused in [agree("another").await, agree("a third").await] {
         assert!(refusal(refused).contains(OTHER_CLUSTER_ID));
     }
-    assert!(inner.cluster.settle("another", true).is_err());
+    assert!(inner.base.identity.settle("another", true).is_err());
     agree(OTHER_CLUSTER_ID).await.unwrap();
     let other = Header { cluster: "another".to_owned(), ..header };
-    assert!(admit(&inner.cluster, &other).is_err());
+    assert!(admit(&inner.base.identity, &other).is_err());
     drop(node);
     cluster.close().await;
 }
@@ -102,9 +104,10 @@ async fn a_node_whose_raft_was_asked_for_one_cluster_is_not_taken_into_another()
 async fn only_the_intended_node_agrees_to_a_bootstrap() {
     let mut cluster = Cluster::new();
     let node = founder(&mut cluster).await;
-    let (inner, raft_id) = (node.inner(), node.inner().cluster.raft_id);
+    let (inner, raft_id) = (node.inner(), node.inner().base.identity.raft_id);
     for (name, id) in [("b", 4711), ("c", raft_id), ("", raft_id), ("b", 0)] {
         let refused = inner
+            .control
             .membership
             .accept_bootstrap(newcomer("a", 77), OTHER_CLUSTER_ID, (name, id))
             .await;
@@ -112,13 +115,16 @@ async fn only_the_intended_node_agrees_to_a_bootstrap() {
     }
     for (name, at) in [("b", "elsewhere"), ("a", "b")] {
         let other = || Newcomer { raft_addr: address(at), ..newcomer(name, 77) };
-        let refused =
-            inner.membership.accept_bootstrap(other(), OTHER_CLUSTER_ID, ("b", raft_id)).await;
+        let refused = inner
+            .control
+            .membership
+            .accept_bootstrap(other(), OTHER_CLUSTER_ID, ("b", raft_id))
+            .await;
         assert!(refusal(refused).contains("node b is already at b:4002"), "{name}");
-        let refused = inner.membership.notified(other()).await;
+        let refused = inner.control.membership.notified(other()).await;
         assert!(refusal(refused).contains("node b is already at b:4002"), "{name}");
     }
-    assert_eq!(inner.cluster.id(), None);
+    assert_eq!(inner.base.identity.id(), None);
     drop(node);
     cluster.close().await;
 }
@@ -142,17 +148,19 @@ async fn nodes_that_are_too_old_or_do_not_say_who_they_are_are_refused_everywher
         (Newcomer { api_url: long, ..right.clone() }, "limited to 4096 bytes"),
     ];
     for (wrong, sentence) in wrong {
-        let meant = ("b", founding.inner().cluster.raft_id);
+        let meant = ("b", founding.inner().base.identity.raft_id);
         for refused in [
             leader
                 .inner()
+                .control
                 .membership
                 .join(wrong.clone(), crate::control::cluster::membership::JoinPermission::Everybody)
                 .await
                 .map(drop),
-            founding.inner().membership.notified(wrong.clone()).await.map(drop),
+            founding.inner().control.membership.notified(wrong.clone()).await.map(drop),
             founding
                 .inner()
+                .control
                 .membership
                 .accept_bootstrap(wrong.clone(), OTHER_CLUSTER_ID, meant)
                 .await,
@@ -161,9 +169,9 @@ async fn nodes_that_are_too_old_or_do_not_say_who_they_are_are_refused_everywher
             assert!(reason.contains(sentence), "{sentence}: {reason}");
         }
     }
-    assert_eq!(founding.inner().cluster.id(), None);
+    assert_eq!(founding.inner().base.identity.id(), None);
     assert_eq!(leader.status().members.len(), 1);
-    founding.inner().membership.notified(right).await.unwrap();
+    founding.inner().control.membership.notified(right).await.unwrap();
     drop((founding, leader));
     cluster.close().await;
 }
@@ -176,7 +184,7 @@ async fn an_address_that_cannot_be_resolved_here_is_refused() {
     wait_ready(&leader).await;
     let lost = Newcomer { raft_addr: "nosuch.invalid:4002".to_owned(), ..newcomer("x", 77) };
     let may = crate::control::cluster::membership::JoinPermission::Everybody;
-    let refused = refusal(leader.inner().membership.join(lost, may).await);
+    let refused = refusal(leader.inner().control.membership.join(lost, may).await);
     assert_eq!(refused, "failed to resolve nosuch.invalid: nobody has this name");
     assert_eq!(leader.status().members.len(), 1);
     drop(leader);
@@ -291,29 +299,30 @@ fn a_stale_bootstrap_request_removes_no_node_from_its_cluster() {
         let x = simulated_node(&board, &directories[0], "x", |_| ()).await;
         let y = simulated_node(&board, &directories[1], "y", |_| ()).await;
         for node in [&x, &y] {
-            node.inner().membership.candidates.expect(2);
+            node.inner().control.membership.candidates.expect(2);
         }
-        let founder = x.inner().membership.newcomer().await.unwrap();
+        let founder = x.inner().control.membership.newcomer().await.unwrap();
         let round = async || {
-            assert!(x.inner().membership.register_self(founder.clone()));
+            assert!(x.inner().control.membership.register_self(founder.clone()));
             x.inner()
+                .control
                 .membership
-                .register_candidate(y.inner().membership.newcomer().await.unwrap())
+                .register_candidate(y.inner().control.membership.newcomer().await.unwrap())
                 .unwrap();
-            x.inner().membership.bootstrap_if_ready(None).await
+            x.inner().control.membership.bootstrap_if_ready(None).await
         };
         // The request takes longer to arrive than its timeout.
         board.isolate(&address("y"), &[address("x")], true);
         assert!(round().await.is_err());
-        let late = x.inner().cluster.id().expect("the founder agrees first");
+        let late = x.inner().base.identity.id().expect("the founder agrees first");
         board.isolate(&address("y"), &[address("x")], false);
         round().await.unwrap();
         // This state lasts until the first Raft message arrives.
-        let meant = ("y", y.inner().cluster.raft_id);
-        drop(y.inner().membership.accept_bootstrap(founder, &late, meant).await);
+        let meant = ("y", y.inner().base.identity.raft_id);
+        drop(y.inner().control.membership.accept_bootstrap(founder, &late, meant).await);
         for node in [&x, &y] {
             wait_ready(node).await;
-            assert_eq!(node.inner().cluster.id().as_ref(), Some(&late));
+            assert_eq!(node.inner().base.identity.id().as_ref(), Some(&late));
             node.shutdown().await;
         }
     });
@@ -378,11 +387,11 @@ fn a_moved_member_announces_its_address_until_it_is_reached() {
             let peer = Peer {
                 raft_addr: raft_addr.to_owned(),
                 api_url: api_url.to_owned(),
-                ..lost.inner().membership.own_peer()
+                ..lost.inner().control.membership.own_peer()
             };
             let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-            let id = lost.inner().cluster.raft_id;
-            leader.inner().consensus.update_peer(id, peer, deadline).await.unwrap();
+            let id = lost.inner().base.identity.raft_id;
+            leader.inner().replication.consensus.update_peer(id, peer, deadline).await.unwrap();
             // The next leader knows only what is stored.
             leader.step_down(None, &crate::testing::simulator::cluster::route()).await.unwrap();
             let found = async {
@@ -425,7 +434,7 @@ async fn discovered_nodes_that_expect_too_few_found_one_cluster() {
     let formation =
         Formation::Discovered { directory, expect: 1, timeout: TEST_TIMEOUT, credentials: None };
     // The first node is about to bootstrap a cluster, and the second does not know that yet.
-    a.inner().membership.candidates.expect(1);
+    a.inner().control.membership.candidates.expect(1);
     let mut second = std::pin::pin!(b.form(&formation));
     tokio::time::timeout(Duration::from_millis(300), &mut second).await.expect_err("it waits");
     tokio::try_join!(a.form(&formation), second).unwrap();

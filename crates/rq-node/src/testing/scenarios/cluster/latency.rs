@@ -96,13 +96,13 @@ impl SimulatedCluster {
     /// Asserts that all nodes stay ready, and that the leader keeps its lease and term, without any writes.
     async fn assert_stable(&self, duration: Duration) {
         let leader = &self.cluster.leader().await.node;
-        let (term, end) = (leader.inner().consensus.term(), Instant::now() + duration);
+        let (term, end) = (leader.inner().replication.consensus.term(), Instant::now() + duration);
         while Instant::now() < end {
             assert!(leader.is_leader(), "the lease has expired");
             assert!(self.cluster.members.iter().all(|member| member.node.is_ready()));
             sleep(Duration::from_millis(10)).await;
         }
-        assert_eq!(leader.inner().consensus.term(), term);
+        assert_eq!(leader.inner().replication.consensus.term(), term);
     }
 
     /// Disconnects a member, and removes it from the list. The caller shuts it down.

@@ -82,7 +82,9 @@ async fn a_load_whose_sender_has_died_is_aborted_at_its_deadline() {
     .await;
     node.form(&Formation::Alone).await.unwrap();
     wait_ready(&node).await;
-    let step = async |part| node.inner().loads.step_here(ReplacementStep::new(7, part), None).await;
+    let step = async |part| {
+        node.inner().serving.loads.step_here(ReplacementStep::new(7, part), None).await
+    };
     let files = || fs::read_dir(directory.path().join("incoming")).unwrap().count();
     step(Part::Begin).await.unwrap();
     tokio::time::sleep(Duration::from_secs(10)).await;
@@ -138,7 +140,7 @@ async fn a_node_that_joins_a_single_node_gets_its_unlogged_load() {
 }
 
 fn has_note(node: &Node) -> bool {
-    node.inner().engine.incoming_loads.unlogged.get().is_some()
+    node.inner().state.engine.incoming_loads.unlogged.get().is_some()
 }
 
 /// Three nodes, and a file with one row fewer than their database. Also returns its row count.
@@ -161,7 +163,7 @@ async fn a_new_member_gets_a_snapshot_whichever_holder_is_the_leader() {
     let [a, b, c] = ["a", "b", "c"].map(|name| cluster.member(name).node.clone());
     load(&b, file).await;
     until("all have a note", || [&a, &b, &c].into_iter().all(has_note)).await;
-    a.inner().membership.step_down_here(Some("c")).await.unwrap();
+    a.inner().control.membership.step_down_here(Some("c")).await.unwrap();
     cluster.start("d", &join(&["a", "b", "c"])).await;
     cluster.wait_equal(&["a", "b", "c", "d"]).await;
     assert_eq!(count(&cluster.member("d").node, Level::None).await, Ok(rows));
@@ -199,7 +201,7 @@ async fn a_node_that_joins_during_a_load_receives_its_chunks() {
     insert(&node, 1).await.unwrap();
     let mut loading = Box::pin(load(&node, file));
     // The load stalls at its beginning, because its future is not polled.
-    while node.inner().engine.incoming_loads.needed_from().is_none() {
+    while node.inner().state.engine.incoming_loads.needed_from().is_none() {
         assert!(futures_util::FutureExt::now_or_never(&mut loading).is_none());
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -215,12 +217,20 @@ async fn a_node_that_joins_during_a_load_receives_its_chunks() {
 async fn a_note_never_costs_the_quorum() {
     let mut cluster = Cluster::filled(&["a", "b"]).await;
     let a = cluster.member("a").node.clone();
-    let step =
-        async |part| a.inner().loads.step_here(ReplacementStep::new(7, part), None).await.unwrap();
-    let note =
-        UnloggedMarker { begun: step(Part::Begin).await, holders: vec![a.inner().cluster.raft_id] };
-    let refused =
-        a.inner().loads.take_direct(ReplacementStep::new(7, Part::Begin), note).await.unwrap_err();
+    let step = async |part| {
+        a.inner().serving.loads.step_here(ReplacementStep::new(7, part), None).await.unwrap()
+    };
+    let note = UnloggedMarker {
+        begun: step(Part::Begin).await,
+        holders: vec![a.inner().base.identity.raft_id],
+    };
+    let refused = a
+        .inner()
+        .serving
+        .loads
+        .take_direct(ReplacementStep::new(7, Part::Begin), note)
+        .await
+        .unwrap_err();
     assert!(refused.to_string().contains("a member has joined") && has_note(&a), "{refused}");
     insert(&a, -1).await.unwrap();
     // A new node gets neither log entries nor voting rights while the load is in progress.
@@ -243,10 +253,15 @@ async fn a_new_member_does_not_wait_long_for_a_load_whose_sender_has_died() {
             .await;
     a.form(&Formation::Alone).await.unwrap();
     wait_ready(&a).await;
-    let begun =
-        a.inner().loads.step_here(ReplacementStep::new(7, Part::Begin), None).await.unwrap();
-    let note = UnloggedMarker { begun, holders: vec![a.inner().cluster.raft_id] };
-    a.inner().loads.take_direct(ReplacementStep::new(7, Part::Begin), note).await.unwrap();
+    let begun = a
+        .inner()
+        .serving
+        .loads
+        .step_here(ReplacementStep::new(7, Part::Begin), None)
+        .await
+        .unwrap();
+    let note = UnloggedMarker { begun, holders: vec![a.inner().base.identity.raft_id] };
+    a.inner().serving.loads.take_direct(ReplacementStep::new(7, Part::Begin), note).await.unwrap();
     let b =
         crate::testing::simulator::cluster::simulated_node(&board, &directories[1], "b", |_| {})
             .await;
@@ -254,7 +269,7 @@ async fn a_new_member_does_not_wait_long_for_a_load_whose_sender_has_died() {
     tokio::time::sleep(Duration::from_secs(25)).await;
     assert_eq!(b.status().raft.applied_index, 0);
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert_eq!(a.inner().engine.incoming_loads.needed_from(), None);
+    assert_eq!(a.inner().state.engine.incoming_loads.needed_from(), None);
     until("it votes", || b.status().raft.voter).await;
     b.shutdown().await;
     a.shutdown().await;

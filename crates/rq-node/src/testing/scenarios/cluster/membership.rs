@@ -44,14 +44,15 @@ async fn a_wrongly_announced_address_is_forgotten_when_the_member_returns() {
     let leader = cluster.leader().await.name.clone();
     let at = cluster.members.iter().position(|member| member.name != leader).unwrap();
     let Member { node, directory, name } = cluster.members.remove(at);
-    let said = node.inner().membership.newcomer().await.unwrap();
+    let said = node.inner().control.membership.newcomer().await.unwrap();
     let raft_id = said.raft_id;
     node.shutdown().await;
     drop(node);
     let mistyped = Newcomer { raft_addr: "mistyped:4002".to_owned(), ..said.clone() };
-    let dialled = |member: &Member| member.node.inner().cluster.address(raft_id, &said.raft_addr);
+    let dialled =
+        |member: &Member| member.node.inner().base.identity.address(raft_id, &said.raft_addr);
     for member in &cluster.members {
-        member.node.inner().membership.notified(mistyped.clone()).await.unwrap();
+        member.node.inner().control.membership.notified(mistyped.clone()).await.unwrap();
         assert_eq!(dialled(member), "mistyped:4002");
     }
     // Without join flags.
@@ -64,8 +65,15 @@ async fn a_wrongly_announced_address_is_forgotten_when_the_member_returns() {
     wait_ready(&node).await;
     // With join flags.
     let leader = cluster.leader().await;
-    leader.node.inner().membership.notified(mistyped).await.unwrap();
-    leader.node.inner().membership.join(said.clone(), JoinPermission::Everybody).await.unwrap();
+    leader.node.inner().control.membership.notified(mistyped).await.unwrap();
+    leader
+        .node
+        .inner()
+        .control
+        .membership
+        .join(said.clone(), JoinPermission::Everybody)
+        .await
+        .unwrap();
     assert_eq!(dialled(leader), said.raft_addr);
     node.shutdown().await;
     cluster.close().await;
@@ -98,13 +106,13 @@ async fn the_replica_join_permission_cannot_change_a_voter() {
     let at = cluster.members.iter().position(|member| !member.node.is_leader()).unwrap();
     let voter = cluster.members.remove(at);
     let (leader, followers) = cluster.leader_and_followers().await;
-    let client = &followers[0].node.inner().client;
+    let client = &followers[0].node.inner().replication.client;
     let ask = async |who: &str, newcomer: &Newcomer| {
         let ask = RpcRequest::Join(newcomer.clone());
         client.call(&address(&leader.name), ask, credentials(who), TEST_TIMEOUT).await
     };
     let refused = Err(Error::Unauthorized("join".to_owned()));
-    let own = voter.node.inner().membership.newcomer().await.unwrap();
+    let own = voter.node.inner().control.membership.newcomer().await.unwrap();
     let as_replica = Newcomer { replica: true, ..own.clone() };
     let moved = Newcomer { raft_addr: "elsewhere:4002".to_owned(), ..as_replica.clone() };
     for who in ["old", "new"] {
@@ -177,13 +185,13 @@ async fn a_removal_that_another_leader_finishes_is_not_called_not_done() {
     // The first of the two entries reaches only the successor, which is not a majority.
     for member in late {
         cluster.board.hold_entries(&address(&member.name), true);
-        member.node.inner().consensus.set_elections_enabled(false);
+        member.node.inner().replication.consensus.set_elections_enabled(false);
     }
     let removing = {
         let (inner, name) = (leader.node.inner().clone(), removed.name.clone());
-        tokio::spawn(async move { inner.membership.remove_here(&name).await })
+        tokio::spawn(async move { inner.control.membership.remove_here(&name).await })
     };
-    wait_for("it is begun", || heir.node.inner().consensus.is_joint_consensus()).await;
+    wait_for("it is begun", || heir.node.inner().replication.consensus.is_joint_consensus()).await;
     cluster.board.isolate(&address(&leader.name), &cluster.addresses(), true);
     for member in late {
         cluster.board.hold_entries(&address(&member.name), false);
@@ -276,26 +284,29 @@ async fn reap_while_another_joins(number: Option<u64>) {
     }
     let (leader, followers) = cluster.leader_and_followers().await;
     let (leader, lost) = (leader.node.inner().clone(), followers[0].name.clone());
-    let seen: Vec<_> = leader.consensus.members().into_iter().map(|one| (one, after * 2)).collect();
-    let ids = || -> Vec<_> { leader.consensus.members().iter().map(|one| one.raft_id).collect() };
+    let seen: Vec<_> =
+        leader.replication.consensus.members().into_iter().map(|one| (one, after * 2)).collect();
+    let ids = || -> Vec<_> {
+        leader.replication.consensus.members().iter().map(|one| one.raft_id).collect()
+    };
     let before = ids();
-    leader.membership.reap(&seen).await;
+    leader.control.membership.reap(&seen).await;
     assert_eq!(ids(), before, "all members respond");
 
     let at = cluster.members.iter().position(|member| member.name == lost).unwrap();
     cluster.members.remove(at).node.shutdown().await;
     // An earlier change is in progress while the decision is based on the old membership.
-    let busy = leader.membership.joins.lock().await;
+    let busy = leader.control.membership.joins.lock().await;
     let reaping = {
         let (leader, seen) = (leader.clone(), seen.clone());
-        tokio::spawn(async move { leader.membership.reap(&seen).await })
+        tokio::spawn(async move { leader.control.membership.reap(&seen).await })
     };
     let former = seen.iter().find(|(one, _)| one.peer.name == lost).unwrap().0.clone();
     let raft_id = number.unwrap_or(former.raft_id);
     let newcomer = RaftMember { raft_id, ..former.clone() };
     let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-    leader.consensus.remove(&former, deadline).await.unwrap();
-    leader.consensus.add(newcomer.raft_id, newcomer.peer, deadline).await.unwrap();
+    leader.replication.consensus.remove(&former, deadline).await.unwrap();
+    leader.replication.consensus.add(newcomer.raft_id, newcomer.peer, deadline).await.unwrap();
     drop(busy);
     reaping.await.unwrap();
     let replaced = ids();

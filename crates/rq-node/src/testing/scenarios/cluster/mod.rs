@@ -22,7 +22,7 @@ use crate::{
     Environment, Error, Formation, Level, Node, Options, Request, Route,
     testing::simulator::{
         cluster::{Cluster, Member, address, count, insert, join, route, with_a_small_disk},
-        node::{TEST_TIMEOUT, options, wait_ready, write},
+        node::{TEST_TIMEOUT, wait_ready, write},
         switchboard::Switchboard,
     },
 };
@@ -143,7 +143,7 @@ async fn without_a_majority_there_is_no_leader_and_data_can_be_read() {
     let index = insert(&leader.node, 1).await.unwrap().index;
     let last = cluster.members.iter().position(|member| !member.node.is_leader()).unwrap();
     let last = cluster.members.remove(last);
-    while last.node.inner().progress.applied().index < index {
+    while last.node.inner().state.progress.applied().index < index {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     for member in cluster.members.drain(..) {

@@ -51,7 +51,7 @@ async fn every_write_returns_and_only_those_in_flight_may_commit_later() {
         let leader = leader.clone();
         tokio::spawn(async move { leader.execute_here(row(n)).await })
     };
-    let mark = || leader.inner().writes.batcher.change_mark();
+    let mark = || leader.inner().serving.writes.batcher.change_mark();
     let (before, first) = (mark(), send(1));
     crate::testing::scenarios::cluster::disks::until("it is proposed", || mark() != before).await;
     let hasty = Request { timeout: Some(Duration::from_millis(20)), ..row(2) };

@@ -33,7 +33,8 @@ async fn fill(cluster: &Cluster) {
     leader.node.execute_here(write(&["CREATE TABLE t (n INTEGER PRIMARY KEY)"])).await.unwrap();
     let index = insert(&leader.node, 1).await.unwrap().index;
     for member in &cluster.members {
-        until("it is applied", || member.node.inner().progress.applied().index >= index).await;
+        until("it is applied", || member.node.inner().state.progress.applied().index >= index)
+            .await;
     }
 }
 
@@ -86,7 +87,7 @@ async fn a_node_that_was_just_opened_knows_its_members_and_waits_for_its_leader(
         drop(node);
         let options = Cluster::node_options(&directory, &name);
         let node = Node::open(options, cluster.environment(&name)).await.unwrap();
-        assert!(!node.inner().consensus.is_alone(), "before anybody can ask");
+        assert!(!node.inner().replication.consensus.is_alone(), "before anybody can ask");
         let weak = ask(&node, reading(COUNT, Level::Weak), &route()).await;
         assert_eq!(weak.expect("it waits for its leader").0, [Value::Integer(1)]);
         cluster.members.insert(place, Member { node, directory, name });
@@ -222,7 +223,8 @@ async fn freshness_is_measured_by_contact_and_strictly_by_what_is_missing() {
     }
     let busy = Busy::keep(&lagging.node);
     let index = insert(&leader.node, 2).await.unwrap().index;
-    let heard = || lagging.node.inner().consensus.view().cluster_committed >= Some(index);
+    let heard =
+        || lagging.node.inner().replication.consensus.view().cluster_committed >= Some(index);
     until("it hears of the write", heard).await;
     let began = Instant::now();
     loop {
@@ -236,7 +238,7 @@ async fn freshness_is_measured_by_contact_and_strictly_by_what_is_missing() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     drop(busy);
-    until("it catches up", || lagging.node.inner().progress.applied().index >= index).await;
+    until("it catches up", || lagging.node.inner().state.progress.applied().index >= index).await;
     let two = [Value::Integer(2)];
     for read in [&fresh, &strict] {
         assert_eq!(ask(&lagging.node, read.clone(), &route()).await.unwrap().0, two);
@@ -328,24 +330,24 @@ async fn a_node_is_not_ready_until_it_has_the_snapshot_it_needs() {
     let waiting = follower(&cluster);
     assert!(waiting.node.is_ready());
     let (from, to) = (leader.node.inner(), waiting.node.inner());
-    let cluster_id = to.cluster.id().unwrap();
+    let cluster_id = to.base.identity.id().unwrap();
     let header = Header {
         cluster: cluster_id,
-        to: to.cluster.raft_id,
-        name: to.cluster.name.clone(),
-        from: from.cluster.raft_id,
+        to: to.base.identity.raft_id,
+        name: to.base.identity.name.clone(),
+        from: from.base.identity.raft_id,
         leads: true,
         acknowledged: None,
     };
     let header = header.encode();
-    let needed = to.progress.applied().index + 3;
-    drop(to.receiver.handle(announcement(header, needed)).await);
+    let needed = to.state.progress.applied().index + 3;
+    drop(to.replication.receiver.handle(announcement(header, needed)).await);
     assert!(!waiting.node.is_ready(), "it waits for its turn");
     for n in 2..5 {
         insert(&leader.node, n).await.unwrap();
     }
     wait_ready(&waiting.node).await;
-    assert!(to.progress.applied().index >= needed);
+    assert!(to.state.progress.applied().index >= needed);
     cluster.close().await;
 }
 

@@ -80,7 +80,7 @@ impl Cluster {
                     .iter()
                     .map(|name| {
                         let inner = self.member(name).node.inner();
-                        (inner.metadata().last_log(), inner.progress.applied().index)
+                        (inner.metadata().last_log(), inner.state.progress.applied().index)
                     })
                     .collect();
                 if ends.iter().all(|end| *end == ends[0] && end.0.1 == end.1) {
@@ -195,7 +195,7 @@ async fn two_of_five_are_recovered_together() {
     stopped[1].ask_for_recovery(&["b", "a"]);
     let (first, second) = tokio::join!(cluster.open(&stopped[0]), cluster.open(&stopped[1]));
     let (first, second) = (first.unwrap(), second.unwrap());
-    assert_eq!(first.inner().cluster.id(), second.inner().cluster.id());
+    assert_eq!(first.inner().base.identity.id(), second.inner().base.identity.id());
     for node in [&first, &second] {
         node.form(&Formation::Alone).await.unwrap();
         assert_eq!(names(node).await, ["a", "b"]);

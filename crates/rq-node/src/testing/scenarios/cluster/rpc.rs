@@ -44,7 +44,7 @@ impl Cluster {
         operation: RpcRequest,
         time_left: Option<Duration>,
     ) -> RpcResponse {
-        let cluster = to.node.inner().cluster.id();
+        let cluster = to.node.inner().base.identity.id();
         let request = Envelope { cluster, credentials: None, time_left, operation };
         RpcResponse::decode(self.given(to, request.encode()).await).unwrap()
     }
@@ -171,7 +171,7 @@ async fn an_unauthorized_request_is_rejected_before_it_is_decoded() {
     cluster.start("a", &Formation::Alone).await;
     let node = &cluster.members[0];
     wait_ready(&node.node).await;
-    let id = node.node.inner().cluster.id().expect("it is a cluster");
+    let id = node.node.inner().base.identity.id().expect("it is a cluster");
     let execute = |cluster: &str| {
         let cluster = cluster.to_owned();
         tagged(SERVICE, &Stranger { cluster, append: vec![], execute: b"\xff\xff".to_vec() })
@@ -200,7 +200,7 @@ async fn internode_requests_are_counted_by_kind() {
     insert(&follower.node, 1).await.unwrap();
     count(&follower.node, Level::Weak).await.unwrap();
     count(&follower.node, Level::Linearizable).await.unwrap();
-    let client = &follower.node.inner().client;
+    let client = &follower.node.inner().replication.client;
     client.metadata(&address(&leader.name), TEST_TIMEOUT).await.unwrap();
     let after = keys.map(counted);
     let more: Vec<i64> = after.iter().zip(before).map(|(after, before)| after - before).collect();
@@ -214,7 +214,7 @@ async fn internode_requests_are_counted_by_kind() {
 async fn an_error_names_the_address_once() {
     let mut cluster = Cluster::new();
     cluster.start("a", &Formation::Alone).await;
-    let client = &cluster.members[0].node.inner().client;
+    let client = &cluster.members[0].node.inner().replication.client;
     let failed = client.metadata(NOWHERE, TEST_TIMEOUT).await.unwrap_err();
     assert_eq!(failed, Error::Unreachable(format!("{NOWHERE}: connection refused")));
     cluster.close().await;
@@ -235,7 +235,7 @@ async fn writes_are_tagged_only_while_all_members_know_tags() {
     let tags = async |node: &Node| {
         let index = node.execute(write(&["SELECT 1"]), &route()).await.unwrap().index;
         node.wait_applied(index, TEST_TIMEOUT).await.unwrap();
-        let records = node.inner().log.read(index..index + 1).unwrap();
+        let records = node.inner().replication.log.read(index..index + 1).unwrap();
         crate::replication::raft::log::command_in(&records[0]).unwrap().tags().len()
     };
     assert_eq!((tags(voter).await, tags(replica).await), (0, 0));

@@ -291,7 +291,7 @@ async fn an_endless_statement_ends_when_it_is_abandoned_or_aborted() {
         let stop = async {
             sleep(Duration::from_millis(200)).await;
             // An entry that takes no lock, and the reads after it, do not wait for the statement.
-            let barrier = node.inner().consensus.barrier();
+            let barrier = node.inner().replication.consensus.barrier();
             tokio::time::timeout(crate::testing::simulator::node::TEST_TIMEOUT, barrier)
                 .await
                 .unwrap()
@@ -358,14 +358,14 @@ async fn a_dry_run_that_spills_to_the_wal_leaves_no_trace_in_the_pages() {
     };
     client.run(&[&fill(2), "DELETE FROM other WHERE rowid = 1", "BEGIN", &fill(40)]).await;
     for _ in 0..2 {
-        nodes[0].inner().engine.checkpoint_if_due(u64::MAX, 1);
+        nodes[0].inner().state.engine.checkpoint_if_due(u64::MAX, 1);
         client.run(&["DELETE FROM other WHERE rowid % 2"]).await;
     }
     client.run(&["ROLLBACK", "BEGIN", &fill(1), "COMMIT"]).await;
     let mut images = Vec::new();
     for node in &nodes {
         count(node, Level::Linearizable).await.unwrap();
-        let image = node.inner().engine.durability.with_checkpointer(|it| it.image());
+        let image = node.inner().state.engine.durability.with_checkpointer(|it| it.image());
         images.push(image.unwrap().unwrap());
     }
     for image in &images[1..] {
@@ -418,7 +418,7 @@ async fn what_a_session_cannot_do_is_rejected() {
 async fn overlapping_snapshots_do_not_keep_the_wal_from_restarting() {
     const LIMIT: u64 = 1 << 20;
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
-    let engine = &leader.inner().engine;
+    let engine = &leader.inner().state.engine;
     let mut previous = Client::new(&leader);
     previous.run(&["INSERT INTO other VALUES (0)", "BEGIN"]).await;
     for _ in 0..30 {

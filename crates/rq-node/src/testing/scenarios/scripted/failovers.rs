@@ -121,7 +121,7 @@ impl Story {
 
     /// How many writes a node has found in the log, and how many it has sent again.
     fn recovered_and_retried(&self, position: usize) -> (i64, i64) {
-        let metrics = &self.life(position).node.inner().metrics;
+        let metrics = &self.life(position).node.inner().base.metrics;
         (metrics.writes_recovered.get(), metrics.writes_retried.get())
     }
 
@@ -235,7 +235,7 @@ fn the_outcome_stays_unknown_if_the_follower_skips_the_entry() {
         };
         let (told, ()) = tokio::join!(biased; story.insert(follower), purge);
         assert!(matches!(told, Err(Error::OutcomeUnknown(_))), "{told:?}");
-        assert_eq!(story.life(follower).node.inner().metrics.restores.get(), 1);
+        assert_eq!(story.life(follower).node.inner().base.metrics.restores.get(), 1);
         assert_eq!(story.rows().await.len(), 1);
     });
 }
@@ -255,7 +255,7 @@ fn the_outcome_stays_unknown_at_the_timeout_without_a_quorum() {
 fn a_leader_that_is_paused_briefly_or_only_refuses_connections_is_not_replaced() {
     with_table(&async |story, leader| {
         let Life { node, host, .. } = story.life(leader);
-        let term = node.inner().consensus.term();
+        let term = node.inner().replication.consensus.term();
         host.pause.set(true);
         sleep(Duration::from_millis(650)).await;
         host.pause.set(false);
@@ -265,7 +265,10 @@ fn a_leader_that_is_paused_briefly_or_only_refuses_connections_is_not_replaced()
         // One follower that misses the heartbeats is not a majority.
         story.mute(leader, (leader + 1) % 3);
         seconds(3).await;
-        assert_eq!((story.leader(), node.inner().consensus.term()), (Some(leader), term));
+        assert_eq!(
+            (story.leader(), node.inner().replication.consensus.term()),
+            (Some(leader), term)
+        );
     });
 }
 

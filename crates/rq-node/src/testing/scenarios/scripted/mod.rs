@@ -53,7 +53,7 @@ fn a_leader_that_gave_leadership_away_keeps_nobody_waiting() {
     of_three(&async |story| {
         let old = story.leader().expect("a cluster that takes writes has a leader");
         story.cut_off(old);
-        let consensus = &story.life(old).node.inner().consensus;
+        let consensus = &story.life(old).node.inner().replication.consensus;
         let giving = async {
             tokio::time::sleep(Duration::from_millis(10)).await;
             assert!(consensus.leads(), "its lease is not over");
@@ -79,13 +79,17 @@ fn a_removed_node_that_still_runs_disturbs_nobody() {
     of_three(&async |story| {
         let leader = story.leader().expect("a cluster that takes writes has a leader");
         let removed = (leader + 1) % 3;
-        let term = story.life(leader).node.inner().consensus.term();
+        let term = story.life(leader).node.inner().replication.consensus.term();
         let name = story.machines[removed].name.clone();
         story.life(leader).node.remove(&name, &route(5_000)).await.unwrap();
         story.machines[removed].wanted = false;
         seconds(60).await;
         assert_eq!(story.leader(), Some(leader));
-        assert_eq!(story.life(leader).node.inner().consensus.term(), term, "nobody stood");
+        assert_eq!(
+            story.life(leader).node.inner().replication.consensus.term(),
+            term,
+            "nobody stood"
+        );
         assert!(!story.life(removed).node.is_ready(), "it is a member no more");
         assert!(!story.keys(removed, Level::Linearizable).await);
     });
@@ -96,7 +100,7 @@ fn a_node_that_lost_its_disk_has_no_vote_until_it_is_a_new_member() {
     of_three(&async |story| {
         let leader = story.leader().expect("a cluster that takes writes has a leader");
         let (lost, other) = ((leader + 1) % 3, (leader + 2) % 3);
-        let number = story.life(lost).node.inner().cluster.raft_id;
+        let number = story.life(lost).node.inner().base.identity.raft_id;
         // Of three nodes, one survives with its data, and one is empty.
         story.stop(other, false).await;
         story.stop(lost, false).await;
@@ -104,10 +108,13 @@ fn a_node_that_lost_its_disk_has_no_vote_until_it_is_a_new_member() {
         story.start_only(lost).await;
         seconds(60).await;
         assert_eq!(story.leader(), None, "a quorum needs one that has its disk");
-        assert!(story.life(lost).node.inner().cluster.raft_id != number, "it is another member");
+        assert!(
+            story.life(lost).node.inner().base.identity.raft_id != number,
+            "it is another member"
+        );
         story.start_only(other).await;
         seconds(20).await;
-        let members = story.life(other).node.inner().consensus.members();
+        let members = story.life(other).node.inner().replication.consensus.members();
         assert_eq!(members.len(), 3, "{members:?}");
         assert!(members.iter().all(|member| member.raft_id != number), "{members:?}");
     });
@@ -119,7 +126,7 @@ fn a_node_that_lost_its_disk_has_no_vote_until_it_is_a_new_member() {
 fn tier2_a_leader_whose_log_is_full_transfers_leadership_in_time() {
     of_three(&async |story| {
         let full = story.leader().expect("a cluster that takes writes has a leader");
-        let limit = story.life(full).node.inner().options.timing.election_timeout * 2;
+        let limit = story.life(full).node.inner().base.options.timing.election_timeout * 2;
         for time in 1..=2 {
             story.lead(full).await;
             let took = story.fill_log_of_leader(full, time).await;
@@ -230,7 +237,8 @@ fn a_change_of_voters_that_its_leader_did_not_finish_is_finished_by_the_next() {
             seconds(10).await;
             let members = if changed == "removed" { 3 } else { 4 };
             for machine in story.machines.iter().filter(|machine| machine.wanted) {
-                let consensus = &machine.running().expect("it runs").node.inner().consensus;
+                let consensus =
+                    &machine.running().expect("it runs").node.inner().replication.consensus;
                 assert!(!consensus.is_joint_consensus(), "{changed}: {}", machine.name);
                 assert_eq!(consensus.view().members.len(), members, "{changed}");
             }
@@ -259,7 +267,7 @@ fn a_demotion_that_the_next_leader_finishes_keeps_the_member() {
         story.stop(leader, false).await;
         seconds(5).await;
         let node = &story.life(story.leader().expect("the others have elected one")).node;
-        let members = node.inner().consensus.members();
+        let members = node.inner().replication.consensus.members();
         assert!(members.iter().any(|it| it.peer.name == name && !it.voter), "{members:?}");
         node.set_vote(&name, true, &route(5_000)).await.unwrap();
         seconds(2).await;
@@ -274,7 +282,9 @@ fn a_join_that_is_lost_with_its_leader_is_repeated() {
             let leader = story.leader().expect("a cluster that takes writes has a leader");
             story.cut_off(leader);
             story.join().await;
-            while story.life(newcomer).node.inner().consensus.members().len() <= newcomer {
+            while story.life(newcomer).node.inner().replication.consensus.members().len()
+                <= newcomer
+            {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             // The attempt fails while the new node still has a leader.
@@ -295,7 +305,7 @@ fn a_join_that_is_lost_with_its_leader_is_repeated() {
 #[test]
 fn calls_after_a_shutdown_that_timed_out_fail_without_a_panic() {
     of_three(&async |story| {
-        let consensus = &story.life(0).node.inner().consensus;
+        let consensus = &story.life(0).node.inner().replication.consensus;
         assert_eq!(futures_util::FutureExt::now_or_never(consensus.shutdown()), None);
         seconds(1).await;
         assert!(matches!(consensus.barrier().await, Err(Error::Stopped(_))));

@@ -134,7 +134,7 @@ fn no_lease_is_granted_once_the_deregistration_is_proposed() {
     with_tables(keep_log, &async |story, leader| {
         let mut mount = story.mount(1, leader).await;
         let target = story.target(leader);
-        let mounts = &target.0.inner().mounts;
+        let mounts = &target.0.inner().serving.mounts;
         // The deregistration is decided, and then waits behind a slow entry.
         let stall = mounts.writes.batcher.stall().await;
         milliseconds(1100).await;
@@ -158,7 +158,7 @@ fn a_write_that_outlives_its_leader_waits_for_that_leaders_leases() {
             milliseconds(50).await;
             story.lead((leader + 2) % 3).await;
         });
-        assert_eq!(story.life(follower).node.inner().metrics.writes_recovered.get(), 1);
+        assert_eq!(story.life(follower).node.inner().base.metrics.writes_recovered.get(), 1);
     });
 }
 
@@ -272,10 +272,10 @@ fn a_snapshot_carries_the_registry_and_its_receiver_sends_only_differing_pages()
         story.start_only(lagging).await;
         story.whole().await;
         let node = story.life(lagging).node.inner();
-        assert!(node.metrics.restores.get() > 0);
+        assert!(node.base.metrics.restores.get() > 0);
         assert_eq!(
-            node.engine.readers.mount_state(),
-            story.life(leader).node.inner().engine.readers.mount_state()
+            node.state.engine.readers.mount_state(),
+            story.life(leader).node.inner().state.engine.readers.mount_state()
         );
         assert_eq!(mount.fetch(&story.target(lagging)).await, Some(1));
     });

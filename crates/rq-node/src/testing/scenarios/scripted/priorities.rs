@@ -23,7 +23,7 @@ fn ascending(options: &mut Options) {
 
 impl Story {
     fn term(&self) -> u64 {
-        self.life(0).node.inner().consensus.term()
+        self.life(0).node.inner().replication.consensus.term()
     }
 }
 

@@ -52,11 +52,21 @@ impl Story {
     /// The positions of the running nodes that are parked.
     fn parked(&self) -> Vec<usize> {
         let running = (0..self.machines.len()).filter(|it| self.machines[*it].life.is_some());
-        running.filter(|it| self.life(*it).node.inner().engine.parking.parked().is_some()).collect()
+        running
+            .filter(|it| self.life(*it).node.inner().state.engine.parking.parked().is_some())
+            .collect()
     }
 
     fn parked_index(&self, position: usize) -> u64 {
-        self.life(position).node.inner().engine.parking.parked().expect("the node is parked").index
+        self.life(position)
+            .node
+            .inner()
+            .state
+            .engine
+            .parking
+            .parked()
+            .expect("the node is parked")
+            .index
     }
 
     #[track_caller]
@@ -107,13 +117,13 @@ fn skipped() -> Result<(), Error> {
 #[test]
 fn tier2_an_entry_that_fails_everywhere_is_skipped_without_an_election() {
     in_cluster(3, &async |story| {
-        let term = story.life(0).node.inner().consensus.term();
+        let term = story.life(0).node.inner().replication.consensus.term();
         story.begin_clients();
         for position in 0..3 {
             assert_eq!(story.ask(position, POISON).await, skipped());
             seconds(1).await;
         }
-        assert_eq!(story.life(0).node.inner().consensus.term(), term);
+        assert_eq!(story.life(0).node.inner().replication.consensus.term(), term);
         assert_eq!(story.life(2).node.counters()["store"]["num_entries_skipped"], 3);
         // The skips survive a power cut, and reach a node that joins later.
         story.crash(1, Fate::PowerCut).await;

@@ -12,12 +12,10 @@ use tokio::time::Instant;
 
 use crate::{
     replication::snapshot::{TransferError, TransferOptions, Transfers},
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            seeded::Seeded,
-            transfers::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers},
-        },
+    testing::simulator::{
+        seeded::Seeded,
+        transfers::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers},
+        world::scratch_directory,
     },
 };
 

@@ -17,9 +17,9 @@ use crate::{
     base::command::step::{Part, ReplacementStep},
     replication::snapshot::{Refusal, SnapshotSource, TransferError},
     state_machine::apply::incoming_loads::IncomingLoads,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::transfers::{Disk, Fate, Party, TO, Wires, check, send, small, transfers},
+    testing::simulator::{
+        transfers::{Disk, Fate, Party, TO, Wires, check, send, small, transfers},
+        world::scratch_directory,
     },
 };
 

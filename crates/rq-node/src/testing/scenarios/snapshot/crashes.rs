@@ -4,13 +4,10 @@ use std::sync::Arc;
 
 use rq_storage::Execution;
 
-use crate::testing::{
-    scenarios::crash::scratch_directory,
-    simulator::{
-        seeded::Seeded,
-        transfers::{Disk, Party, Wires, send},
-        world::{Disks, Event, FAULTS, Fate},
-    },
+use crate::testing::simulator::{
+    seeded::Seeded,
+    transfers::{Disk, Party, Wires, send},
+    world::{Disks, Event, FAULTS, Fate, scratch_directory},
 };
 
 fn disk(disks: &Disks) -> Disk {

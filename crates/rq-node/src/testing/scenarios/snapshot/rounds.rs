@@ -8,9 +8,9 @@ use rq_transport::Network;
 
 use crate::{
     replication::snapshot::{TransferError, TransferOptions},
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::transfers::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers},
+    testing::simulator::{
+        transfers::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers},
+        world::scratch_directory,
     },
 };
 

@@ -7,12 +7,10 @@ use rq_transport::Network;
 
 use crate::{
     replication::snapshot::{TransferOptions, Transfers},
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            seeded::Seeded,
-            transfers::{Disk, Fate, Party, TO, Wires, check, send, send_with, small, transfers},
-        },
+    testing::simulator::{
+        seeded::Seeded,
+        transfers::{Disk, Fate, Party, TO, Wires, check, send, send_with, small, transfers},
+        world::scratch_directory,
     },
 };
 

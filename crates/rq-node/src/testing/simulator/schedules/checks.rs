@@ -56,7 +56,7 @@ impl Story {
     async fn act_as_operator(&mut self) {
         let mut advice = String::new();
         for Life { node, host, .. } in self.machines.iter().filter_map(Machine::running) {
-            if let Some(parked) = node.inner().engine.parking.parked() {
+            if let Some(parked) = node.inner().state.engine.parking.parked() {
                 let skipped = host.run(node.skip_entry(parked.index)).await;
                 self.trace
                     .note(|| format!("the operator skips entry {}: {skipped:?}", parked.index));
@@ -78,7 +78,7 @@ impl Story {
         let wanted: Vec<&Machine> = self.machines.iter().filter(|machine| machine.wanted).collect();
         for machine in &wanted {
             let life = machine.running().ok_or_else(|| format!("{} is down", machine.name))?;
-            if !life.node.is_ready() || life.node.inner().engine.parking.parked().is_some() {
+            if !life.node.is_ready() || life.node.inner().state.engine.parking.parked().is_some() {
                 return Err(format!("{} is not ready", machine.name));
             }
         }
@@ -92,22 +92,27 @@ impl Story {
         let mut reached = None;
         for machine in &wanted {
             let inner = machine.running().ok_or("one is down")?.node.inner();
-            let mut names: Vec<String> =
-                inner.consensus.members().into_iter().map(|member| member.peer.name).collect();
+            let mut names: Vec<String> = inner
+                .replication
+                .consensus
+                .members()
+                .into_iter()
+                .map(|member| member.peer.name)
+                .collect();
             let mut expected: Vec<String> = wanted.iter().map(|m| m.name.clone()).collect();
             names.sort();
             expected.sort();
             if names != expected {
                 return Err(format!("{} knows {names:?}", machine.name));
             }
-            if inner.consensus.is_joint_consensus() {
+            if inner.replication.consensus.is_joint_consensus() {
                 return Err(format!("{} knows two sets of voters", machine.name));
             }
-            let applied = inner.progress.applied();
+            let applied = inner.state.progress.applied();
             if !still {
                 continue;
             }
-            if inner.log.state().last.map(|last| last.index) != Some(applied.index)
+            if inner.replication.log.state().last.map(|last| last.index) != Some(applied.index)
                 || *reached.get_or_insert(applied) != applied
             {
                 return Err(format!("{} is at {applied:?}, another at {reached:?}", machine.name));
@@ -122,10 +127,13 @@ impl Story {
         for machine in &self.machines {
             let inner = machine.running().expect("all run").node.inner();
             let described: Vec<String> =
-                inner.consensus.members().iter().map(describe_member).collect();
+                inner.replication.consensus.members().iter().map(describe_member).collect();
             assert!(described.iter().all(|member| member.ends_with("votes")), "{described:?}");
-            let image =
-                inner.engine.durability.with_checkpointer(|checkpointer| checkpointer.image());
+            let image = inner
+                .state
+                .engine
+                .durability
+                .with_checkpointer(|checkpointer| checkpointer.image());
             let image = image.expect("it is open").unwrap();
             let index = image.applied.expect("something is applied").index;
             let (members, at) = first.get_or_insert_with(|| (described.clone(), index));
@@ -161,22 +169,22 @@ impl Story {
             };
             let inner = life.node.inner();
             let members: Vec<String> =
-                inner.consensus.members().iter().map(describe_member).collect();
-            let view = inner.consensus.view();
+                inner.replication.consensus.members().iter().map(describe_member).collect();
+            let view = inner.replication.consensus.view();
             let _ = writeln!(
                 text,
                 "{} ({:x}, wanted: {wanted}, ready: {}): {:?} in term {}, leader {:?}, log {:?}, \
                  committed {}, applied {:?}, members {members:?}, stopped {:?}, paused {}",
                 machine.name,
-                inner.cluster.raft_id,
+                inner.base.identity.raft_id,
                 life.node.is_ready(),
                 view.role,
                 view.term,
                 view.leader.map(|leader| leader.id),
-                inner.log.state().last,
+                inner.replication.log.state().last,
                 view.commit_index,
-                inner.progress.applied(),
-                inner.progress.stopped(),
+                inner.state.progress.applied(),
+                inner.state.progress.stopped(),
                 life.host.pause.is_set(),
             );
         }

@@ -8,18 +8,15 @@ use tokio::task::JoinHandle;
 
 use crate::{
     Environment, Formation, Node, Options, Snapshots,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            node::options,
-            pause::held,
-            schedules::{
-                network::{Host, SimulatedNetwork},
-                trace::Trace,
-            },
-            seeded::Seeded,
-            world::{Disks, Event, Fate},
+    testing::simulator::{
+        node::options,
+        pause::held,
+        schedules::{
+            network::{Host, SimulatedNetwork},
+            trace::Trace,
         },
+        seeded::Seeded,
+        world::{Disks, Event, Fate, scratch_directory},
     },
 };
 
@@ -161,7 +158,7 @@ impl Machine {
         drop(tokio::time::timeout(TEST_TIMEOUT, node.shutdown()).await);
         forming.abort();
         // Every component of the node holds a reference to the options.
-        let rest = Arc::downgrade(&node.inner().options);
+        let rest = Arc::downgrade(&node.inner().base.options);
         drop(node);
         for _ in 0..TEST_TIMEOUT.as_millis() / 20 {
             if rest.strong_count() == 0 {
@@ -205,7 +202,7 @@ impl Machine {
         if self.disks.world.has_stopped() {
             return Some("its disks stopped".to_owned());
         }
-        let reason = life.node.inner().progress.stopped()?;
+        let reason = life.node.inner().state.progress.stopped()?;
         assert!(self.disks.world.happened().is_some(), "{} stopped: {reason}", self.name);
         Some(reason)
     }

@@ -138,7 +138,7 @@ impl SimulatedMount {
             pending: Vec::new(),
             lease_end: Instant::now(),
             ledger: Arc::clone(ledger),
-            directory: crate::testing::scenarios::crash::scratch_directory(),
+            directory: crate::testing::simulator::world::scratch_directory(),
         }
     }
 

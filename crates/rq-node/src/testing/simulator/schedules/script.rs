@@ -56,7 +56,7 @@ impl Story {
     /// The number of nodes that know of an unfinished change of voters.
     pub(crate) fn between_voters(&self) -> usize {
         let lives = self.machines.iter().filter_map(|machine| machine.running());
-        lives.filter(|life| life.node.inner().consensus.is_joint_consensus()).count()
+        lives.filter(|life| life.node.inner().replication.consensus.is_joint_consensus()).count()
     }
 
     pub(crate) async fn keys(&self, position: usize, level: Level) -> bool {

@@ -13,22 +13,19 @@ use tokio::task::JoinHandle;
 
 use crate::{
     Formation, Level, Options,
-    testing::{
-        scenarios::crash::scratch_directory,
-        simulator::{
-            history::{History, Reference},
-            schedules::{
-                appends::{self, Appends},
-                clients::{self, Directory, Ledger, SharedLedger, execute, route},
-                machine::{Life, Machine, address},
-                mounts::{self, MountLedger},
-                network::{FaultRates, SimulatedNetwork},
-                trace::Trace,
-            },
-            seeded::Seeded,
-            workload::Workload,
-            world::Event,
+    testing::simulator::{
+        history::{History, Reference},
+        schedules::{
+            appends::{self, Appends},
+            clients::{self, Directory, Ledger, SharedLedger, execute, route},
+            machine::{Life, Machine, address},
+            mounts::{self, MountLedger},
+            network::{FaultRates, SimulatedNetwork},
+            trace::Trace,
         },
+        seeded::Seeded,
+        workload::Workload,
+        world::{Event, scratch_directory},
     },
 };
 
@@ -262,7 +259,7 @@ impl Story {
     pub(crate) async fn stop(&mut self, position: usize, orderly: bool) {
         let machine = &mut self.machines[position];
         if let Some(life) = &machine.life {
-            self.tally.installs += life.node.inner().transfers.counters().done;
+            self.tally.installs += life.node.inner().replication.transfers.counters().done;
             self.trace.step(&format!("{} {}", if orderly { "stop" } else { "kill" }, machine.name));
             lock(&self.directory).retain(|(node, _)| node.id() != machine.name);
             machine.stop(orderly).await;
@@ -495,7 +492,7 @@ impl Story {
         let Some(life) = self.machines[position].running() else { return };
         let keep = self.below(10);
         self.trace.step(&format!("{name} folds its WAL and keeps {keep} entries"));
-        life.node.inner().engine.checkpoint_if_due(u64::MAX, 1);
+        life.node.inner().state.engine.checkpoint_if_due(u64::MAX, 1);
         self.tally.purges += 1;
         let (node, host) = (life.node.clone(), Arc::clone(&life.host));
         let purge = async move {
@@ -529,10 +526,10 @@ impl Story {
         for machine in &self.machines {
             let Some(life) = machine.running() else { continue };
             let inner = life.node.inner();
-            let view = inner.consensus.view();
+            let view = inner.replication.consensus.view();
             if view.leads {
                 self.air.witness(|witness| {
-                    witness.leads(view.term, inner.cluster.raft_id, &machine.name);
+                    witness.leads(view.term, inner.base.identity.raft_id, &machine.name);
                 });
             }
         }
