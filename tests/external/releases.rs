@@ -1,7 +1,7 @@
 //! The data and binaries of earlier releases.
 //!
-//! The data is in `tests/data/format-N`. The binary is built from the release's commit, which takes minutes and needs the
-//! Git history, unless `../shared/data/format-N/rqd.xz` exists next to the checkout and runs on this machine. Either way
+//! The data is in `tests/data/format-N`. A binary is built from the release's commit, which takes minutes and needs the
+//! Git history, unless `../shared/data/format-N/PROGRAM.xz` exists next to the checkout and runs on this machine. Either way
 //! it is cached in the target directory.
 
 use std::{
@@ -48,6 +48,13 @@ pub(crate) const FORMAT_3: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_4: Release = Release {
+    format: 4,
+    commit: "b4f7222978ce194e9140a04ea8b0dd6acea3929f",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {
@@ -61,45 +68,54 @@ impl Release {
 
     /// The path of this release's `rqd`.
     pub(crate) fn rqd(&self) -> Result<PathBuf, String> {
+        self.program("rqd")
+    }
+
+    /// The path of this release's `rqctl`.
+    pub(crate) fn rqctl(&self) -> Result<PathBuf, String> {
+        self.program("rqctl")
+    }
+
+    fn program(&self, name: &str) -> Result<PathBuf, String> {
         static OBTAINING: Mutex<()> = Mutex::new(());
         let _obtaining = OBTAINING.lock().unwrap_or_else(PoisonError::into_inner);
         let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(self.commit);
-        let (rqd, partial) = (cache.join("rqd"), cache.join("rqd.partial"));
-        if !rqd.exists() {
+        let (program, partial) = (cache.join(name), cache.join(format!("{name}.partial")));
+        if !program.exists() {
             fs::create_dir_all(&cache).unwrap();
-            self.decompress(&partial)
-                .or_else(|_| self.build(&partial))
-                .map_err(|error| format!("cannot build rqd at commit {}: {error}", self.commit))?;
-            fs::rename(partial, &rqd).unwrap();
+            self.decompress(name, &partial).or_else(|_| self.build(name, &partial)).map_err(
+                |error| format!("cannot build {name} at commit {}: {error}", self.commit),
+            )?;
+            fs::rename(partial, &program).unwrap();
         }
-        Ok(rqd)
+        Ok(program)
     }
 
-    fn decompress(&self, target: &Path) -> Result<(), String> {
-        let stored = format!("../shared/data/format-{}/rqd.xz", self.format);
-        let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" -version"#;
+    fn decompress(&self, name: &str, target: &Path) -> Result<(), String> {
+        let stored = format!("../shared/data/format-{}/{name}.xz", self.format);
+        let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
         let mut shell = Command::new("sh");
         tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))
     }
 
     /// Builds outside the checkout, so that only the release's own Cargo configuration applies.
-    fn build(&self, target: &Path) -> Result<(), String> {
+    fn build(&self, name: &str, target: &Path) -> Result<(), String> {
         let source = TempDir::with_prefix("rq-release-").unwrap();
         let archive = source.path().join("source.tar");
         let mut git = Command::new("git");
         git.args(["archive", self.commit, "--output"]).arg(&archive);
         tool(git.current_dir(workspace_root()))?;
         tool(Command::new("tar").arg("-xf").arg(archive).current_dir(source.path()))?;
-        println!("building rqd at commit {}", self.commit);
+        println!("building {name} at commit {}", self.commit);
         let output = target.with_file_name("target");
         let mut cargo = binaries::cargo();
-        cargo.args(["build", "--locked", "--package", "rqd", "--target-dir"]).arg(&output);
+        cargo.args(["build", "--locked", "--package", name, "--target-dir"]).arg(&output);
         cargo.env("CARGO_INCREMENTAL", "0").env("CARGO_PROFILE_DEV_DEBUG", "false");
         if env::var_os("RQ_TEST_OFFLINE").is_some() {
             cargo.arg("--offline");
         }
         tool(cargo.current_dir(source.path()))?;
-        fs::rename(output.join("debug/rqd"), target).unwrap();
+        fs::rename(output.join("debug").join(name), target).unwrap();
         fs::remove_dir_all(output).map_err(|error| error.to_string())
     }
 }

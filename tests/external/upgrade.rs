@@ -21,7 +21,7 @@ use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
-    releases::{FORMAT_1, FORMAT_2, FORMAT_3, Release},
+    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, Release},
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
@@ -40,6 +40,7 @@ pub(super) fn suites() -> Vec<Suite> {
     let need_rqd_1 = || need_tools().and_then(|()| FORMAT_1.rqd().map(drop));
     let need_rqd_2 = || need_tools().and_then(|()| FORMAT_2.rqd().map(drop));
     let need_rqd_3 = || need_tools().and_then(|()| FORMAT_3.rqd().map(drop));
+    let need_rqd_4 = || need_tools().and_then(|()| FORMAT_4.rqd().map(drop));
     vec![
         suite!("format_1", FORMAT_1, a_single_node_opens, need_tools),
         suite!("format_1", FORMAT_1, a_stopped_cluster_opens, need_tools),
@@ -75,6 +76,10 @@ pub(super) fn suites() -> Vec<Suite> {
             the_old_release_refuses_a_database_with_transactions,
             need_rqd_3
         ),
+        suite!("format_4", FORMAT_4, a_single_node_opens, need_tools),
+        suite!("format_4", FORMAT_4, a_stopped_cluster_opens, need_tools),
+        suite!("format_4", FORMAT_4, backups_and_archives_restore, need_tools),
+        suite!("format_4", FORMAT_4, rolling_upgrade_under_load, need_rqd_4),
     ]
 }
 
