@@ -6,6 +6,8 @@ mod failures;
 mod files;
 mod nemesis;
 mod starting;
+mod supervision;
+mod versions;
 
 use std::{
     fs::File,
@@ -65,6 +67,16 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(starting::the_database_alone_is_not_usable),
         suite!(starting::a_command_lives_and_dies_with_its_mount),
         suite!(starting::a_suspended_command_does_not_hang_its_mount),
+        suite!(supervision::no_descendant_survives_a_killed_process),
+        suite!(supervision::no_descendant_survives_the_lease_of_a_frozen_mount),
+        suite!(supervision::every_descendant_can_commit_after_sigterm),
+        suite!(supervision::the_command_has_the_terminal_and_gets_sigwinch),
+        suite!(supervision::run_as_keeps_ambient_capabilities_and_changes_the_group),
+        suite!(supervision::no_local_database_appears_between_mounts),
+        suite!(supervision::unmounting_does_not_wait_for_the_agent),
+        suite!(versions::the_stored_cache_catches_up),
+        suite!(versions::both_versions_work_throughout_a_rolling_upgrade, versions::need),
+        suite!(versions::the_command_moves_between_versions, versions::need),
         suite!(exclusive::a_frozen_host_is_replaced_and_commits_nothing_more),
         suite!(exclusive::the_command_moves_only_when_it_must),
         suite!(applications::django_runs_on_two_mounts, applications::need_django),

@@ -284,7 +284,7 @@ fn installed_used_upgraded_removed(
 
     run_application_on_mount(&machine);
     machine.run(remove);
-    machine.run("! systemctl is-active rq-mount@app && test ! -e /run/rq-mount/app/app.db");
+    machine.run("! systemctl is-active rq-mount@app && test ! -e /run/rq-mount/app/app.db-shm");
     assert_eq!(machine.run("systemctl is-active rqd || true"), "inactive");
     machine.run("test -f /var/lib/rq/db.sqlite");
     machine

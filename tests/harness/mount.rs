@@ -44,6 +44,15 @@ pub fn signal_process(process: u32, signal: Signal) {
     kill_process(process, signal).ok();
 }
 
+fn children_of(process: u32) -> Vec<u32> {
+    let parent = format!("\nPPid:\t{process}\n");
+    let entries = fs::read_dir("/proc").expect("/proc is mounted").flatten();
+    let children = entries.filter(|it| {
+        fs::read_to_string(it.path().join("status")).is_ok_and(|it| it.contains(&parent))
+    });
+    children.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+}
+
 impl Mount {
     /// Prepares a mount without starting it.
     pub fn new(hosts: &[String], arguments: &[&str]) -> Self {
@@ -94,14 +103,17 @@ impl Mount {
         self.process.as_ref().expect("the mount was launched")
     }
 
-    /// The IDs of the main process's children: the agent, and the command.
+    /// The IDs of the main process's children: the agent, and the command's watchdog.
     pub fn children(&self) -> Vec<u32> {
-        let parent = format!("\nPPid:\t{}\n", self.process().id());
-        let entries = fs::read_dir("/proc").expect("/proc is mounted").flatten();
-        let children = entries.filter(|it| {
-            fs::read_to_string(it.path().join("status")).is_ok_and(|it| it.contains(&parent))
+        children_of(self.process().id())
+    }
+
+    /// The IDs of the main process's descendants, each after its parent.
+    pub fn descendants(&self) -> Vec<u32> {
+        let generations = std::iter::successors(Some(self.children()), |parents| {
+            (!parents.is_empty()).then(|| parents.iter().copied().flat_map(children_of).collect())
         });
-        children.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+        generations.flatten().collect()
     }
 
     /// Waits until an agent runs, and returns its process ID.
@@ -118,11 +130,11 @@ impl Mount {
         agent.unwrap_or_default()
     }
 
-    /// Sends a signal to the main process and its children, as if to the whole host.
+    /// Sends a signal to the main process and its descendants, as if to the whole host.
     pub fn signal_host(&self, signal: Signal) {
-        let children = self.children();
+        let descendants = self.descendants();
         self.process().signal(signal);
-        children.into_iter().for_each(|child| signal_process(child, signal));
+        descendants.into_iter().for_each(|process| signal_process(process, signal));
     }
 
     /// What the process has logged.

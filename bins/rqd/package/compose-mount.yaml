@@ -20,16 +20,17 @@ services:
       rq2: {condition: service_healthy}
       rq3: {condition: service_healthy}
     healthcheck:
-      test: ["CMD", "ls", "/mnt/rq/db/app.db"]
+      test: ["CMD", "ls", "/mnt/rq/db/app.db-shm"]
       interval: 2s
       start_period: 1h
   app:
     image: ${APP_IMAGE:?set it to the image of your application}
-    # Unlike root, this user cannot create a local database while nothing is mounted.
+    # Unlike root, this user cannot replace the placeholder while nothing is mounted.
     user: "1000"
     volumes: ["/mnt/rq:/mnt/rq:rslave"]
     restart: unless-stopped
     depends_on:
+      # Compose restarts the application only after its own commands, not after a crash of the mount.
       mount: {condition: service_healthy, restart: true}
 
 volumes:

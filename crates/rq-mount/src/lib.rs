@@ -6,7 +6,7 @@
 //! - The **agent** (`agent`) is the cluster's client. It writes other hosts' commits *through the mount*, with an ordinary
 //!   SQLite connection. So every change passes through one kernel page cache, and SQLite maintains the WAL index. It is a
 //!   separate process, because a process that maps its own mount can deadlock when it dies.
-//! - The optional **command** is the application.
+//! - The optional **command** is the application. It runs under a **watchdog** process (`command`).
 //!
 //! `channel` has the messages between the first two. The module `mount` of `rq-node` describes the cluster's side.
 //!
@@ -23,6 +23,7 @@ mod agent;
 mod cache;
 mod channel;
 mod clock;
+mod command;
 mod error;
 mod files;
 mod options;
@@ -34,16 +35,17 @@ use std::{ffi::OsString, process::ExitCode};
 pub use agent::link::hand_over;
 pub use error::{Error, ErrorKind};
 pub use options::Options;
-pub use supervisor::{check, run};
+pub use supervisor::{check, placeholder::remove_placeholders, run};
 
 /// Runs one of the helper processes, which the mount starts as copies of the current program. Call this first in `main`;
 /// `None` means that the arguments are not those of a helper.
 pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
     match arguments {
         [_, role] if role == agent::ROLE => Some(agent::run()),
-        [_, role, rest @ ..] if role == supervisor::command::ROLE => {
-            supervisor::command::launch(rest)
+        [_, role, rest @ ..] if role == command::watchdog::ROLE => {
+            Some(command::watchdog::run(rest))
         }
+        [_, role, rest @ ..] if role == command::launcher::ROLE => command::launcher::run(rest),
         _ => None,
     }
 }

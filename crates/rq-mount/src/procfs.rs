@@ -1,6 +1,7 @@
 //! Reads what `/proc` says about processes and mounts. None of it sends a request to a FUSE file system.
 
 use std::{
+    collections::HashMap,
     ffi::OsString,
     fs,
     os::unix::ffi::OsStringExt as _,
@@ -65,9 +66,30 @@ pub(crate) fn process_of(thread: u32) -> u32 {
 
 /// The children of this process.
 pub(crate) fn children() -> Vec<u32> {
+    children_by_parent().remove(&std::process::id()).unwrap_or_default()
+}
+
+/// The descendants of this process, each after its parent.
+pub(crate) fn descendants() -> Vec<u32> {
+    let mut children = children_by_parent();
+    let mut found = children.remove(&std::process::id()).unwrap_or_default();
+    let mut visited = 0;
+    while let Some(parent) = found.get(visited).copied() {
+        found.extend(children.remove(&parent).unwrap_or_default());
+        visited += 1;
+    }
+    found
+}
+
+fn children_by_parent() -> HashMap<u32, Vec<u32>> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let processes = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    processes.filter(|id| status_field(*id, "PPid:") == Some(std::process::id())).collect()
+    let mut children: HashMap<u32, Vec<u32>> = HashMap::new();
+    for process in entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()) {
+        if let Some(parent) = status_field(process, "PPid:") {
+            children.entry(parent).or_default().push(process);
+        }
+    }
+    children
 }
 
 /// Whether a process has the file at this path open; `None` without the permission to check.

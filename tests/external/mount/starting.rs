@@ -94,6 +94,7 @@ pub(super) fn each_failure_names_its_remedy() {
     for (script, flags, code, remedy) in [
         ("mount -t tmpfs none /dev", &[][..], 1, "--device /dev/fuse"),
         (drop_privilege, &[], 1, "Mounting needs root"),
+        (drop_privilege, &[], 1, "AppArmor"),
         (drop_privilege, &["--bind", "app.db"], 1, "CAP_SYS_ADMIN"),
         ("mkdir mnt && ln -s mnt cache", &[], 2, "inside the mount point"),
         ("touch cache", &[], 1, "choose another with --cache-dir"),
@@ -192,11 +193,11 @@ pub(super) fn a_local_database_never_goes_unnoticed() {
         assert_eq!(mount.wait(), Some(1));
         mount.wait_for(cause);
         fs::remove_dir_all(mount.path(&format!("{moved}.old"))).unwrap();
-        assert_fails(shell(&mount.database(), "CREATE TABLE late (x)"), "unable to open");
+        assert_fails(shell(&mount.database(), "CREATE TABLE late (x)"), "not a database");
     }
     node.process().signal(Signal::STOP);
     mount.launch().agent();
-    fs::create_dir(mount.path("mnt")).unwrap();
+    fs::remove_file(mount.database()).unwrap();
     shell(&mount.database(), "CREATE TABLE early (x)").unwrap();
     node.process().signal(Signal::CONT);
     assert_eq!(mount.wait(), Some(11));
@@ -272,7 +273,7 @@ pub(super) fn a_suspended_command_does_not_hang_its_mount() {
     let is_suspended = |child: &u32| {
         fs::read_to_string(format!("/proc/{child}/status")).is_ok_and(|it| it.contains("(stopped)"))
     };
-    wait_until("the command is suspended", || mount.children().iter().any(is_suspended));
+    wait_until("the command is suspended", || mount.descendants().iter().any(is_suspended));
     assert_eq!(mount.stop(), Some(143));
 
     let mut mount = Mount::new(&hosts(&node), &["--exclusive", "--", "sh", "-c", "cat; exit 7"]);

@@ -13,10 +13,10 @@ use std::{
 use rustix::process::Signal;
 use tokio::sync::mpsc::Sender;
 
-use super::command::{send_signal, this_program};
 use crate::{
     Error, ErrorKind, agent,
     channel::{self, AgentConfig, Report, Standing},
+    command::{send_signal, this_program},
     files::FileServer,
 };
 

@@ -1,8 +1,8 @@
 //! The main process's loop: mounts, keeps an agent running, runs the command, and cleans up.
 
 mod agent_process;
-pub(crate) mod command;
 mod mount_points;
+pub(crate) mod placeholder;
 mod plan;
 
 use std::{collections::HashMap, io, task::Poll, time::Duration};
@@ -16,7 +16,6 @@ use tokio::{
 
 use self::{
     agent_process::AgentProcess,
-    command::{RunningCommand, STOP_SIGNALS},
     mount_points::{MountPoints, StaleMounts},
     plan::Plan,
 };
@@ -25,6 +24,7 @@ use crate::{
     agent::link,
     channel::{Report, Standing},
     clock::{self, BootTime},
+    command::{FORWARDED, LeaseDeadlines, RunningCommand, STOP_SIGNALS},
     files::FileServer,
     procfs,
 };
@@ -38,9 +38,6 @@ const HANDOVER_GRACE: Duration = Duration::from_secs(30);
 const FAILURE_GRACE: Duration = Duration::from_secs(1);
 /// How long the agent may take to leave the cluster.
 const AGENT_GRACE: Duration = Duration::from_secs(5);
-/// The signals that are forwarded to the command.
-const FORWARDED: [Signal; 6] =
-    [Signal::TERM, Signal::INT, Signal::QUIT, Signal::HUP, Signal::USR1, Signal::USR2];
 
 /// The exclusive lease that this mount holds.
 #[derive(Clone, Copy)]
@@ -158,7 +155,7 @@ impl Supervisor {
         match report {
             Report::Prepared { cluster, page_size } => {
                 let (server, mount_points) =
-                    mount_points::mount(&self.plan, page_size, self.report_sender.clone())?;
+                    mount_points::mount(&self.plan, page_size, &self.report_sender)?;
                 self.plan.agent.cluster = Some(cluster);
                 self.agent.attach(&server)?;
                 self.mount = Some((server, mount_points));
@@ -208,7 +205,7 @@ impl Supervisor {
             let others: Vec<u32> =
                 self.inherited_children.iter().copied().chain([self.agent.id]).collect();
             if let Some(code) = command.poll(&others) {
-                if !command.is_stopped_by_mount() || self.is_terminating {
+                if !command.is_stopping() || self.is_terminating {
                     self.result.get_or_insert(Ok(code));
                 }
                 self.command = None;
@@ -231,22 +228,32 @@ impl Supervisor {
         }
     }
 
+    fn lease_deadlines(&self) -> Option<LeaseDeadlines> {
+        Some(LeaseDeadlines::new(self.exclusive?.renewal, self.options.exclusive?))
+    }
+
     /// Stops the command before the exclusive lease ends, or for a handover.
     fn enforce_lease(&mut self) {
-        let Some((lease, duration)) = self.exclusive.zip(self.options.exclusive) else { return };
-        let is_expiring = clock::now() >= lease.renewal + duration * 3 / 4;
+        let Some((lease, deadlines)) = self.exclusive.zip(self.lease_deadlines()) else { return };
+        let is_expiring = match &mut self.command {
+            Some(command) => {
+                command.renew(deadlines);
+                command.has_expired()
+            }
+            None => clock::now() >= deadlines.terminate,
+        };
         if !is_expiring && !lease.must_hand_over {
             return;
         }
         let Some(command) = &mut self.command else { return self.end_epoch() };
-        match (command.is_stopped_by_mount(), is_expiring) {
+        match (command.is_stopping(), is_expiring) {
             (true, _) => {}
             (false, true) => (self.options.warn)(
                 "the exclusive lease could not be renewed, so the command is stopped",
             ),
             (false, false) => (self.options.inform)("Handing over: stopping the command"),
         }
-        let end = clock::lease_end(lease.renewal, duration);
+        let end = deadlines.kill;
         command.stop_by(if is_expiring { end } else { clock::now() + HANDOVER_GRACE });
         if let Some((server, _)) = self.mount.as_ref().filter(|_| clock::now() >= end) {
             // A process cannot die while it waits for a commit.
@@ -256,7 +263,6 @@ impl Supervisor {
 
     /// Gives up the exclusive lease. No process of the command is left.
     fn end_epoch(&mut self) {
-        self.standing.command_group = None;
         let Some(lease) = self.exclusive.take() else { return };
         self.mount.iter().for_each(|(server, _)| server.set_epoch(0));
         // A mount that exits must not compete again; it gives up the lease by leaving.
@@ -329,16 +335,23 @@ impl Supervisor {
                 "the database has no tables. If the application has data, stop it and load its file with rqctl load",
             );
         }
-        let command = RunningCommand::start(&self.options)?;
-        self.standing.command_group = command.group();
-        self.command = Some(command);
+        let Options { command, run_as, inform, .. } = &self.options;
+        self.command = Some(RunningCommand::start(
+            command,
+            run_as.as_deref(),
+            self.lease_deadlines(),
+            *inform,
+        )?);
         Ok(())
     }
 
-    /// Lets the agent leave the cluster, and unmounts.
+    /// Unmounts, and lets the agent leave the cluster.
     async fn shut_down(mut self, reports: &mut Receiver<Report>) {
-        if let Some((server, _)) = &self.mount {
+        let mut must_leave = self.mount.is_none();
+        if let Some((server, mount_points)) = self.mount.take() {
             server.stop();
+            // A container runtime may kill this process before the agent has finished. The agent's files stay usable.
+            drop(mount_points);
             let deadline = Instant::now() + AGENT_GRACE;
             while !self.agent.has_exited && Instant::now() < deadline {
                 sleep(Duration::from_millis(2)).await;
@@ -346,12 +359,14 @@ impl Supervisor {
             }
         }
         while let Ok(report) = reports.try_recv() {
+            // An agent that was still starting has not found the database.
+            must_leave |= matches!(report, Report::Fatal(_));
             if matches!(report, Report::Warning { .. } | Report::Alert(_)) {
                 drop(self.handle_report(report));
             }
         }
         self.agent.kill();
-        if self.mount.is_none() {
+        if must_leave {
             link::leave(self.options.connection.clone(), self.plan.agent.mount).await;
         }
     }

@@ -1,12 +1,8 @@
 //! Mounts and unmounts the directory and the bound files.
-//!
-//! A bind mount needs a file to cover. The one at the database's path holds a notice, and stays after the unmount: an
-//! application that starts without its mount then fails, instead of creating an empty local database.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write as _},
-    os::{fd::AsRawFd as _, unix::fs::OpenOptionsExt as _},
+    fs, io,
+    os::fd::AsRawFd as _,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -18,12 +14,12 @@ use rustix::{
 };
 use tokio::sync::mpsc::Sender;
 
-use super::plan::Plan;
+use super::{
+    placeholder::{self, BIND_NOTICE, MOUNT_NOTICE, is_placeholder},
+    plan::Plan,
+};
 use crate::{Error, ErrorKind, cache::check_writable, channel::Report, files::FileServer, procfs};
 
-/// The content of the file that a bound database covers.
-const PLACEHOLDER: &str = "This database is on an rq cluster, and appears here while `rqctl mount --bind` runs.\n\
-                           Delete this file only to move the application back to a local database.\n";
 /// The suffixes of the three files. The database is bound last and unbound first, so that it is never there alone.
 const SUFFIXES: [&str; 3] = ["-wal", "-shm", ""];
 /// The programs that mount and unmount for an unprivileged user.
@@ -40,8 +36,6 @@ pub(super) enum StaleMounts {
 pub(super) struct MountPoints {
     /// The mounted paths, in the order of mounting.
     paths: Vec<PathBuf>,
-    /// The directory, if the mount has created it. Left behind, it would let an application create a local database.
-    new_directory: Option<PathBuf>,
 }
 
 impl MountPoints {
@@ -65,13 +59,17 @@ impl Drop for MountPoints {
                 drop(fs::remove_file(path));
             }
         }
-        drop(self.new_directory.as_ref().map(fs::remove_dir));
     }
 }
 
-/// Checks that mounting on this directory hides nothing.
-pub(super) fn check_empty(directory: &Path) -> Result<(), Error> {
-    match fs::read_dir(directory).map(|mut entries| entries.next()) {
+/// Checks that mounting the database `name` on this directory hides nothing.
+pub(super) fn check_empty(directory: &Path, name: &str) -> Result<(), Error> {
+    let own_files = SUFFIXES.map(|suffix| companion(&directory.join(name), suffix));
+    let may_hide =
+        |path: &PathBuf| is_placeholder(path) || (own_files.contains(path) && is_empty_file(path));
+    match fs::read_dir(directory).map(|mut entries| {
+        entries.find(|entry| !entry.as_ref().is_ok_and(|it| may_hide(&it.path())))
+    }) {
         Ok(Some(_)) => {
             let message = format!(
                 "{} is not empty, and the mount would hide its files. Mount on an empty directory, before the \
@@ -126,7 +124,7 @@ fn is_privileged() -> bool {
 fn mount_failure(directory: &Path, cause: &str) -> Error {
     let message = format!(
         "{cause}. Mounting needs root, or fusermount3 (package fuse3) and write access to the directory; a container \
-         needs --cap-add SYS_ADMIN"
+         needs --cap-add SYS_ADMIN. AppArmor may confine fusermount3 to home directories, /mnt, /media and /tmp"
     );
     Error::file("mount", directory, message)
 }
@@ -134,18 +132,38 @@ fn mount_failure(directory: &Path, cause: &str) -> Error {
 pub(super) fn mount(
     plan: &Plan,
     page_size: u32,
-    reports: Sender<Report>,
+    reports: &Sender<Report>,
 ) -> Result<(FileServer, MountPoints), Error> {
     // The application may have created a database during a long download.
-    check_empty(&plan.directory)?;
-    let new_directory = Some(plan.directory.clone()).filter(|it| !it.exists());
+    check_empty(&plan.directory, &plan.files.name)?;
     fs::create_dir_all(&plan.directory)
         .map_err(|error| Error::file("create the mount point", &plan.directory, error))?;
-    let mut points = MountPoints { paths: Vec::new(), new_directory };
-    let server =
-        FileServer::mount(&plan.directory, &plan.cache, page_size, plan.files.clone(), reports)
-            .map_err(|error| mount_failure(&plan.directory, error.to_string().trim()))?;
+    let covered = fs::File::open(&plan.directory)
+        .map_err(|error| Error::file("use the mount point", &plan.directory, error))?;
+    let mut points = MountPoints { paths: Vec::new() };
+    let server = FileServer::mount(
+        &plan.directory,
+        &plan.cache,
+        page_size,
+        plan.files.clone(),
+        reports.clone(),
+    )
+    .map_err(|error| mount_failure(&plan.directory, error.to_string().trim()))?;
     points.paths.push(plan.directory.clone());
+    // The placeholder is written beneath the mount, so a script that waits for a first mount never finds it.
+    let beneath =
+        PathBuf::from(format!("/proc/self/fd/{}/{}", covered.as_raw_fd(), plan.files.name));
+    if !is_placeholder(&beneath)
+        && let Err(error) = placeholder::create(&beneath, MOUNT_NOTICE)
+        && error.kind() != io::ErrorKind::ReadOnlyFilesystem
+    {
+        let message = format!(
+            "cannot write a placeholder beneath {}: {error}. Ensure that the application cannot create a local \
+             database there while nothing is mounted",
+            plan.agent.database.display()
+        );
+        drop(reports.try_send(Report::warning("placeholder", message)));
+    }
     if let Some(path) = &plan.bind {
         check_bind(path, StaleMounts::Remove)?;
         for suffix in SUFFIXES {
@@ -159,12 +177,7 @@ pub(super) fn mount(
 }
 
 fn bind(source: &Path, target: &Path, is_database: bool) -> io::Result<()> {
-    let mut file =
-        File::options().append(true).create(true).custom_flags(libc::O_NOFOLLOW).open(target)?;
-    if is_database && file.metadata()?.len() == 0 {
-        file.write_all(PLACEHOLDER.as_bytes())?;
-        file.sync_all()?;
-    }
+    let file = placeholder::create(target, if is_database { BIND_NOTICE } else { "" })?;
     // The directory belongs to the application, which could replace the name with a link meanwhile.
     Ok(mount_bind(source, format!("/proc/self/fd/{}", file.as_raw_fd()))?)
 }
@@ -183,16 +196,12 @@ pub(super) fn check_bind(path: &Path, stale: StaleMounts) -> Result<(), Error> {
             continue;
         }
         let Ok(metadata) = fs::symlink_metadata(&file) else { continue };
-        let is_placeholder = || {
-            metadata.len() == PLACEHOLDER.len() as u64
-                && fs::read(&file).is_ok_and(|it| it == PLACEHOLDER.as_bytes())
-        };
         let message = if !metadata.is_file() {
             format!(
                 "{} is a link or a directory; --bind needs a path for the database file",
                 file.display()
             )
-        } else if metadata.len() > 0 && !is_placeholder() {
+        } else if metadata.len() > 0 && !is_placeholder(&file) {
             format!(
                 "{} exists, and --bind never hides a database. Stop the application. If the cluster does not have this \
                  data yet, load it with rqctl load, which replaces the cluster's database. Then move {} and its -wal, \

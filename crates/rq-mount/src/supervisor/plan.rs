@@ -12,14 +12,12 @@ use std::{
 use nix::unistd::{Gid, Uid};
 use rq_mount_protocol::EXCLUSIVE_LEASES;
 
-use super::{
-    command::Account,
-    mount_points::{self, StaleMounts},
-};
+use super::mount_points::{self, StaleMounts};
 use crate::{
     Error, ErrorKind, Options,
     cache::Cache,
     channel::{self, AgentConfig},
+    command::Account,
     files::FileSettings,
 };
 
@@ -68,7 +66,7 @@ impl Plan {
         check_fuse()?;
         bind.as_deref().map(|path| mount_points::check_bind(path, stale)).transpose()?;
         if mount_points::uncover(&directory, stale)? {
-            mount_points::check_empty(&directory)?;
+            mount_points::check_empty(&directory, &files.name)?;
             mount_points::check_access(&directory)?;
         }
         Ok(Self { directory, bind, cache: Cache(cache), files, agent })
@@ -93,13 +91,16 @@ fn file_settings(options: &Options) -> Result<FileSettings, Error> {
             "--owner and --run-as need root for another user; run the mount as that user instead",
         ));
     }
+    // Without `allow_other`, the kernel admits only processes with both the user and the group of the mount.
+    let changes_group = Uid::effective().is_root()
+        && runner.iter().chain(&owner).any(|account| account.group != Gid::effective());
     let owner = owner.or(runner);
     Ok(FileSettings {
         name: name.clone(),
         user: owner.as_ref().map_or_else(Uid::effective, |it| it.user).as_raw(),
         group: owner.as_ref().map_or_else(Gid::effective, |it| it.group).as_raw(),
         mode: options.mode,
-        allow_other: options.allow_other || is_for_other,
+        allow_other: options.allow_other || is_for_other || changes_group,
         read_only: options.read_only,
         stale_reads: options.stale_reads,
         is_exclusive: options.exclusive.is_some(),

@@ -1,17 +1,23 @@
 //! Mounts the database of the demo.
 
 use std::{
-    env,
+    env, fs,
     io::{self, Read as _},
     os::unix::process::CommandExt as _,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
 use super::layout::Layout;
 
 /// A mount that ends when this is dropped, or when the demo is killed.
-pub(super) struct DemoMount(Child);
+pub(super) struct DemoMount {
+    process: Child,
+    directory: PathBuf,
+    /// Whether the mount point was absent, or empty, before the demo. The demo leaves it that way.
+    was_absent: bool,
+    was_empty: bool,
+}
 
 impl DemoMount {
     /// Starts the mount without these variables, and waits until it serves reads.
@@ -29,9 +35,12 @@ impl DemoMount {
         command
             .args(["--quiet", "--", "/bin/sh", "-c", "echo; read -r _"])
             .env("RQ_HOST", layout.hosts().join(","));
-        let mut mount =
-            Self(command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0).spawn()?);
-        match mount.0.stdout.take().map(|mut output| output.read_exact(&mut [0])) {
+        let was_absent = !directory.exists();
+        let was_empty = fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none());
+        let process =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0).spawn()?;
+        let mut mount = Self { process, directory: directory.to_owned(), was_absent, was_empty };
+        match mount.process.stdout.take().map(|mut output| output.read_exact(&mut [0])) {
             Some(Ok(())) => Ok(mount),
             _ => Err(io::Error::other("the database could not be mounted")),
         }
@@ -41,6 +50,13 @@ impl DemoMount {
 impl Drop for DemoMount {
     fn drop(&mut self) {
         // Waiting closes the input.
-        drop(self.0.wait());
+        drop(self.process.wait());
+        if self.was_absent || self.was_empty {
+            #[cfg(target_os = "linux")]
+            drop(rq_mount::remove_placeholders(&self.directory));
+        }
+        if self.was_absent {
+            drop(fs::remove_dir(&self.directory));
+        }
     }
 }

@@ -1,0 +1,74 @@
+//! What passes over the socket that is the watchdog's standard input.
+//!
+//! The supervisor sends the command's standard input, and then orders as lines of JSON. The watchdog sends one byte if
+//! it stops the command because of the lease.
+
+use std::{
+    io::{self, IoSlice, IoSliceMut},
+    mem::MaybeUninit,
+    os::{
+        fd::{BorrowedFd, OwnedFd},
+        unix::net::UnixStream,
+    },
+    time::Duration,
+};
+
+use rustix::{
+    cmsg_space,
+    net::{
+        RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
+        SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
+    },
+};
+use serde::{Deserialize, Serialize};
+
+use crate::clock::{self, BootTime};
+
+/// When the command must stop, unless its lease is renewed.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LeaseDeadlines {
+    /// When all processes get SIGTERM.
+    pub(crate) terminate: BootTime,
+    /// When all processes get SIGKILL.
+    pub(crate) kill: BootTime,
+}
+
+impl LeaseDeadlines {
+    /// The deadlines of a lease whose last successful renewal was sent at `renewal`.
+    pub(crate) fn new(renewal: BootTime, duration: Duration) -> Self {
+        Self { terminate: renewal + duration * 3 / 4, kill: clock::lease_end(renewal, duration) }
+    }
+}
+
+/// From the supervisor to the watchdog.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) enum Order {
+    /// The first order. An interactive command stays in the foreground group, so that it can read the terminal.
+    Start { is_interactive: bool, lease: Option<LeaseDeadlines> },
+    /// Replaces the deadlines of the lease. A stop that has begun continues.
+    Renew(LeaseDeadlines),
+    /// Forwards the signal with this number.
+    Forward(i32),
+    /// Sends SIGTERM to all processes, and SIGKILL no later than this.
+    StopBy(BootTime),
+}
+
+pub(super) fn send_input(socket: &UnixStream, input: BorrowedFd<'_>) -> io::Result<()> {
+    let descriptors = [input];
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
+    let mut control = SendAncillaryBuffer::new(&mut space);
+    assert!(control.push(SendAncillaryMessage::ScmRights(&descriptors)), "one descriptor fits");
+    sendmsg(socket, &[IoSlice::new(&[0])], &mut control, SendFlags::empty())?;
+    Ok(())
+}
+
+pub(super) fn receive_input(socket: &UnixStream) -> io::Result<OwnedFd> {
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    recvmsg(socket, &mut [IoSliceMut::new(&mut [0])], &mut control, RecvFlags::CMSG_CLOEXEC)?;
+    let input = control.drain().find_map(|message| match message {
+        RecvAncillaryMessage::ScmRights(mut descriptors) => descriptors.next(),
+        _ => None,
+    });
+    input.ok_or_else(|| io::Error::other("the supervisor sent no standard input"))
+}
