@@ -61,7 +61,7 @@ fn tables_come_back_whole_and_the_others_stay() {
         assert_eq!(schema(), before);
         let state = "SELECT (SELECT count(*) FROM notes), (SELECT count(*) FROM items), (SELECT count(*) FROM log), seq,
             (SELECT count(*) FROM search('fig OR pear')), (SELECT count(*) FROM docs('world')) FROM sqlite_sequence WHERE name = 'orders'";
-        assert_eq!(node.rows(state), [json!([2, 2, 5, 3, 1, 1])]);
+        assert_eq!(node.rows(state), [json!([2, 2, 5, 4, 1, 1])]);
 
         write("SELECT 1");
         write("DROP TABLE orders");
@@ -120,4 +120,120 @@ fn a_search_index_on_a_view_is_rebuilt_and_a_name_conflict_has_a_remedy() {
     write("ALTER TABLE posts RENAME TO renamed");
     desk.expect(restore, 3, "with --as");
     desk.ok(&format!("{restore} --as posts"));
+}
+
+/// Starts a node with this schema, and backs it up to `before.db`.
+fn backed_up(schema: &str) -> (Desk, Node) {
+    let mut desk = Desk::new();
+    let node = Node::builder().flags(["-node-id", "1"]).start();
+    desk.connect(&node);
+    node.execute(&json!([schema]).to_string());
+    desk.ok("rqctl backup create before.db");
+    (desk, node)
+}
+
+/// A migration after the backup, the exit code of restoring `users`, and a part of the output.
+const MIGRATIONS: [(&str, i32, &str); 15] = [
+    (
+        "ALTER TABLE users ADD age CHECK (age IN (1, 2))",
+        0,
+        "users loses: age CHECK (age IN (1, 2))",
+    ),
+    ("ALTER TABLE users DROP team", 0, "users gains: team REFERENCES teams"),
+    ("CREATE UNIQUE INDEX once ON Users(name)", 0, "index once is dropped"),
+    ("DROP TRIGGER audit", 0, "trigger audit is created\n"),
+    ("ALTER TABLE users ADD age", 0, "dependent objects: view feed"),
+    ("CREATE VIEW v AS SELECT * FROM users, absent", 0, "check after the restore: view v"),
+    ("ALTER TABLE users RENAME name TO full_name", 11, "view feed (no such column: full_name)"),
+    (r#"ALTER TABLE users ADD age; CREATE VIEW v AS SELECT "age" FROM users"#, 11, "break view v"),
+    (
+        "ALTER TABLE users ADD age; CREATE VIEW v AS SELECT own(name) COLLATE own, age FROM users",
+        11,
+        "break view v",
+    ),
+    (
+        "ALTER TABLE users ADD age; CREATE VIEW v AS SELECT * FROM users; CREATE VIEW w AS SELECT age FROM v",
+        11,
+        "break view w",
+    ),
+    (
+        "ALTER TABLE users ADD age; CREATE TRIGGER t AFTER UPDATE OF id ON main.teams BEGIN UPDATE users SET age = 1; END",
+        11,
+        "break trigger t",
+    ),
+    (
+        "ALTER TABLE users ADD age; CREATE TRIGGER t INSTEAD OF DELETE ON feed BEGIN UPDATE users SET age = 1; END",
+        11,
+        "break trigger t",
+    ),
+    ("ALTER TABLE log RENAME line TO text", 11, "break trigger audit"),
+    (
+        "CREATE UNIQUE INDEX once ON users(name); CREATE TABLE c(x REFERENCES users(name))",
+        11,
+        "break a foreign key of c",
+    ),
+    ("ALTER TABLE teams RENAME TO clubs", 11, "break a foreign key of users"),
+];
+
+#[test]
+fn a_migration_since_the_backup_is_shown_and_nothing_is_broken() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE teams(id INTEGER PRIMARY KEY); CREATE TABLE users(name, team REFERENCES teams);
+         CREATE TABLE log(line); CREATE VIEW feed AS SELECT name FROM users;
+         CREATE TRIGGER audit AFTER INSERT ON users BEGIN INSERT INTO log(line) VALUES(1); END",
+    );
+    let plan = "rqctl restore plan before.db --table users";
+    let run = "rqctl restore run before.db --table users --confirm 1";
+    node.execute(r#"["ALTER TABLE users RENAME TO u; ALTER TABLE u RENAME TO USERS"]"#);
+    assert_eq!(desk.ok(plan).lines().count(), 1);
+    let schema = || node.rows("SELECT sql FROM sqlite_schema ORDER BY name");
+    for (migration, code, text) in MIGRATIONS {
+        assert_eq!(
+            node.post("/db/load", std::fs::read(desk.path("before.db")).unwrap()).status,
+            200
+        );
+        node.execute(&json!([migration]).to_string());
+        let migrated = schema();
+        desk.expect(plan, code, text);
+        let output = desk.expect(run, code, text);
+        if code == 0 {
+            desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+        } else {
+            assert!(output.contains("--as NAME"), "{output}");
+            desk.ok(&format!("{run} --as copy"));
+            node.execute(r#"["DROP TABLE copy"]"#);
+        }
+        assert_eq!(schema(), migrated, "{migration}");
+    }
+    desk.ok(&format!("{run} --table teams"));
+}
+
+#[test]
+fn an_id_is_never_used_twice() {
+    let (desk, node) = backed_up(
+        "CREATE TABLE [o'users](id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE notes(user REFERENCES [O'users])",
+    );
+    for (change, next) in [
+        ("INSERT INTO [o'users] VALUES(7); DELETE FROM [o'users]", 8),
+        ("ALTER TABLE [o'users] RENAME TO u; ALTER TABLE u RENAME TO [O'USERS]", 9),
+        ("INSERT INTO notes VALUES(9), (9223372036854775807); DROP TABLE [o'users]", 10),
+    ] {
+        node.execute(&json!([change]).to_string());
+        desk.ok(r#"rqctl restore run before.db --table "o'users" --confirm 1"#);
+        node.execute(r#"["INSERT INTO [o'users] DEFAULT VALUES"]"#);
+        assert_eq!(node.rows("SELECT * FROM sqlite_sequence"), [json!(["o'users", next])]);
+    }
+}
+
+#[test]
+fn a_virtual_table_without_storage_becomes_visible() {
+    let (desk, node) = backed_up(
+        "CREATE VIRTUAL TABLE docs USING fts5(body); INSERT INTO docs VALUES('hello');
+         CREATE VIRTUAL TABLE words USING fts5vocab(docs, row)",
+    );
+    node.execute(r#"["DROP TABLE words"]"#);
+    let version = node.value("PRAGMA schema_version");
+    desk.ok("rqctl restore run before.db --table words");
+    assert_ne!(node.value("PRAGMA schema_version"), version);
+    desk.expect("rqsh -c 'SELECT term FROM words'", 0, "hello");
 }

@@ -120,7 +120,7 @@ pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted, raise_schema_cookie, sync_adopted};
-pub use copy::dump::{DumpError, TableRestore, dump, dump_pages};
+pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;
 pub use copy::missing::{Missing, missing_in_schema, needs_extension};

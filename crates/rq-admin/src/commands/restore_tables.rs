@@ -10,7 +10,7 @@ use rq_api::{
     results::{Cell, StatementResult},
 };
 use rq_client::{Client, Statement, Upload};
-use rq_sqlite::TableRestore;
+use rq_sqlite::{RestoreImpact, TableRestore};
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
@@ -50,15 +50,53 @@ struct Selection {
     _scratch: ScratchDirectory,
 }
 
+impl Selection {
+    fn impact(&self) -> Result<RestoreImpact, Failure> {
+        RestoreImpact::of(&self.restore, &self.database)
+            .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", self.source)))
+    }
+}
+
 /// `restore plan --table`.
 pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
-    let Selection { source, restore, replaced, summary, .. } =
-        select(context, &context.client()?, from).await?;
+    let selection = select(context, &context.client()?, from).await?;
+    let impact = selection.impact()?;
+    let Selection { source, restore, replaced, summary, .. } = selection;
+    let RestoreImpact { differences, dependents, broken, unchecked } = &impact;
+    let mut lines = vec![format!("A restore would bring back {summary} from {source}")];
+    lines.extend(schema_notes(&impact));
     context.print(&Report {
-        text: format!("A restore would bring back {summary} from {source}\n"),
-        data: json!({ "source": source, "tables": restore.tables, "replaces": replaced }),
+        text: lines.join("\n") + "\n",
+        data: json!({
+            "source": source, "tables": restore.tables, "replaces": replaced,
+            "differences": differences, "dependents": dependents, "broken": broken, "unchecked": unchecked,
+        }),
         names: restore.tables,
-    })
+    })?;
+    refuse_breakage(&impact)
+}
+
+/// What the operator must know about the schema before agreeing.
+fn schema_notes(impact: &RestoreImpact) -> Vec<String> {
+    let mut notes: Vec<_> =
+        impact.differences.iter().map(|it| format!("schema change: {it}")).collect();
+    if !notes.is_empty() && !impact.dependents.is_empty() {
+        notes.push(format!("dependent objects: {}", impact.dependents.join(", ")));
+    }
+    notes.extend(impact.unchecked.iter().map(|it| format!("check after the restore: {it}")));
+    notes
+}
+
+fn refuse_breakage(impact: &RestoreImpact) -> Result<(), Failure> {
+    if impact.broken.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "the restore would break {}. Nothing was changed\nRestore a copy with --as NAME, and take its rows with \
+         INSERT … SELECT; or name the related tables with --table too",
+        impact.broken.join(", ")
+    );
+    Err(Failure::new(Exit::Refused, message))
 }
 
 /// `restore run --table`.
@@ -70,6 +108,10 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     };
     let selection = select(context, &client, from).await?;
     let Selection { source, restore, replaced, summary, .. } = &selection;
+    let impact = selection.impact()?;
+    // As warnings, these precede the prompt, and also reach a script that has given --confirm.
+    schema_notes(&impact).iter().for_each(|note| warn(note));
+    refuse_breakage(&impact)?;
     let identity = ClusterIdentity::query(context, &client).await;
     let undo_plan = UndoPlan::new(context, &cluster);
     let danger = (!replaced.is_empty()).then(|| identity.danger(&leader.node.id));

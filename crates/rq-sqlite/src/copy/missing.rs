@@ -200,7 +200,7 @@ fn check_expressions(definition: &str) -> Vec<&str> {
     tokens(definition).filter(|token| token.is_word("CHECK")).filter_map(expression).collect()
 }
 
-fn missing_function(message: &str) -> Option<&str> {
+pub(super) fn missing_function(message: &str) -> Option<&str> {
     let name = message
         .strip_prefix("no such function: ")
         .or_else(|| message.strip_prefix("unknown function: "));
@@ -208,7 +208,7 @@ fn missing_function(message: &str) -> Option<&str> {
 }
 
 /// Lets statements that use a collation compile. They must not be run.
-fn add_placeholder_collation(connection: &Connection, name: &str) {
+pub(super) fn add_placeholder_collation(connection: &Connection, name: &str) {
     extern "C" fn equal(
         _: *mut c_void,
         _: c_int,

@@ -30,8 +30,10 @@
 //! table can be restored into its original database. Statistics, `user_version` and `application_id` belong to the
 //! database as a whole and are omitted.
 
+mod impact;
 mod literal;
 mod restore;
+mod schema_model;
 
 use std::{
     collections::HashSet,
@@ -50,7 +52,7 @@ use rusqlite::{
 };
 use thiserror::Error;
 
-pub use self::restore::TableRestore;
+pub use self::{impact::RestoreImpact, restore::TableRestore};
 use crate::{
     connection::{Access, VfsConnection, open_copy, open_copy_through},
     error::{LocalError, OpenError, SqliteError},

@@ -13,8 +13,13 @@ use rq_sql::{
     token::{Token, tokens},
 };
 
-use super::{CHUNK_BYTES, Dump, DumpError, Table, open, text};
+use super::{CHUNK_BYTES, Dump, DumpError, Table, open, schema_model::SchemaModel, text};
 use crate::copy::survey::Definition;
+
+/// The prefix under which a counter outlasts `DROP TABLE` in `sqlite_sequence`. No table can have such a name.
+const SAVED_COUNTER: &str = "sqlite_saved_";
+/// A larger value in a foreign key is taken for a marker. As a counter, it could exhaust the table's IDs.
+const LARGEST_PLAUSIBLE_ID: i64 = 1 << 62;
 
 /// The tables to restore.
 #[derive(Clone, Debug)]
@@ -45,6 +50,16 @@ impl TableRestore {
         let mut tables = dump.tables()?;
         tables.retain(|table| names.contains(&table.name));
         dump.out.write_all(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
+        // The script reads the current counters itself, because rows may be inserted until it runs.
+        for table in
+            tables.iter().filter(|it| has_counter(&it.sql) && self.replaces_counter(&it.name))
+        {
+            let [name, saved] = counter_names(&table.name);
+            writeln!(
+                dump.out,
+                "UPDATE sqlite_sequence SET name = {saved} WHERE name = {name} COLLATE NOCASE;"
+            )?;
+        }
         for name in self.tables.iter().filter(|_| self.new_name.is_none()) {
             writeln!(dump.out, "DROP TABLE IF EXISTS {};", quote_identifier(name))?;
         }
@@ -57,6 +72,10 @@ impl TableRestore {
         }
         if has_virtual {
             dump.out.write_all(b"PRAGMA writable_schema=RESET;\n")?;
+            // Other connections reload the schema only if its version changes.
+            dump.out.write_all(
+                b"CREATE VIEW [rq schema change] AS SELECT 1;\nDROP VIEW [rq schema change];\n",
+            )?;
         }
         for table in &tables {
             self.write_definitions(&mut dump, &table.name)?;
@@ -87,25 +106,55 @@ impl TableRestore {
             return dump.table(&Table { name, sql, is_virtual: true });
         }
         dump.statement(&sql)?;
-        if tokens(&sql).any(|token| token.is_word("AUTOINCREMENT")) {
-            let mut counter = None;
-            let query = "SELECT CAST(seq AS INTEGER) FROM sqlite_sequence WHERE name = ?";
-            dump.each_row(
-                query,
-                &[ValueRef::Text(table.name.as_bytes())],
-                "the counters",
-                |row| {
-                    counter = Some(row.value(0).to_owned());
-                    Ok(())
-                },
-            )?;
-            if let Some(counter) = counter {
-                dump.out.write_all(b"INSERT INTO sqlite_sequence VALUES(")?;
-                dump.values([ValueRef::Text(name.as_bytes()), counter.as_ref()])?;
-                dump.out.write_all(b");\n")?;
-            }
+        if has_counter(&sql) {
+            self.write_counter(dump, &table.name)?;
         }
         dump.rows_into(&table.name, &name, "")
+    }
+
+    /// Whether the table replaces one that has an AUTOINCREMENT counter.
+    fn replaces_counter(&self, table: &str) -> bool {
+        self.new_name.is_none()
+            && self
+                .target_schema
+                .iter()
+                .any(|[_, name, sql]| name.eq_ignore_ascii_case(table) && has_counter(sql))
+    }
+
+    /// Sets the counter to the highest ID that is known to have been used.
+    fn write_counter(&self, dump: &mut Dump<'_, impl Write>, table: &str) -> Result<(), DumpError> {
+        let query = "SELECT (SELECT format('%d', max(seq)) FROM sqlite_sequence WHERE name = ?1), name \
+                     FROM pragma_table_info(?1) WHERE pk";
+        let (mut counter, mut key) = ("0".to_owned(), String::new());
+        dump.each_row(query, &[ValueRef::Text(table.as_bytes())], "the counters", |row| {
+            (counter, key) = (text(row, 0, 0)?, text(row, 1, 1)?);
+            Ok(())
+        })?;
+        let [name, saved] = counter_names(&self.target_name(table));
+        writeln!(dump.out, "INSERT INTO sqlite_sequence VALUES({saved}, {counter});")?;
+        // The counter of a dropped table is lost, but other tables may still refer to its later rows.
+        if self.target_name(table) == table && !self.replaces_counter(table) {
+            let kept = self
+                .target_schema
+                .iter()
+                .filter(|[_, name, _]| !self.tables.iter().any(|it| it.eq_ignore_ascii_case(name)));
+            let references = SchemaModel::new(kept).and_then(|model| model.references(table, &key));
+            for reference in references.map_err(|error| {
+                error.into_open_error(Path::new(table), "listing the foreign keys")
+            })? {
+                let [child, column] = reference.map(|it| quote_identifier(&it));
+                let id = format!("CAST({child}.{column} AS INTEGER)");
+                writeln!(
+                    dump.out,
+                    "INSERT INTO sqlite_sequence SELECT {saved}, max({id}) FROM {child} WHERE {id} <= {LARGEST_PLAUSIBLE_ID};"
+                )?;
+            }
+        }
+        writeln!(
+            dump.out,
+            "INSERT INTO sqlite_sequence SELECT {name}, max(CAST(seq AS INTEGER)) FROM sqlite_sequence WHERE name = {saved};"
+        )?;
+        Ok(writeln!(dump.out, "DELETE FROM sqlite_sequence WHERE name = {saved};")?)
     }
 
     /// Writes the indexes and triggers of a table in the order of their creation, which decides the order of firing.
@@ -156,7 +205,7 @@ impl TableRestore {
     }
 
     /// The lowercase names of the replaced tables, and of the target's views that name them, directly or through views.
-    fn changed_names(&self) -> Vec<String> {
+    pub(super) fn changed_names(&self) -> Vec<String> {
         if self.new_name.is_some() {
             return Vec::new();
         }
@@ -173,6 +222,15 @@ impl TableRestore {
             names.push(name.to_ascii_lowercase());
         }
     }
+}
+
+fn has_counter(sql: &str) -> bool {
+    !sql.starts_with("CREATE VIRTUAL") && tokens(sql).any(|token| token.is_word("AUTOINCREMENT"))
+}
+
+/// The names of a table's counter and of its saved values, as SQL literals.
+fn counter_names(table: &str) -> [String; 2] {
+    ["", SAVED_COUNTER].map(|prefix| format!("'{prefix}{}'", table.replace('\'', "''")))
 }
 
 /// The external content table in the definition of an FTS4 or FTS5 table.

@@ -1,0 +1,142 @@
+//! A schema without rows, in memory, on which SQLite judges whether views, triggers and foreign keys work.
+
+use rq_sql::{
+    quote_identifier,
+    token::{Token, tokens},
+};
+use rusqlite::{Connection, config::DbConfig, functions::FunctionFlags, types::Null};
+
+use crate::{
+    copy::{
+        missing::{add_placeholder_collation, missing_function},
+        survey::Definition,
+    },
+    error::SqliteError,
+};
+
+/// A database with the objects that this process can create. Placeholders stand in for missing functions and collations.
+pub(super) struct SchemaModel(Connection);
+
+impl SchemaModel {
+    /// Builds the model. The library must be prepared.
+    pub(super) fn new<'a>(
+        schema: impl IntoIterator<Item = &'a Definition>,
+    ) -> Result<Self, SqliteError> {
+        let model = Self(Connection::open_in_memory()?);
+        model.0.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
+        model.0.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, true)?;
+        // Triggers are tested one at a time, but those on views make the views writable for the others.
+        let mut schema: Vec<_> = schema
+            .into_iter()
+            .filter(|[kind, _, sql]| kind != "trigger" || is_instead_of(sql))
+            .collect();
+        // A virtual table creates its own shadow tables.
+        schema.sort_by_key(|[kind, _, sql]| {
+            (!sql.starts_with("CREATE VIRTUAL"), kind != "table", kind == "trigger")
+        });
+        for [.., sql] in schema {
+            // If an object cannot be created, the checks of its dependents fail.
+            drop(model.execute(sql));
+        }
+        Ok(model)
+    }
+
+    /// Checks a view, a trigger, or the foreign keys of a table. The second result is that without SQLite's rule by
+    /// which the double-quoted name of a missing column is a string.
+    pub(super) fn check(&self, [kind, name, sql]: &Definition) -> [Result<(), String>; 2] {
+        let check = |allows_strings| {
+            self.0.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, allows_strings)?;
+            match kind.as_str() {
+                "view" => self.compile(&format!("SELECT * FROM {}", quote_identifier(name))),
+                "trigger" => self.check_trigger(name, sql),
+                "table" => self.check_foreign_keys(name),
+                _ => Ok(()),
+            }
+        };
+        [true, false].map(|allows_strings| check(allows_strings).map_err(|error| error.message))
+    }
+
+    /// The tables and columns that refer to the primary key `key` of `parent`, which need not exist.
+    pub(super) fn references(
+        &self,
+        parent: &str,
+        key: &str,
+    ) -> Result<Vec<[String; 2]>, SqliteError> {
+        let mut statement = self.0.prepare(
+            r#"SELECT name, "from" FROM sqlite_schema, pragma_foreign_key_list(name)
+               WHERE type = 'table' AND "table" = ?1 COLLATE NOCASE AND coalesce("to", ?2) = ?2 COLLATE NOCASE"#,
+        )?;
+        let rows = statement.query_map([parent, key], |row| Ok([row.get(0)?, row.get(1)?]))?;
+        Ok(rows.collect::<Result<_, _>>()?)
+    }
+
+    fn check_foreign_keys(&self, table: &str) -> Result<(), SqliteError> {
+        let mut parents = self.0.prepare("SELECT [table] FROM pragma_foreign_key_list(?1)")?;
+        for parent in parents.query_map([table], |row| row.get::<_, String>(0))?.collect::<Vec<_>>()
+        {
+            self.compile(&format!("SELECT 1 FROM {}", quote_identifier(&parent?)))?;
+        }
+        self.compile(&format!("PRAGMA foreign_key_check({})", quote_identifier(table)))
+    }
+
+    fn check_trigger(&self, name: &str, sql: &str) -> Result<(), SqliteError> {
+        let table = table_of(sql).unwrap_or_default();
+        let quoted = quote_identifier(&table);
+        let event = tokens(sql).find_map(|token| {
+            ["INSERT", "UPDATE", "DELETE"].into_iter().find(|it| token.is_word(it))
+        });
+        let statement = match event {
+            Some("INSERT") => format!("INSERT INTO {quoted} DEFAULT VALUES"),
+            Some("UPDATE") => {
+                self.compile(&format!("SELECT * FROM {quoted}"))?;
+                let query = r#"SELECT group_concat(format('"%w" = NULL', name)) FROM pragma_table_info(?1)"#;
+                let assignments: String = self.0.query_row(query, [&table], |row| row.get(0))?;
+                format!("UPDATE {quoted} SET {assignments}")
+            }
+            _ => format!("DELETE FROM {quoted}"),
+        };
+        if is_instead_of(sql) {
+            return self.compile(&statement);
+        }
+        self.execute(sql)?;
+        let compiled = self.compile(&statement);
+        self.execute(&format!("DROP TRIGGER {}", quote_identifier(name))).and(compiled)
+    }
+
+    fn execute(&self, sql: &str) -> Result<(), SqliteError> {
+        self.compile(sql)?;
+        Ok(self.0.execute(sql, []).map(drop)?)
+    }
+
+    fn compile(&self, sql: &str) -> Result<(), SqliteError> {
+        let mut seen = Vec::new();
+        while let Err(error) = self.0.prepare(sql).map_err(SqliteError::from) {
+            if seen.contains(&error.message) {
+                return Err(error);
+            }
+            if let Some(name) = missing_function(&error.message) {
+                let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
+                self.0.create_scalar_function(name, -1, flags, |_| Ok(Null))?;
+            } else if let Some(name) = error.message.strip_prefix("no such collation sequence: ") {
+                add_placeholder_collation(&self.0, name);
+            } else {
+                return Err(error);
+            }
+            seen.push(error.message);
+        }
+        Ok(())
+    }
+}
+
+fn is_instead_of(trigger: &str) -> bool {
+    tokens(trigger).take_while(|token| !token.is_word("ON")).any(|token| token.is_word("INSTEAD"))
+}
+
+/// The table in the definition of an index or a trigger.
+pub(super) fn table_of(sql: &str) -> Option<String> {
+    let mut rest =
+        tokens(sql).filter(Token::is_significant).skip_while(|token| !token.is_word("ON"));
+    let first = rest.nth(1)?;
+    let table = if rest.next()?.text == "." { rest.next()? } else { first };
+    Some(table.name()?.into_owned())
+}
