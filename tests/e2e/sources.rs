@@ -26,7 +26,11 @@ const STATES: [(&str, &str, Option<&str>); 7] = [
         None,
     ),
     ("hot", "PRAGMA cache_size = 5; BEGIN; UPDATE t SET v = 7", Some("app.db-journal")),
-    ("wal", "PRAGMA journal_mode = WAL; UPDATE t SET v = 8", Some("app.db-wal")),
+    (
+        "wal",
+        "PRAGMA journal_mode = WAL; UPDATE t SET v = 8; PRAGMA cache_size = 5; BEGIN; UPDATE t SET v = 9",
+        Some("app.db-wal"),
+    ),
 ];
 
 /// The commands that read `$F`. Those that deliver its data end by printing the result of the query `$Q`.
@@ -64,6 +68,8 @@ fn every_entry_point_gives_the_committed_data_or_says_why_not() {
         ));
         let checksums = || desk.ok(&format!("cksum {state}/*"));
         let before = checksums();
+        // Only the tools recover a WAL.
+        let refusal = cause.filter(|_| state != "wal");
         // A link matters only where a journal must be found.
         for file in ["app.db", "link.db"].into_iter().take(if cause.is_some() || state == "clean" {
             2
@@ -73,7 +79,7 @@ fn every_entry_point_gives_the_committed_data_or_says_why_not() {
             for command in COMMANDS {
                 node.execute(r#"["DROP TABLE IF EXISTS t"]"#);
                 let (code, output) = desk.run(&format!("F={state}/{file} Q='{QUERY}'; {command}"));
-                let is_right = match cause {
+                let is_right = match refusal {
                     Some(cause) => code != 0 && output.contains(cause),
                     None => {
                         code == 0
@@ -96,12 +102,33 @@ fn every_entry_point_gives_the_committed_data_or_says_why_not() {
             }
         }
         assert_eq!(checksums(), before);
-        if cause.is_some() {
+        if refusal.is_some() {
             desk.ok(after(&desk.run(&format!("rqctl boot {state}/link.db")).1, "committed data: "));
             desk.ok("rqctl boot COPY; rm COPY");
             assert_eq!(node.value(QUERY).to_string(), expected);
         }
     }
+}
+
+#[test]
+fn a_wal_is_rejected_while_it_is_in_use_or_beside_another_database() {
+    let mut desk = Desk::new();
+    let node = start(&mut desk, &[]);
+    let application = rusqlite::Connection::open(desk.path("app.db")).unwrap();
+    application
+        .execute_batch("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 5 AS v")
+        .unwrap();
+    let output = desk.expect("rqctl load app.db", 11, "a process has the database open");
+    desk.ok(&format!("cp app.db-wal log; {}; rqctl load COPY", after(&output, "committed data: ")));
+    desk.ok(&format!("rqctl backup create backup.db; sqlite3 other.db '{TABLE}'"));
+    for file in ["backup.db", "other.db"] {
+        desk.expect(
+            &format!("cp log {file}-wal; rqctl load {file} --confirm 1"),
+            11,
+            "belong together",
+        );
+    }
+    assert_eq!(node.value(QUERY), 5);
 }
 
 #[test]

@@ -63,7 +63,9 @@ async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Erro
         return copied.unwrap_or_else(|panic| Err(io::Error::other(panic).into())).map_err(
             |error| match error {
                 SourceError::Unreadable(error) => rq_blob::Error::file(path)(error).into(),
-                SourceError::Incomplete(message) => Error::Incomplete(message),
+                SourceError::Incomplete(message) | SourceError::HasWal(message) => {
+                    Error::Incomplete(message)
+                }
             },
         );
     }

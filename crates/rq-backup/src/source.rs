@@ -27,6 +27,9 @@ pub enum SourceError {
     /// The file alone is not the committed database. The message names the cause and a command.
     #[error("{0}")]
     Incomplete(String),
+    /// Like [`Self::Incomplete`], but the only obstacle is a WAL.
+    #[error("{0}")]
+    HasWal(String),
 }
 
 /// A file or pipe, open for reading. A read fails if the file is a database that has changed since it was opened.
@@ -114,7 +117,9 @@ fn check_journals(database: &Path) -> Result<(), SourceError> {
     let is_hot = |path: &PathBuf| {
         File::open(path).and_then(|file| starts_with(&file, &JOURNAL_MAGIC)).unwrap_or(true)
     };
-    let cause = if let Some(journal) = non_empty("-journal").filter(is_hot) {
+    let journal = non_empty("-journal").filter(is_hot);
+    let error = if journal.is_some() { SourceError::Incomplete } else { SourceError::HasWal };
+    let cause = if let Some(journal) = journal {
         format!(
             "has a hot journal, {}, so it may hold changes that were never committed",
             journal.display()
@@ -124,7 +129,7 @@ fn check_journals(database: &Path) -> Result<(), SourceError> {
     } else {
         return Ok(());
     };
-    Err(SourceError::Incomplete(format!(
+    Err(error(format!(
         "{} {cause}. {}\nIf that file is left over from another database, copy the database alone instead, with cp",
         database.display(),
         copy_advice(database)

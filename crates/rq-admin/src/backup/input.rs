@@ -27,6 +27,8 @@ use crate::backup::{
     catalog::{self, BackupFile},
     cloud,
     inspector::{Kind, check_header, has_trailing_bytes},
+    leftovers::ScratchDirectory,
+    wal_copy,
 };
 
 /// The decrypted and decompressed input to send.
@@ -47,6 +49,8 @@ pub(crate) struct BackupInput {
     pub(crate) database: Option<PathBuf>,
     /// The position of the backup in its cluster's log, if known.
     pub(crate) position: Option<LogPosition>,
+    /// The directory of the copy that is read instead, if the source has a WAL.
+    pub(crate) recovered: Option<ScratchDirectory>,
 }
 
 impl BackupInput {
@@ -96,17 +100,12 @@ impl BackupInput {
         let is_stream = path == Path::new("-");
         let name = if is_stream { "standard input".to_owned() } else { path.display().to_string() };
         let unreadable = |error: io::Error| catalog::unreadable(&name, &error);
-        let mut database = None;
+        let (mut database, mut recovered) = (None, None);
         let (reader, length): (Box<dyn Read + Send>, _) = if is_stream {
             (Box::new(io::stdin()), None)
         } else {
-            let file = match downloaded {
-                Some(file) => SourceFile::downloaded(file).map_err(unreadable)?,
-                None => SourceFile::open(path).map_err(|error| match error {
-                    SourceError::Unreadable(error) => unreadable(error),
-                    SourceError::Incomplete(message) => Failure::new(Exit::Refused, message),
-                })?,
-            };
+            let file;
+            (file, recovered) = open_file(path, downloaded)?;
             database = file.database().map(Path::to_owned);
             let length = file.length();
             (Box::new(file), length)
@@ -160,7 +159,17 @@ impl BackupInput {
             })?;
         }
         let is_empty = catalog::is_empty_database(&head);
-        Ok(Self { reader, kind, length, name, is_empty, time: None, database, position: None })
+        Ok(Self {
+            reader,
+            kind,
+            length,
+            name,
+            is_empty,
+            time: None,
+            database,
+            position: None,
+            recovered,
+        })
     }
 
     /// Its name, time, age and size, for a confirmation prompt.
@@ -173,7 +182,25 @@ impl BackupInput {
             self.length.map_or_else(String::new, |length| format!(" ({})", friendly_bytes(length)));
         // A file copied while a program was writing to it can be empty.
         let empty = if self.is_empty { ", WHICH HAS NO TABLES" } else { "" };
-        format!("{}{time}{size}{empty}", self.name)
+        let wal = if self.recovered.is_some() { ", with the commits in its WAL" } else { "" };
+        format!("{}{time}{size}{wal}{empty}", self.name)
+    }
+}
+
+/// Opens a source, or a recovered copy in the returned directory.
+fn open_file(
+    path: &Path,
+    downloaded: Option<File>,
+) -> Result<(SourceFile, Option<ScratchDirectory>), Failure> {
+    match downloaded
+        .map_or_else(|| SourceFile::open(path), |file| Ok(SourceFile::downloaded(file)?))
+    {
+        Ok(file) => Ok((file, None)),
+        Err(SourceError::Unreadable(error)) => Err(catalog::unreadable(path.display(), &error)),
+        Err(SourceError::Incomplete(message)) => Err(Failure::new(Exit::Refused, message)),
+        Err(SourceError::HasWal(message)) => {
+            wal_copy::open(path, &message).map(|(file, directory)| (file, Some(directory)))
+        }
     }
 }
 

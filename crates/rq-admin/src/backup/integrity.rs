@@ -158,7 +158,7 @@ fn verify_stored(
     }
     let downloaded = (stored != Path::new(name)).then(open).transpose()?;
     let mut source = BackupInput::examine(Path::new(name), downloaded, identities)?;
-    if source.kind == Kind::Sqlite && source.length.is_some() {
+    if source.kind == Kind::Sqlite && source.length.is_some() && source.recovered.is_none() {
         check(name, stored)?;
         return Ok((stored.to_owned(), source.kind, checksum));
     }

@@ -13,3 +13,4 @@ pub(crate) mod schema_check;
 pub(crate) mod scratch_file;
 pub(crate) mod spool;
 pub(crate) mod temporary_node;
+mod wal_copy;

@@ -1,10 +1,11 @@
-//! Checks an immutable SQLite file, and counts its rows.
+//! Checks an immutable SQLite file, and counts its rows. A private copy with a WAL is checkpointed first.
 
 use std::path::Path;
 
 use rq_sql::tables::{LIST_DEFINITIONS, LIST_TABLES, count_of};
 
 use crate::{
+    connection::{Access, open_copy},
     copy::adopt::{self, AdoptError},
     copy::integrity::CheckReport,
     error::SqliteError,
@@ -16,6 +17,23 @@ pub type TableRows = (String, Option<u64>);
 
 /// The type, name and SQL of a table, index, view or trigger.
 pub type Definition = [String; 3];
+
+/// Moves the committed content of the WAL into a database that no other process uses.
+///
+/// # Errors
+/// The files are corrupt, or cannot be written.
+pub fn checkpoint_file(path: &Path) -> Result<(), AdoptError> {
+    prepare_library()?;
+    let checkpoint = || -> Result<bool, SqliteError> {
+        Ok(open_copy(path, Access::Write)?.query_row(
+            "PRAGMA wal_checkpoint(TRUNCATE)",
+            [],
+            |row| row.get(0),
+        )?)
+    };
+    let is_busy = checkpoint().map_err(|error| AdoptError::Sqlite(error.message))?;
+    if is_busy { Err(AdoptError::Sqlite("database is locked".to_owned())) } else { Ok(()) }
+}
 
 /// Makes SQLite check the whole file, including indexes and constraints.
 ///

@@ -19,7 +19,7 @@ use super::{
 use crate::backup::cloud;
 
 /// Appended to a backup's name to name its manifest.
-pub(super) const SUFFIX: &str = ".manifest.json";
+pub(crate) const SUFFIX: &str = ".manifest.json";
 
 /// The extensions that identify a backup without a manifest, before the suffixes of compression and encryption.
 const KNOWN_EXTENSIONS: &[&str] = &[".sqlite", ".sqlite3", ".db", ".sql"];

@@ -19,11 +19,11 @@ use rq_terminal::failure::{Exit, Failure};
 
 #[cfg(test)]
 pub(crate) use self::entry::ManifestProblem;
-use self::listing::{Inventory, SUFFIX, advice};
+use self::listing::{Inventory, advice};
 pub(crate) use self::{
     empty::is_empty_database,
     entry::BackupFile,
-    listing::{inventory, list},
+    listing::{SUFFIX, inventory, list},
     location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Manifest},
     newest::{admit, hidden_by},

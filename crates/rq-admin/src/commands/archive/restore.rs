@@ -150,6 +150,7 @@ impl ChosenPoint {
             is_empty: false,
             time,
             database: None,
+            recovered: None,
             position: super::compare::position(&self.catalog, self.plan.point.txid)
                 .filter(|it| it.index > 0),
         }
