@@ -74,6 +74,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(supervision::run_as_keeps_ambient_capabilities_and_changes_the_group),
         suite!(supervision::no_local_database_appears_between_mounts),
         suite!(supervision::unmounting_does_not_wait_for_the_agent),
+        suite!(supervision::the_guide_moves_an_application_off_the_cluster),
         suite!(versions::the_stored_cache_catches_up),
         suite!(versions::both_versions_work_throughout_a_rolling_upgrade, versions::need),
         suite!(versions::the_command_moves_between_versions, versions::need),

@@ -95,6 +95,10 @@ pub struct Settings {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<PathBuf>,
+    /// The default recipients of backups: public keys, or files of them. Only a profile can set them.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub encrypt_to: Vec<String>,
     /// The profile that was used.
     #[arg(skip)]
     #[serde(skip)]
@@ -202,6 +206,11 @@ impl Settings {
             production: self.production || others.production,
             store: self.store.or(others.store),
             identity: self.identity.or(others.identity),
+            encrypt_to: if self.encrypt_to.is_empty() {
+                others.encrypt_to
+            } else {
+                self.encrypt_to
+            },
             profile: self.profile.or(others.profile),
             skips_keyring: self.skips_keyring,
         }

@@ -115,14 +115,36 @@ fn a_cluster_from_init_is_backed_up_and_survives_the_loss_of_all_disks() {
     let hosts = ["db1", "db2", "db3"];
     hosts.iter().for_each(|host| site.deploy(host));
     site.home.retry("rqsh -c 'CREATE TABLE IF NOT EXISTS t AS SELECT 7'");
-    site.home.run("cut -d' ' -f6- prod/crontab > job && env -i HOME=\"$HOME\" /bin/sh job");
+    site.home.run("cut -d' ' -f6- prod/crontab > job && env -i HOME=\"$HOME\" /bin/sh -e job");
     site.home.run("rqctl backup verify prod/backups/*.age");
+    advised_backups_are_encrypted_and_tested(&site);
     site.home.retry("rqctl restore plan archive --table t");
     site.nodes.clear();
     site.home.run("rm -r db1 db2 db3 && rqctl archive show | grep age1");
     hosts.iter().for_each(|host| site.deploy(host));
     site.home.retry("rqsh --no-header -c 'SELECT * FROM t' | grep -x 7");
     site.home.retry("rqctl status | grep 'Archive .*up to date'");
+}
+
+fn advised_backups_are_encrypted_and_tested(site: &Site) {
+    let home = &site.home;
+    home.run("tail -1 job | grep 'backup drill' > drill && mv prod/backup.key offline.key");
+    home.run("! sh drill 2> log && grep 'no restore was tested' log");
+    for profile in ["prod", "prod-backup"] {
+        home.retry(&format!("rqctl backup create prod/backups/ --force --profile {profile}"));
+    }
+    home.retry("rqsh -c '.backup prod/backups/'");
+    home.run("mv offline.key prod/backup.key && ! grep -r 'SQLite format' prod/backups");
+    home.retry("rqctl backup create prod/backups/plain.db --force -q 2> log");
+    home.run(
+        "grep 'plain.db is not encrypted' log && sqlite3 prod/backups/plain.db 'SELECT * FROM t'",
+    );
+    home.run(
+        "rqctl backup keygen new.key > new.pub && ! rqctl profile set prod --encrypt-to new.key",
+    );
+    home.run("rqctl profile set prod --encrypt-to new.pub");
+    home.retry("cd prod && rqctl backup create new.age --force");
+    home.run("rqctl backup verify prod/new.age --identity new.key");
 }
 
 fn users_have_only_their_permissions(site: &Site) {

@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use rq_tests::{Mount, Node, signal_process, wait_until};
+use rq_tests::{Mount, Node, manual, signal_process, wait_until};
 use rustix::process::Signal;
 
 use super::{assert_fails, hosts, rqctl, shell, text_of};
@@ -151,4 +151,25 @@ pub(super) fn unmounting_does_not_wait_for_the_agent() {
     assert!(is_running(agent));
     signal_process(agent, Signal::CONT);
     assert_eq!(mount.wait(), Some(0));
+}
+
+pub(super) fn the_guide_moves_an_application_off_the_cluster() {
+    let node = Node::start();
+    node.execute(r#"["CREATE TABLE t (x)"]"#);
+    let mut mount = Mount::start(&hosts(&node), &["--bind=app.db"]);
+    mount.stop();
+    fs::set_permissions(mount.path(""), Permissions::from_mode(0o777)).unwrap();
+    let guide = manual::block_with("mount", "sh", "backup create")
+        .join("\n")
+        .replace("/var/lib/app/", "./")
+        .replace(" app:", " nobody:")
+        .replace("--profile prod", &format!("--host {}", node.http_addr()))
+        .replace("rqctl", r#""$0""#);
+    let script =
+        format!("{guide}\nsetpriv --reuid nobody sqlite3 app.db 'INSERT INTO t VALUES (1)'");
+    let mut sh = Command::new("sh");
+    sh.args(["-ec", &script, &mount.launcher[0]])
+        .current_dir(mount.path(""))
+        .env("HOME", mount.path(""));
+    text_of(&sh.output().unwrap()).unwrap();
 }

@@ -236,6 +236,10 @@ pub enum Profile {
         /// archive commands use it when the cluster reports no archive
         #[arg(long, value_name = "URL", value_parser = rq_admin::cli::parse_store)]
         store: Option<String>,
+        /// Encrypt backups into a directory, or named *.age, to this age public key, or to the keys in this file; may be
+        /// repeated
+        #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
+        encrypt_to: Vec<String>,
     },
     /// Make a profile the default when no host is given
     Use {

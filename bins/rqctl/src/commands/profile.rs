@@ -22,22 +22,22 @@ pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
     let mut own = old.clone();
     let (name, change, done) = match command {
         Profile::List => return context.print(&list(&known)),
-        Profile::Set { name, level, production, store } => {
+        Profile::Set { name, level, production, store, encrypt_to } => {
             let identity = context.global.identity.clone().map(whole);
-            let settings =
-                Settings { level, production, store, identity, ..context.global.settings.clone() }
-                    .expand_url()?;
+            let settings = Settings {
+                level,
+                production,
+                store,
+                identity,
+                encrypt_to: recipients(encrypt_to)?,
+                ..context.global.settings.clone()
+            }
+            .expand_url()?;
             if settings == Settings::default() {
                 let message = "nothing to save: add connection flags such as --host and --user";
                 return Err(Failure::new(Exit::Usage, message));
             }
-            for host in &settings.hosts {
-                // Passwords belong in a file that the profile refers to.
-                if settings.address(host)?.1.is_some() {
-                    let message = "a profile cannot store credentials in a URL: use --user and --password-file";
-                    return Err(Failure::new(Exit::Usage, message));
-                }
-            }
+            refuse_credentials(&settings)?;
             let done = format!(
                 "profile {name} was saved; use it with --profile {name} or rqctl profile use {name}"
             );
@@ -132,4 +132,27 @@ fn list(profiles: &Profiles) -> Report {
         data: data.collect(),
         names: profiles.profiles.keys().cloned().collect(),
     }
+}
+
+/// Passwords belong in a file that the profile refers to.
+fn refuse_credentials(settings: &Settings) -> Result<(), Failure> {
+    for host in &settings.hosts {
+        if settings.address(host)?.1.is_some() {
+            let message =
+                "a profile cannot store credentials in a URL: use --user and --password-file";
+            return Err(Failure::new(Exit::Usage, message));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the recipients, and makes the paths among them absolute.
+fn recipients(values: Vec<String>) -> Result<Vec<String>, Failure> {
+    rq_blob::encryption::Recipients::parse(values.iter().map(String::as_str))
+        .map_err(|error| Failure::new(Exit::Usage, format!("--encrypt-to: {error}")))?;
+    let absolute = |value: String| {
+        let path = whole(value.trim().into());
+        if path.exists() { path.display().to_string() } else { value }
+    };
+    Ok(values.into_iter().map(absolute).collect())
 }

@@ -96,6 +96,7 @@ pub struct BackupCreate {
     #[arg(long, value_enum, value_name = "FORMAT", num_args = 0..=1, require_equals = true)]
     pub compress: Option<Option<CompressionArg>>,
     /// Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity
+    /// [default for a directory or a name ending in .age: the profile's recipients]
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
     pub encrypt_to: Vec<String>,
     /// Back up only these comma-separated tables; requires --format=sql

@@ -1,4 +1,4 @@
-//! Writes the keys and the cron job with which a new cluster is backed up.
+//! Writes the keys and the cron jobs with which a new cluster is backed up.
 
 use std::{env, fs, path::Path};
 
@@ -9,7 +9,7 @@ use rq_terminal::failure::Failure;
 use super::config::KEY_FILES;
 use crate::{cli::Init, setup::files};
 
-/// The file with the cron job.
+/// The file with the cron jobs.
 pub(super) const CRONTAB: &str = "crontab";
 
 /// The name of the profile with which the job connects.
@@ -37,11 +37,20 @@ pub(super) fn write(args: &Init, staging: &Path, directory: &Path) -> Result<(),
         .map(|it| format!("XDG_CONFIG_HOME={} ", command_line(&[it])))
         .unwrap_or_default();
     let backups = path("backups/");
-    let job = format!(
+    let mut drill = format!("{rqctl} backup drill {backups} -q");
+    if args.encrypt {
+        let key = path(KEY_FILES[0]);
+        drill = format!(
+            "if test -r {key}; then {drill} --identity {key}; else \
+             echo 'rq: no restore was tested; move this job to a host that has the private key' >&2; exit 1; fi"
+        );
+    }
+    let jobs = format!(
         "0 3 * * * {environment}{rqctl} backup create {backups} --profile {} -q --compress=zstd --retries 5{encryption} && \
-         {rqctl} backup prune {backups} -q --yes --keep-daily 14 --keep-weekly 8 --keep-monthly 12\n",
+         {rqctl} backup prune {backups} -q --yes --keep-daily 14 --keep-weekly 8 --keep-monthly 12\n\
+         0 5 * * 0 {drill}\n",
         profile_name(&args.name)
     );
     // In a crontab, % is a line break.
-    files::create(&staging.join(CRONTAB), &job.replace('%', r"\%"), files::PUBLIC)
+    files::create(&staging.join(CRONTAB), &jobs.replace('%', r"\%"), files::PUBLIC)
 }

@@ -92,14 +92,7 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     let whole = absolute(directory)?;
     write_cluster(args, archive.as_deref(), root, &whole)?;
     let mut profiles = Profiles::own()?;
-    // Only the nodes can expand a variable in the URL.
-    let store = archive.clone().filter(|url| !url.contains("${"));
-    let identity = args.encrypt.then(|| whole.join(KEY_FILES[0]));
-    profiles
-        .profiles
-        .insert(name.clone(), Settings { store, identity, ..profile(nodes, &whole, "admin") });
-    profiles.profiles.insert(backups::profile_name(name), profile(nodes, &whole, "backup"));
-    profiles.profiles.insert(format!("{name}-mount"), profile(nodes, &whole, "mount"));
+    profiles.profiles.extend(new_profiles(args, archive.as_deref(), &whole));
     fs::rename(root, directory).map_err(|error| files::failed("create", directory, &error))?;
     profiles.save().inspect_err(|_| drop(fs::rename(directory, root)))?;
 
@@ -320,6 +313,23 @@ fn write_host(
 
 fn url(host: &NewHost) -> String {
     format!("https://{}", host.advertised()[0])
+}
+
+/// The profiles of a new cluster, with their names. `directory` is absolute.
+fn new_profiles(args: &Init, archive: Option<&str>, directory: &Path) -> [(String, Settings); 3] {
+    let Init { nodes, name, .. } = args;
+    // Only the nodes can expand a variable in the URL.
+    let store = archive.filter(|url| !url.contains("${")).map(str::to_owned);
+    let [identity, recipient] = KEY_FILES.map(|file| args.encrypt.then(|| directory.join(file)));
+    let encrypting = |user| Settings {
+        encrypt_to: recipient.iter().map(|path| path.display().to_string()).collect(),
+        ..profile(nodes, directory, user)
+    };
+    [
+        (name.clone(), Settings { store, identity, ..encrypting("admin") }),
+        (backups::profile_name(name), encrypting("backup")),
+        (format!("{name}-mount"), profile(nodes, directory, "mount")),
+    ]
 }
 
 /// A user's connection settings. `directory` is absolute.

@@ -52,7 +52,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
     let args = &BackupCreate {
         destination: context.locate(&args.destination),
-        encrypt_to: recipients(&args.encrypt_to)?.keys(),
+        encrypt_to: chosen_recipients(context, args)?,
         ..args.clone()
     };
     let params = params(args)?;
@@ -65,6 +65,44 @@ pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failur
     }
     let ended = locked(context, args, &params).await;
     cron::run_hook(args, ended).await
+}
+
+/// The public keys of `--encrypt-to`, or else the profile's. Those do not apply to a name that promises a plain file.
+fn chosen_recipients(context: &Context, args: &BackupCreate) -> Result<Vec<String>, Failure> {
+    let may_encrypt = catalog::is_directory(&args.destination)
+        || cloud::bare(&args.destination.to_string_lossy()).ends_with(encryption::SUFFIX);
+    // Invalid settings fail the backup later, where the hooks and the metrics report that.
+    match context.settings().ok().filter(|_| may_encrypt && args.encrypt_to.is_empty()) {
+        None => Ok(recipients(&args.encrypt_to)?.keys()),
+        Some(settings) => recipients(&settings.encrypt_to).map(|it| it.keys()).map_err(|failure| {
+            let profile = settings.profile.unwrap_or_default();
+            Failure { message: format!("profile {profile}: {}", failure.message), ..failure }
+        }),
+    }
+}
+
+/// Warns if the backup at `path` is not encrypted, but others in its directory are.
+async fn warn_about_plaintext(args: &BackupCreate, path: &Path) {
+    if !args.encrypt_to.is_empty() || path == Path::new("-") {
+        return;
+    }
+    let Ok(directory) = catalog::Directory::of(Path::new(&cloud::parent(&path.to_string_lossy())))
+    else {
+        return;
+    };
+    let is_encrypted_backup = |name: &str| {
+        let backup =
+            name.strip_suffix(catalog::SUFFIX).or(catalog::time_in_name(name).map(|_| name));
+        backup.is_some_and(|it| it.ends_with(encryption::SUFFIX))
+    };
+    // A key that may only create objects cannot list them.
+    if directory.entries().await.is_ok_and(|all| all.iter().any(|it| is_encrypted_backup(&it.name)))
+    {
+        warn(&format!(
+            "{} is not encrypted, unlike other backups there. Use --encrypt-to, which rqctl profile set can save",
+            path.display()
+        ));
+    }
 }
 
 /// Backs the database up into a local directory, even if it is damaged, and returns the backup's path.
@@ -184,6 +222,7 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     // Open and abandon the target to check that it is writable.
     let begun = BackupOutput::open(&path, args.force).await?;
     begun.abandon().await.map_err(|rest| Failure::new(Exit::Failed, rest))?;
+    warn_about_plaintext(args, &path).await;
     let of =
         args.node.as_ref().map_or_else(|| "the leader".to_owned(), |name| format!("node {name}"));
     let change = format!("This backs up the database of {of} to {}", path.display());
@@ -249,6 +288,7 @@ async fn attempt(
         }
     };
     finish(target, &path, args.force, &manifest).await?;
+    warn_about_plaintext(args, &path).await;
     match warning {
         Some(warning) => warn(&warning),
         None if manifest.empty == Some(true) => warn("the backup has no tables"),
