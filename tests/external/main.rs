@@ -34,6 +34,9 @@ mod local_reads;
 /// The console's exports, loaded back.
 mod exports;
 
+/// The shell's output files, where testing them needs root.
+mod redirection;
+
 /// The Chinook database, loaded over HTTP and compared with plain SQLite.
 mod chinook;
 
@@ -95,6 +98,7 @@ fn main() -> ExitCode {
         console::suites(),
         local_reads::suites(),
         exports::suites(),
+        redirection::suites(),
         key_stores::suites(),
         alerts::suites(),
         minio::suites(),

@@ -60,7 +60,8 @@ impl AtomicFile {
     }
 
     /// Creates a file that behaves like a shell's redirection to `path`: a symbolic link is followed, and an existing
-    /// file keeps its mode. Where the file system has unnamed files, even a crash leaves nothing behind.
+    /// file keeps its mode and owner. Where the file system has unnamed files, even a crash leaves nothing behind.
+    /// Finish with [`commit_output`](Self::commit_output).
     ///
     /// # Errors
     /// The directory is missing or not writable.
@@ -81,6 +82,8 @@ impl AtomicFile {
             (file, Some(name))
         };
         if let Ok(old) = path.metadata() {
+            // If this is not permitted, the old file is overwritten in place.
+            drop(fchown(&file, Some(old.uid()), Some(old.gid())));
             file.set_permissions(old.permissions())?;
         }
         Ok(Self { file, temporary, path })
@@ -116,6 +119,30 @@ impl AtomicFile {
     pub fn commit(mut self) -> io::Result<()> {
         self.sync_and_name()?.persist(&self.path)?;
         sync_directory_of(&self.path)
+    }
+
+    /// Like [`commit`](Self::commit), but overwrites a file in place if it is a mount point or would change its owner.
+    ///
+    /// # Errors
+    /// Such a file may then be partly written.
+    pub fn commit_output(mut self) -> io::Result<()> {
+        let mut temporary = self.sync_and_name()?;
+        let new = self.file.metadata()?;
+        let changes_owner =
+            self.path.metadata().is_ok_and(|old| (old.uid(), old.gid()) != (new.uid(), new.gid()));
+        if !changes_owner {
+            match temporary.persist(&self.path) {
+                Ok(()) => return sync_directory_of(&self.path),
+                Err(failure) if failure.error.kind() == io::ErrorKind::ResourceBusy => {
+                    temporary = failure.path
+                }
+                Err(failure) => return Err(failure.error),
+            }
+        }
+        let mut content = File::open(&temporary)?;
+        let mut target = File::create(&self.path)?;
+        io::copy(&mut content, &mut target)?;
+        target.sync_all()
     }
 
     /// Like [`commit`](Self::commit), but never replaces a file.

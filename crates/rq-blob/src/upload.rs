@@ -191,6 +191,14 @@ impl Upload {
         }
     }
 
+    /// The descriptor through which a local upload is written.
+    pub fn temporary_file(&self) -> Option<&File> {
+        match &self.sink {
+            Sink::Local { file, .. } => file.as_ref().map(AtomicFile::as_file),
+            Sink::Cloud { .. } => None,
+        }
+    }
+
     /// Finishes writing, and makes the blob visible and durable.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write},
+    os::{fd::AsFd as _, unix::fs::MetadataExt as _},
     path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -58,6 +59,21 @@ enum Destination {
     Program(Child, String),
 }
 
+/// The standard output or error, if `path` names the file that it is redirected to, as `/dev/stdout` does.
+fn standard_stream(path: &str) -> Option<File> {
+    let named = Path::new(path).metadata().ok().filter(|it| it.is_file())?;
+    let streams =
+        [io::stdout().as_fd().try_clone_to_owned(), io::stderr().as_fd().try_clone_to_owned()];
+    streams.into_iter().flatten().map(File::from).find(|stream| {
+        stream.metadata().is_ok_and(|it| (it.dev(), it.ino()) == (named.dev(), named.ino()))
+    })
+}
+
+/// Opens an output file. Opening that of a standard stream again would truncate it, and write at another offset.
+fn create(path: &str) -> io::Result<File> {
+    standard_stream(path).map_or_else(|| File::create(path), Ok)
+}
+
 impl Target {
     /// Writes to standard output, through a pager if that is a terminal.
     pub(crate) fn stdout(pager: Option<String>) -> Self {
@@ -74,7 +90,8 @@ impl Target {
             return Err(Failure::new(Exit::Usage, reason));
         }
         // A special file, such as a pipe, cannot be replaced by renaming.
-        let is_special = Path::new(to).metadata().is_ok_and(|data| !data.is_file());
+        let is_special = Path::new(to).metadata().is_ok_and(|data| !data.is_file())
+            || standard_stream(to).is_some();
         if once && !is_special && !to.starts_with('|') && to != STDOUT {
             let draft =
                 AtomicFile::for_output(Path::new(to)).map_err(|error| cannot(to, &error))?;
@@ -137,7 +154,7 @@ impl Target {
             if path == STDOUT {
                 return Ok((Destination::stdout(None), path.to_owned()));
             }
-            let file = File::create(path).map_err(|error| cannot(path, &error))?;
+            let file = create(path).map_err(|error| cannot(path, &error))?;
             Ok((Destination::File(BufWriter::new(file), path.to_owned()), path.to_owned()))
         };
         let copy = path.map(open).transpose()?;
@@ -312,7 +329,7 @@ impl Destination {
             let child = shell(command).spawn().map_err(|error| cannot(command, &error))?;
             return Ok(Self::Program(child, command.to_owned()));
         }
-        let file = File::create(to).map_err(|error| cannot(to, &error))?;
+        let file = create(to).map_err(|error| cannot(to, &error))?;
         Ok(Self::File(BufWriter::with_capacity(BUFFER_BYTES, file), to.to_owned()))
     }
 
@@ -341,7 +358,7 @@ impl Destination {
                 draft
                     .into_inner()
                     .map_err(io::IntoInnerError::into_error)
-                    .and_then(AtomicFile::commit)
+                    .and_then(AtomicFile::commit_output)
                     .map_err(|error| cannot(&name, &error))?;
             }
             _ => {}

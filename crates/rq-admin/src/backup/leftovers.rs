@@ -45,8 +45,19 @@ pub(crate) fn temporary_file() -> io::Result<NamedTempFile> {
     Ok(file)
 }
 
-/// Protects a file that is still empty from [`remove`], until the result is dropped.
-pub(crate) fn mark_in_use(path: &Path) -> io::Result<File> {
+/// Protects a file that is still empty from [`remove`]. SMB enforces locks: it permits writes only under an exclusive
+/// lock, and only through the descriptor that holds the lock.
+pub(crate) fn lock_for_writing(file: &File) {
+    drop(file.lock());
+}
+
+/// Keeps protecting a file that is complete, but lets other descriptors read it on SMB.
+pub(crate) fn lock_for_reading(file: &File) {
+    drop(file.unlock().and_then(|()| file.lock_shared()));
+}
+
+/// Protects a directory that is still empty from [`remove`], until the result is dropped.
+fn mark_in_use(path: &Path) -> io::Result<File> {
     let file = File::open(path)?;
     // On a file system without locks, `remove` cannot take one either.
     drop(file.lock_shared());
@@ -72,7 +83,9 @@ pub(crate) fn remove(directory: &Path, is_ours: impl Fn(&str, u32) -> bool) {
             fs::read_dir(&path).map_or(metadata.len() == 0, |mut it| it.next().is_none());
         // The creator of a new, empty entry may be about to lock it.
         let is_new = is_empty && jiff::Timestamp::now().as_second() - metadata.mtime() < 60;
-        if !is_new && File::open(&path).is_ok_and(|file| file.try_lock().is_ok()) {
+        // On NFS, an exclusive lock needs write access.
+        let open = || File::options().read(true).write(metadata.is_file()).open(&path);
+        if !is_new && open().is_ok_and(|file| file.try_lock().is_ok()) {
             drop(if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) });
         }
     }
@@ -89,8 +102,11 @@ mod tests {
         for (name, content) in files {
             fs::write(directory.path().join(name), content).unwrap();
         }
-        let _lock = mark_in_use(&directory.path().join("running")).unwrap();
-        remove(directory.path(), |name, _| name != "foreign");
+        let running = File::open(directory.path().join("running")).unwrap();
+        for lock in [lock_for_writing, lock_for_reading] {
+            lock(&running);
+            remove(directory.path(), |name, _| name != "foreign");
+        }
         assert_eq!(
             files.map(|(name, _)| directory.path().join(name).exists()),
             [false, true, true, true]

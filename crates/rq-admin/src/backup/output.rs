@@ -1,7 +1,6 @@
 //! Writes a backup to a file, a cloud object or standard output. A file or object appears complete or not at all.
 
 use std::{
-    fs::File,
     io::{self, IsTerminal as _, Write as _},
     path::Path,
 };
@@ -16,7 +15,7 @@ pub(crate) enum BackupOutput {
     /// Standard output.
     Stdout,
     /// A file or object, which appears in [`finish`](Self::finish).
-    Blob { upload: Box<Upload>, blob: Blob, _lock: Option<File> },
+    Blob { upload: Box<Upload>, blob: Blob },
 }
 
 impl BackupOutput {
@@ -46,8 +45,10 @@ impl BackupOutput {
         let options =
             UploadOptions { temporary_name, overwrite: force, ..UploadOptions::default() };
         let upload = blob.upload(options).await.map_err(|error| failure(&blob, &error))?;
-        let lock = upload.temporary_path().and_then(|path| leftovers::mark_in_use(path).ok());
-        Ok(Self::Blob { upload: Box::new(upload), blob, _lock: lock })
+        if let Some(file) = upload.temporary_file() {
+            leftovers::lock_for_writing(file);
+        }
+        Ok(Self::Blob { upload: Box::new(upload), blob })
     }
 
     /// Announces the approximate size, so that an object is uploaded in parts that are large enough.
@@ -63,7 +64,7 @@ impl BackupOutput {
     /// The destination cannot be written.
     pub(crate) async fn write(&mut self, chunk: Vec<u8>) -> Result<(), Failure> {
         match self {
-            Self::Blob { upload, blob, .. } => {
+            Self::Blob { upload, blob } => {
                 upload.write(chunk.into()).await.map_err(|error| failure(blob, &error))
             }
             // A broken pipe is an error here: the reader's backup is incomplete.
@@ -79,8 +80,12 @@ impl BackupOutput {
     /// # Errors
     /// The destination cannot be written.
     pub(crate) async fn finish_writing(&mut self) -> Result<(), Failure> {
-        let Self::Blob { upload, blob, .. } = self else { return Ok(()) };
-        upload.finish_writing().await.map_err(|error| failure(blob, &error))
+        let Self::Blob { upload, blob } = self else { return Ok(()) };
+        upload.finish_writing().await.map_err(|error| failure(blob, &error))?;
+        if let Some(file) = upload.temporary_file() {
+            leftovers::lock_for_reading(file);
+        }
+        Ok(())
     }
 
     /// The temporary file that holds the backup until it is finished, if the destination is local.
@@ -93,7 +98,7 @@ impl BackupOutput {
     /// # Errors
     /// A message about what may be left behind.
     pub(crate) async fn abandon(self) -> Result<(), String> {
-        let Self::Blob { upload, blob, .. } = self else { return Ok(()) };
+        let Self::Blob { upload, blob } = self else { return Ok(()) };
         upload.abort().await.map_err(|error| {
             format!("parts of an unfinished upload may be left at {blob}: {error}")
         })
@@ -104,7 +109,7 @@ impl BackupOutput {
     /// # Errors
     /// The backup cannot be completed. The destination is then missing or unchanged.
     pub(crate) async fn finish(self) -> Result<(), Failure> {
-        let Self::Blob { mut upload, blob, _lock } = self else {
+        let Self::Blob { mut upload, blob } = self else {
             return io::stdout().flush().map_err(|error| unwritable(Path::new("-"), &error));
         };
         let Err(error) = upload.commit().await else { return Ok(()) };

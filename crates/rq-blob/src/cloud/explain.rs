@@ -11,6 +11,8 @@ pub(crate) const INVALID_CREDENTIALS: &[&str] = &[
     "AuthenticationFailed",
     "AuthenticationRequired",
     "InvalidSecurity",
+    // The response to refreshing a revoked OAuth token.
+    "invalid_grant",
 ];
 /// The error codes of Google and Azure for an object under retention. Amazon and `MinIO` say so only in their messages.
 const RETAINED: &[&str] = &[
@@ -85,10 +87,13 @@ pub(crate) fn explain(error: &object_store::Error) -> String {
     let haystack = code.unwrap_or(&text);
     let known = KNOWN.iter().find(|(marks, _)| marks.iter().any(|mark| haystack.contains(mark)));
     let message = match (known, code) {
-        (_, Some(code)) if is_retained(error) => format!(
+        _ if is_retained(error) => format!(
             "the bucket's retention policy or an object lock protects the object; it cannot be replaced or deleted until that \
-             expires ({code}: {})",
-            element(&text, "Message").unwrap_or_default()
+             expires ({})",
+            code.map_or_else(
+                || text.clone(),
+                |code| format!("{code}: {}", element(&text, "Message").unwrap_or_default())
+            )
         ),
         (Some((_, meaning)), Some(code)) => {
             let message = element(&text, "Message").unwrap_or_default();
@@ -104,7 +109,9 @@ pub(crate) fn explain(error: &object_store::Error) -> String {
 pub(crate) fn is_retained(error: &object_store::Error) -> bool {
     let text = format!("{error}: {}", root_cause(error));
     let mut parts = ["Code", "Message"].into_iter().filter_map(|name| element(&text, name));
-    parts.any(|part| RETAINED.iter().any(|mark| part.contains(mark)))
+    // Of a failed deletion in Azure, the library keeps only the status and its reason phrase.
+    (text.contains("blob is immutable") && text.contains("(code: 409)"))
+        || parts.any(|part| RETAINED.iter().any(|mark| part.contains(mark)))
 }
 
 /// The message of an error's root cause, such as "Connection refused".
@@ -124,6 +131,27 @@ pub(crate) fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_without_a_code_are_classified() {
+        let error = |text: &str| {
+            crate::Error::from(object_store::Error::Generic { store: "store", source: text.into() })
+        };
+        let deletion =
+            |reason| error(&format!("Bulk delete request failed for key a: {reason} (code: 409)"));
+        assert!(
+            deletion("This operation is not permitted as the blob is immutable due to a policy.")
+                .is_retained()
+        );
+        assert!(
+            !deletion("This operation is not permitted because the blob has snapshots.")
+                .is_retained()
+        );
+        assert!(
+            error(r#"Error performing token request: 400: {"error": "invalid_grant"}"#)
+                .is_unauthorized()
+        );
+    }
 
     #[test]
     fn the_explanation_precedes_the_message_of_the_store() {
