@@ -32,7 +32,6 @@ macro_rules! executed {
 }
 
 executed! {
-    tutorial "tutorial",
     connecting "connecting",
     multi_region "multi-region",
     clusters "clusters",
@@ -72,6 +71,16 @@ executed! {
     runbook_from_rqlite "runbooks/from-rqlite",
     runbook_from_sqlite "runbooks/from-sqlite",
     runbook_from_litestream "runbooks/from-litestream",
+}
+
+/// The test causes elections itself, so that its tolerance of them is tested too.
+#[test]
+fn tutorial() {
+    PageRun::new().tolerating_elections().run_document("man/tutorial.md", |session, command| {
+        if command == "rqctl status" || command.starts_with("rqctl restore run") {
+            session.run("rqctl leader stepdown --yes || true");
+        }
+    });
 }
 
 #[test]
@@ -129,8 +138,8 @@ fn the_rust_example_prints_hello() {
 fn every_document_with_commands_is_executed() {
     for path in documents() {
         let has_commands = !blocks(&read(&path), "console").is_empty();
-        let is_executed =
-            EXECUTED.contains(&path.as_str()) || path == "README.md" || path == "man/production.md";
+        let is_executed = EXECUTED.contains(&path.as_str())
+            || ["README.md", "man/production.md", "man/tutorial.md"].contains(&path.as_str());
         assert_eq!(has_commands, is_executed, "{path}");
     }
 }

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use rq_tests::{Node, binaries};
+use rq_tests::{Node, binaries, wait_until};
 use rusqlite::Connection;
 
 use crate::{Suite, clients::tool, isolation::in_new_machine};
@@ -132,6 +132,13 @@ fn rqctl(hosts: &[String], arguments: &[&str]) -> Result<String, String> {
         .current_dir(&home)
         .env("HOME", home.path());
     text_of(&command.output().unwrap())
+}
+
+/// Repeats an `rqctl` command until it prints `text`. After an election, the leader must first hear from the mounts.
+fn wait_for_output(hosts: &[String], arguments: &[&str], text: &str) {
+    wait_until(&format!("rqctl {arguments:?} prints {text:?}"), || {
+        rqctl(hosts, arguments).unwrap_or_else(|output| output).contains(text)
+    });
 }
 
 fn text_of(output: &Output) -> Result<String, String> {

@@ -30,6 +30,11 @@ const CARGO_RUN: &str = "cargo run --release --bin rqd -- ";
 /// How documents start a demo. They may omit its output.
 const DEMO: &str = "rqctl demo --no-shell";
 
+/// The commands that report or depend on the leader, and that a reader would type again after an election. Writes are
+/// not among them: those must survive an election.
+const REPEATABLE: [&str; 4] =
+    ["rqctl status", "rqctl backup create", "rqctl restore", "curl -s localhost:4001/db/query"];
+
 /// The name under which documents show the session's directory.
 const SHOWN_DIRECTORY: &str = "/home/ada";
 
@@ -50,6 +55,8 @@ pub(super) struct PageRun {
     nodes: Vec<Process>,
     /// A running `rqctl demo`, which has nodes of its own.
     demo: Option<Process>,
+    /// Whether a command that an election has disturbed is run again.
+    tolerates_elections: bool,
     /// How many nodes the commands have killed.
     killed: usize,
     directory: TempDir,
@@ -69,6 +76,7 @@ impl PageRun {
         Self {
             nodes: Vec::new(),
             demo: None,
+            tolerates_elections: false,
             killed: 0,
             directory: TempDir::new().unwrap(),
             ports: PortBlock::four_digits(),
@@ -111,7 +119,13 @@ impl PageRun {
                 // A certificate has one more whole day left during the second in which it is issued.
                 thread::sleep(Duration::from_secs(1));
             }
-            let (shown, printed) = (lines[range.clone()].join("\n"), self.run(&command));
+            let shown = lines[range.clone()].join("\n");
+            let is_repeatable = REPEATABLE.iter().any(|start| command.starts_with(start));
+            let printed = if self.tolerates_elections && is_repeatable {
+                self.run_between_elections(&command, &shown)
+            } else {
+                self.run(&command)
+            };
             let message = format!("{path}: {command}\nshows:\n{shown}\nprinted:\n{printed}");
             let is_background = node_flags(&command).is_some() || command.starts_with(DEMO);
             let is_omitted = is_background && shown.is_empty();
@@ -127,6 +141,47 @@ impl PageRun {
             }
             fs::write(binaries::workspace_root().join(path), lines.join("\n") + "\n").unwrap();
         }
+    }
+
+    /// For a document whose demo has three nodes, where a stall of the machine can cause an election at any time.
+    pub(super) fn tolerating_elections(self) -> Self {
+        Self { tolerates_elections: true, ..self }
+    }
+
+    /// Runs a command until its output is as shown, or the cluster was stable meanwhile.
+    fn run_between_elections(&mut self, command: &str, shown: &str) -> String {
+        let start = Instant::now();
+        loop {
+            let before = self.leadership();
+            let printed = self.run(&format!("{command} || echo exit code $?"));
+            let needs_first =
+                shown.contains("node 1 is the leader") && !printed.contains("node 1 is the leader");
+            if output::matches(command, shown, &printed)
+                || start.elapsed() > TIMEOUT
+                || (!needs_first
+                    && !printed.ends_with("exit code 6")
+                    && before.is_some()
+                    && before == self.leadership())
+            {
+                assert!(!printed.contains("exit code "), "{command}:\n{printed}");
+                return printed;
+            }
+            if needs_first {
+                self.run("rqctl leader transfer 1 --yes || true");
+            }
+        }
+    }
+
+    /// The term, if all three nodes are ready and agree on it.
+    fn leadership(&mut self) -> Option<u64> {
+        let [first, others @ ..] = [1, 3, 5].map(|port| {
+            let node = self.address(port);
+            let query = format!(
+                "curl -sf -o /dev/null {node}/readyz && curl -s '{node}/status?key=store.raft.term'"
+            );
+            self.run_to_completion(&format!("{query} || true")).trim().parse().ok()
+        });
+        first.filter(|_| others == [first; 2])
     }
 
     /// Runs a command and returns its output, or for a node its log so far.

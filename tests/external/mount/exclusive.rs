@@ -5,7 +5,7 @@ use std::{thread, time::Duration};
 use rq_tests::{Mount, cluster::Cluster, wait_until};
 use rustix::process::Signal;
 
-use super::{assert_fails, rqctl, shell};
+use super::{assert_fails, rqctl, shell, wait_for_output};
 use crate::clients::source;
 
 /// A mount on a host with this name, whose command inserts rows and prints the ID of each.
@@ -43,9 +43,9 @@ fn wait_for_standby(cluster: &Cluster, name: &str) {
 
 pub(super) fn a_frozen_host_is_replaced_and_commits_nothing_more() {
     let cluster = Cluster::start(3);
-    let mut first = host(&cluster, "first", "5s");
+    let mut first = host(&cluster, "first", "8s");
     wait_for_writes(&first);
-    let mut second = host(&cluster, "second", "5s");
+    let mut second = host(&cluster, "second", "30s");
     wait_for_standby(&cluster, "second");
     first.signal_host(Signal::STOP);
     wait_for_writes(&second);
@@ -69,8 +69,9 @@ pub(super) fn the_command_moves_only_when_it_must() {
     let hosts = cluster.http_addrs();
     let first = host(&cluster, "first", "8s");
     wait_for_writes(&first);
-    assert_fails(rqctl(&hosts, &["handover"]), "no standby is ready");
-    assert!(rqctl(&hosts, &["doctor"]).unwrap_or_else(|text| text).contains("has no standby"));
+    drop(rqctl(&hosts, &["leader", "stepdown", "--yes"]));
+    wait_for_output(&hosts, &["handover"], "no standby is ready");
+    wait_for_output(&hosts, &["doctor"], "has no standby");
     // With this lease, only an orderly end lets another host take over within the test's timeout.
     let mut second = host(&cluster, "second", "300s");
     wait_for_standby(&cluster, "second");
@@ -85,11 +86,14 @@ pub(super) fn the_command_moves_only_when_it_must() {
     );
 
     wait_for_standby(&cluster, "second");
-    assert_fails(rqctl(&hosts, &["handover", "--to", "third"]), "no standby is ready on third");
-    assert_eq!(
-        rqctl(&hosts, &["handover", "--to", "second"]).unwrap(),
-        "The mount on second is active now"
-    );
+    drop(rqctl(&hosts, &["leader", "stepdown", "--yes"]));
+    wait_for_output(&hosts, &["handover", "--to", "third"], "no standby is ready on third");
+    // An election cancels a handover, or delays it beyond the timeout.
+    wait_until("the second host takes over", || {
+        let result = rqctl(&hosts, &["handover", "--to", "second", "--timeout=10s"]);
+        result.inspect(|output| assert_eq!(output, "The mount on second is active now")).is_ok()
+            || second.log().contains("Mounted")
+    });
     wait_for_writes(&second);
     assert_eq!(first.children().len(), 1);
     second.stop();

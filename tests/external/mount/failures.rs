@@ -147,9 +147,11 @@ pub(super) fn damaged_pages_stop_no_node() {
     connection
         .execute_batch("UPDATE sqlite_dbpage SET data = zeroblob(4096) WHERE pgno = 2")
         .unwrap();
-    let response =
-        cluster.node(0).post("/db/execute", r#"["INSERT INTO broken VALUES (1)"]"#).text();
-    assert!(response.contains("was skipped"), "{response}");
+    // During an election, the write fails with another error.
+    wait_until("a write to the damaged table is skipped", || {
+        let write = r#"["INSERT INTO broken VALUES (1)"]"#;
+        cluster.node(0).post("/db/execute", write).text().contains("was skipped")
+    });
     wait_until("the status reports the damage", || {
         rqctl(&cluster.http_addrs(), &["status"])
             .unwrap_or_else(|text| text)

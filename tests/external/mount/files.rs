@@ -6,7 +6,7 @@ use rq_tests::{Mount, Node, Process, cluster::Cluster, signal_process, wait_unti
 use rusqlite::functions::FunctionFlags;
 use rustix::process::Signal;
 
-use super::{STEADY, assert_fails, connect, hosts, number, rqctl, shell};
+use super::{STEADY, assert_fails, connect, hosts, number, rqctl, shell, wait_for_output};
 
 const FILL: &str = "WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500) \
                     INSERT INTO t SELECT randomblob(900) FROM n";
@@ -22,46 +22,52 @@ pub(super) fn every_read_sees_every_acknowledged_write() {
     let snapshot = connect(&mounts[1].database());
     snapshot.execute_batch("BEGIN").unwrap();
     assert_eq!(number(&snapshot, COUNT), 0);
-    let insert = "INSERT INTO t VALUES (1)";
-    let steps = ["BEGIN", insert, "COMMIT"]
-        .map(|sql| format!(r#"{{"type": "execute", "stmt": {{"sql": "{sql}"}}}}"#));
     for count in 1..=100 {
+        if count % 21 == 0 {
+            drop(rqctl(&hosts(follower), &["leader", "stepdown", "--yes"]));
+        }
+        let insert = format!("INSERT OR IGNORE INTO t (rowid) VALUES ({count})");
+        let steps = ["BEGIN", &insert, "COMMIT"]
+            .map(|sql| format!(r#"{{"type": "execute", "stmt": {{"sql": "{sql}"}}}}"#));
+        // During an election these requests may fail, and say so.
+        let post = |target: &str, body: String| {
+            wait_until("the write is acknowledged", || {
+                let response = follower.post(target, body.clone());
+                response.status == 200 && !response.text().contains(r#""error""#)
+            });
+        };
         match count % 5 {
-            0 => connections[0].execute_batch(insert).unwrap(),
-            1 => connections[1].execute_batch(insert).unwrap(),
-            2 => drop(follower.execute(&format!("[{insert:?}]"))),
-            3 => drop(follower.post("/db/execute?queue&wait", format!("[{insert:?}]"))),
-            _ => drop(
-                follower.post("/v2/pipeline", format!(r#"{{"requests": [{}]}}"#, steps.join(","))),
-            ),
+            0 => connections[0].execute_batch(&insert).unwrap(),
+            1 => connections[1].execute_batch(&insert).unwrap(),
+            2 => post("/db/execute", format!("[{insert:?}]")),
+            3 => post("/db/execute?queue&wait", format!("[{insert:?}]")),
+            _ => post("/v2/pipeline", format!(r#"{{"requests": [{}]}}"#, steps.join(","))),
         }
         assert_eq!(connections.each_ref().map(|it| number(it, COUNT)), [count; 2]);
         assert_eq!(follower.value(COUNT), count);
     }
     assert_eq!(number(&snapshot, COUNT), 0, "an open reader keeps its snapshot");
 
-    // A mount confirms its own last commit only with its next renewal.
-    let leader = cluster.node(cluster.wait_leader());
-    wait_until("no mount lags", || {
-        leader.get("/status").json()["mounts"].as_array().unwrap().iter().all(|it| it["lag"] == 0)
-    });
-    connections[0].execute_batch("BEGIN IMMEDIATE").unwrap();
     connections[1].busy_timeout(Duration::ZERO).unwrap();
-    assert_fails(connections[1].execute_batch(insert), "database is locked");
-    let listed = leader.get("/status").json()["mounts"].take();
-    let holder =
-        listed.as_array().unwrap().iter().find(|mount| mount["holds_lock"] == true).unwrap();
-    assert_eq!(
-        (&holder["path"], &holder["lag"]),
-        (&mounts[0].database().to_str().into(), &0.into())
-    );
-    let metrics = leader.get("/metrics").text();
-    for sample in ["rq_mounts 2", "rq_mount_lag_entries{", "rq_mount_holds_lock{", "rq_mount_slow{"]
-    {
-        assert!(metrics.contains(sample), "{sample}");
-    }
-    let status = rqctl(&hosts(follower), &["status"]).unwrap_or_else(|text| text);
-    assert!(status.contains(mounts[1].database().to_str().unwrap()), "{status}");
+    // A new leader knows neither the mounts nor the lock's holder at first.
+    wait_until("the leader shows which mount holds the lock", || {
+        let leader = cluster.node(cluster.wait_leader());
+        connections[0].execute_batch("BEGIN IMMEDIATE").unwrap();
+        let second_writer = connections[1].execute_batch("BEGIN IMMEDIATE; ROLLBACK");
+        let listed = leader.get("/status").json()["mounts"].as_array().cloned().unwrap_or_default();
+        let metrics = leader.get("/metrics").text();
+        connections[0].execute_batch("ROLLBACK").unwrap();
+        let samples =
+            ["rq_mounts 2", "rq_mount_lag_entries{", "rq_mount_holds_lock{", "rq_mount_slow{"];
+        second_writer.is_err_and(|error| error.to_string().contains("database is locked"))
+            && samples.iter().all(|sample| metrics.contains(sample))
+            && listed.len() == 2
+            && listed.iter().all(|it| {
+                it["lag"] == 0
+                    && it["holds_lock"] == (it["path"].as_str() == mounts[0].database().to_str())
+            })
+    });
+    wait_for_output(&hosts(follower), &["status"], mounts[1].database().to_str().unwrap());
 }
 
 /// Versions of SQLite differ in the order of their writes, so this uses both the system's and the bundled one.

@@ -7,9 +7,9 @@ import time
 
 def main(path: str, host: str) -> None:
     connection = sqlite3.connect(path, isolation_level=None)
-    connection.execute("CREATE TABLE IF NOT EXISTS log (id INTEGER PRIMARY KEY, host)")
     while True:
         try:
+            connection.execute("CREATE TABLE IF NOT EXISTS log (id INTEGER PRIMARY KEY, host)")
             print(connection.execute("INSERT INTO log (host) VALUES (?)", [host]).lastrowid, flush=True)
         except sqlite3.OperationalError as error:
             print(error, file=sys.stderr)
