@@ -1612,7 +1612,7 @@ module completions {
     --format: string@"nu-complete rqctl backup create format" # Backup format
     --vacuum                  # Omit free pages to make the file smaller; requires --format=sqlite
     --compress: string@"nu-complete rqctl backup create compress" # Compress the backup; gzip if no format is given [default: by file extension, .gz or .zst]
-    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity
+    --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity [default for a directory or a name ending in .age: the profile's recipients]
     --tables: string          # Back up only these comma-separated tables; requires --format=sql
     --node: string@"nu-complete rqctl node"            # Back up this node's data, which may be out of date [default: the leader's]
     --force                   # Overwrite an existing file. For a directory: accept an empty database, or a new cluster as the successor of the previous one
@@ -4296,6 +4296,7 @@ module completions {
     --level: string@"nu-complete rqctl profile set level" # Initial read consistency level in rqsh
     --production              # Mark it as production: rqsh shows that in its prompt, and asks for the profile name before destructive statements
     --store: string           # Object store, like `s3://BUCKET/PREFIX?endpoint=URL`. Its parameters apply to all URLs in that bucket, and the archive commands use it when the cluster reports no archive
+    --encrypt-to: string      # Encrypt backups into a directory, or named *.age, to this age public key, or to the keys in this file; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
