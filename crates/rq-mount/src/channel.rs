@@ -43,7 +43,7 @@ pub(crate) struct ConnectionConfig {
 }
 
 /// From the file server to the agent.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum FileEvent {
     /// The file system is mounted.
     Mounted,
@@ -55,12 +55,16 @@ pub(crate) enum FileEvent {
     End,
     /// An application has found the WAL index inconsistent.
     Recover,
+    /// Applications wait for a checkpoint, up to this ticket.
+    Checkpoint(u64),
+    /// Connections may have cached the pages of rejected writes, up to the one with this number.
+    ResetCaches(u64),
     /// Applications can no longer read. The agent leaves the cluster and exits.
     Stop,
 }
 
 /// The last frame of a transaction. The WAL has its page, but not its header.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct CommitFrame {
     pub(crate) transaction: u64,
     /// The epoch of the exclusive lease under which the database was opened, or 0.
@@ -73,12 +77,24 @@ pub(crate) struct CommitFrame {
     pub(crate) page_count: u32,
 }
 
-/// The agent's response to [`FileEvent::Begin`] or [`FileEvent::Commit`].
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Decision {
-    pub(crate) transaction: u64,
-    /// The error number for the application's system call; `None` lets the call succeed.
-    pub(crate) errno: Option<i32>,
+/// The agent's response to a [`FileEvent`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Decision {
+    Begin {
+        transaction: u64,
+        is_granted: bool,
+    },
+    /// `errno` is the error number for the application's system call; `None` means that the cluster has the commit.
+    Commit {
+        transaction: u64,
+        errno: Option<i32>,
+    },
+    /// The checkpoint is complete if the database file has every commit.
+    Checkpointed {
+        ticket: u64,
+        is_complete: bool,
+    },
+    CachesReset(u64),
 }
 
 /// From the agent or the file server to the supervisor.

@@ -11,10 +11,13 @@
 //! `channel` has the messages between the first two. The module `mount` of `rq-node` describes the cluster's side.
 //!
 //! # Invariants
+//! - Only the agent and acknowledged commits change what SQLite reads, and a writer is refused nothing unless its whole
+//!   transaction fails (`files/rules`).
 //! - The WAL never holds the commit frame of a transaction that the cluster has not acknowledged. So neither recovery nor a
 //!   checkpoint can revive a rejected commit.
 //! - A read transaction begins only under a usable read lease. The file server enforces that alone, even if the agent hangs.
-//! - The file server's dispatch thread never waits. It responds to *begin* and *commit* later, from another thread.
+//! - The file server's dispatch thread never waits. A deferred request has a deadline, and ends as soon as its process
+//!   obstructs the agent.
 //! - The copy is only a cache, and is never synced. Its stored position counts only if the checksum of all pages matches.
 
 #![cfg(target_os = "linux")]

@@ -56,10 +56,10 @@ int rq_finish_pages(sqlite3 *db, unsigned int count){
   return SQLITE_OK;
 }
 
-/* Begins a read transaction although the WAL index is fenced (see rq_fence_readers), on a private copy of the index
-** without the fence. The read mark in the copy protects nothing, so the caller must take the write lock next, which
+/* Begins a read transaction although the read barrier is set (see rq_set_read_barrier), on a private copy of the index
+** without the read barrier. The read mark in the copy protects nothing, so the caller must take the write lock next, which
 ** fails if the snapshot is no longer the newest. */
-static int rq_begin_past_fence(Btree *tree, Wal *wal){
+static int rq_begin_past_barrier(Btree *tree, Wal *wal){
   volatile u32 *shared = wal->apWiData[0];
   WalIndexHdr *copy = sqlite3_malloc(WALINDEX_PGSZ);
   int rc;
@@ -67,7 +67,7 @@ static int rq_begin_past_fence(Btree *tree, Wal *wal){
   memcpy(copy, (void*)shared, WALINDEX_PGSZ);
   copy[1].unused = 0;
   if( copy[0].isInit && memcmp(&copy[0], &copy[1], sizeof(WalIndexHdr))==0 ){
-    /* A restart of the WAL would rewrite the header, and lift the fence before the commit. */
+    /* A restart of the WAL would rewrite the header, and lift the read barrier before the commit. */
     ((WalCkptInfo*)&copy[2])->nBackfill = 0;
     wal->apWiData[0] = (u32*)copy;
   }
@@ -86,7 +86,7 @@ int rq_begin_pages(sqlite3 *db){
   int rc = pager_wait_on_lock(pager, SHARED_LOCK);
   if( rc==SQLITE_OK ) rc = sqlite3PagerOpenWal(pager, &was_open);
   if( rc==SQLITE_OK ) rc = walIndexPage(pager->pWal, 0, &index);
-  if( rc==SQLITE_OK && index!=0 && walIndexHdr(pager->pWal)[1].unused ) rc = rq_begin_past_fence(tree, pager->pWal);
+  if( rc==SQLITE_OK && index!=0 && walIndexHdr(pager->pWal)[1].unused ) rc = rq_begin_past_barrier(tree, pager->pWal);
   if( rc==SQLITE_OK ) rc = sqlite3BtreeBeginTrans(tree, 1, 0);
   if( rc!=SQLITE_OK ) sqlite3BtreeRollback(tree, SQLITE_OK, 0);
   return rc;
@@ -98,7 +98,7 @@ int rq_end_pages(sqlite3 *db, int commit){
 }
 
 /* Makes the two copies of the WAL index's header differ, so that no connection can begin to read without a lock. */
-void rq_fence_readers(sqlite3 *db){
+void rq_set_read_barrier(sqlite3 *db){
   Wal *wal = sqlite3BtreePager(db->aDb[0].pBt)->pWal;
   if( wal!=0 && wal->nWiData>0 && wal->apWiData[0]!=0 ) walIndexHdr(wal)[1].unused = 1;
 }

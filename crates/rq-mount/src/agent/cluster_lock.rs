@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_mount_protocol::{Action, Outcome};
+use rq_mount_protocol::{Action, Outcome, POLL_TIME};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep},
@@ -17,10 +17,13 @@ use crate::Error;
 pub(super) const BUSY_WAIT: Duration = Duration::from_millis(50);
 /// How long the mount then keeps its place in the queue, while the application's busy handler retries.
 const QUEUE_WAIT: Duration = Duration::from_secs(15);
-/// How long a new lock is kept for its first use. Catching up outdates the application's snapshot, so it has to retry.
-const KEEP_UNUSED: Duration = Duration::from_millis(20);
+/// How long a new lock is kept for its first use. Catching up outdates the application's snapshot, so it has to retry,
+/// and SQLite's busy handler sleeps for up to 100 ms first.
+const KEEP_UNUSED: Duration = Duration::from_millis(150);
 /// How long a recalled lock is kept after a transaction, for the next one.
 const KEEP_AFTER_USE: Duration = Duration::from_millis(2);
+/// How long a recalled lock is kept at most, unless a transaction is open.
+const KEEP_RECALLED_MAX: Duration = Duration::from_millis(500);
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
@@ -43,11 +46,19 @@ pub(super) struct ClusterLock {
     call: Option<JoinHandle<Result<Outcome, Error>>>,
     /// A recalled lock is not released before this time.
     keep_until: Instant,
+    /// Whether no transaction has been admitted since the lock was granted.
+    is_unused: bool,
 }
 
 impl ClusterLock {
     pub(super) fn new(link: Arc<Link>) -> Self {
-        Self { link, state: LockState::Free, call: None, keep_until: Instant::now() }
+        Self {
+            link,
+            state: LockState::Free,
+            call: None,
+            keep_until: Instant::now(),
+            is_unused: false,
+        }
     }
 
     pub(super) fn is_held(&self) -> bool {
@@ -75,11 +86,22 @@ impl ClusterLock {
     /// When the lock must be released, unless a transaction is open.
     pub(super) fn release_time(&self) -> Option<Instant> {
         let LockState::Recalled(recall) = self.state else { return None };
-        Some(self.keep_until.min(recall + KEEP_UNUSED))
+        Some(self.keep_until.min(recall + KEEP_RECALLED_MAX))
     }
 
     pub(super) fn release(&mut self) {
         self.send(LockState::Releasing, Action::Unlock(()));
+    }
+
+    /// Keeps a new lock while its first transaction waits for the copy to catch up, and then for that transaction's retry.
+    pub(super) fn keep_for_waiter(&mut self) {
+        if self.is_unused {
+            self.keep_until = Instant::now() + KEEP_UNUSED;
+        }
+    }
+
+    pub(super) fn after_admission(&mut self) {
+        self.is_unused = false;
     }
 
     /// Records what the leader did with the lock at a commit.
@@ -104,6 +126,7 @@ impl ClusterLock {
                 let mut state = self.link.shared.state();
                 state.needed_index = state.needed_index.max(index);
                 self.keep_until = Instant::now() + KEEP_UNUSED;
+                self.is_unused = true;
                 LockState::Held
             }
             (LockState::Held, Some(Outcome::Recalled(()))) => LockState::Recalled(Instant::now()),
@@ -116,8 +139,10 @@ impl ClusterLock {
     fn send(&mut self, state: LockState, action: Action) {
         let link = Arc::clone(&self.link);
         self.state = state;
+        let is_poll = matches!(state, LockState::Queued | LockState::Held);
+        let expected = if is_poll { POLL_TIME } else { Duration::ZERO };
         self.call = Some(tokio::spawn(async move {
-            let outcome = link.call(link.encode(action), CALL_TIMEOUT).await;
+            let outcome = link.call(link.encode(action), expected, CALL_TIMEOUT).await;
             if matches!(outcome, Err(_) | Ok(Outcome::Rejected(_))) {
                 sleep(RETRY_PAUSE).await;
             }

@@ -7,13 +7,18 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     copy::{LocalCopy, SumChanges},
-    link::Link,
+    link::{Link, OVERDUE},
 };
-use crate::{Error, channel::CommitFrame};
+use crate::{
+    Error,
+    channel::{CommitFrame, Report},
+};
 
 /// How long a commit is repeated, plus a second for every [`BYTES_PER_SECOND`].
 const TIMEOUT: Duration = Duration::from_secs(30);
 const BYTES_PER_SECOND: u64 = 5 << 20;
+/// A commit is not overdue while a slow link may still be carrying it.
+const SLOW_BYTES_PER_SECOND: u64 = 1 << 20;
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
 /// Why the application's `COMMIT` fails.
@@ -30,13 +35,19 @@ impl CommitError {
         if self.kind == RejectionKind::Full && !self.is_unknown { libc::ENOSPC } else { libc::EIO }
     }
 
-    pub(super) fn message(&self) -> String {
+    pub(super) fn report(&self, transaction: u64) -> Report {
         let outcome = if self.is_unknown {
             "its outcome is unknown, so check before you repeat it"
         } else {
             "nothing was committed"
         };
-        format!("a commit failed, and {outcome}: {}", self.cause)
+        let message = format!("a commit failed, and {outcome}: {}", self.cause);
+        // Every unknown outcome is logged. Other causes share a rate limit if they differ only in their numbers.
+        let topic = match self.is_unknown {
+            true => format!("commit {transaction}"),
+            false => message.chars().filter(|it| !it.is_ascii_digit()).take(100).collect(),
+        };
+        Report::Warning { topic, message }
     }
 }
 
@@ -72,7 +83,12 @@ pub(super) async fn send(
     let deadline = Instant::now() + TIMEOUT + Duration::from_secs(bytes / BYTES_PER_SECOND);
     let mut is_unknown = false;
     loop {
-        match link.call(body.clone(), deadline - Instant::now()).await {
+        let start = Instant::now();
+        let expected = Duration::from_secs(bytes / SLOW_BYTES_PER_SECOND);
+        let result = link.call(body.clone(), expected, deadline - start).await;
+        // An overdue request was sent twice, and only one of the responses is known.
+        is_unknown |= start.elapsed() >= expected + OVERDUE;
+        match result {
             Ok(Outcome::Committed(receipt)) => return Ok((receipt, changes)),
             Ok(Outcome::Rejected(rejection)) => {
                 let kind = rejection.kind();

@@ -11,7 +11,7 @@ use std::{
 };
 
 use rq_mount_protocol::{PageStreamHeader, Position};
-use rq_sqlite::{MountedDatabase, PageRecord, Sums};
+use rq_sqlite::{MountedDatabase, PageRecord, PageTransaction, Sums};
 
 use super::{
     link::Download,
@@ -76,8 +76,7 @@ pub(super) struct SumChanges {
 impl LocalCopy {
     /// Opens the database in the mount. Without `sums`, its pages are scanned.
     pub(super) fn open(path: &Path, cache: &Cache, sums: Option<Sums>) -> Result<Self, Error> {
-        let database = MountedDatabase::open(path)
-            .map_err(|it| Error::new(ErrorKind::Local, it.to_string()))?;
+        let database = connect(path)?;
         let index = File::open(format!("{}-shm", path.display()))?;
         let mut copy = Self {
             database,
@@ -139,7 +138,14 @@ impl LocalCopy {
     }
 
     /// Writes the pages that differ in one transaction, or nothing if none does. False while an application writes.
-    pub(super) fn apply(&mut self, download: &mut Download) -> Result<bool, Error> {
+    ///
+    /// `is_writing` holds until the agent has seen the end of the application's transaction. The lock may be free sooner,
+    /// while the agent has yet to read the frames of an abandoned commit.
+    pub(super) fn apply(
+        &mut self,
+        download: &mut Download,
+        is_writing: bool,
+    ) -> Result<bool, Error> {
         let mut stream = download.read()?;
         let PageStreamHeader { page_size, page_count, .. } = stream.header;
         if page_size != self.sums.page_size {
@@ -158,10 +164,14 @@ impl LocalCopy {
         if page.is_none() && page_count == self.sums.page_count() {
             return Ok(true);
         }
-        let Some(mut transaction) = self.database.begin()? else { return Ok(false) };
-        if IndexHeader::read(&self.index)?.map(|header| header.version) != self.version {
+        if is_writing {
             return Ok(false);
         }
+        let Some(mut transaction) =
+            begin(&mut self.database, &self.index, &mut self.pages, self.version)?
+        else {
+            return Ok(false);
+        };
         let mut sums = Vec::new();
         while let Some((number, data)) = page {
             if let Some(sum) = new_sum(number, data) {
@@ -172,6 +182,20 @@ impl LocalCopy {
         }
         transaction.commit(page_count)?;
         self.record(&SumChanges { page_count, sums })
+    }
+
+    /// Makes every connection drop its cached pages, by a transaction that changes no data. False while an application
+    /// writes. The agent's own connection is replaced, because SQLite also keeps what it has read from the header.
+    pub(super) fn reset_caches(&mut self, path: &Path) -> Result<bool, Error> {
+        self.database = connect(path)?;
+        let Some(transaction) =
+            begin(&mut self.database, &self.index, &mut self.pages, self.version)?
+        else {
+            return Ok(false);
+        };
+        let page_count = self.sums.page_count();
+        transaction.commit(page_count)?;
+        self.record(&SumChanges { page_count, sums: Vec::new() })
     }
 
     /// Updates the checksums after a transaction; false if the WAL index does not show exactly one more commit.
@@ -230,8 +254,8 @@ impl LocalCopy {
         let backlog =
             |header: IndexHeader| header.frames.saturating_sub(header.checkpointed_frames);
         let header = self.header()?;
-        // SQLite would take the fence for damage, and remove it.
-        if backlog(header) < frames || header.is_fenced {
+        // SQLite would take the read barrier for damage, and remove it.
+        if backlog(header) < frames || header.has_barrier {
             return Ok(backlog(header));
         }
         self.database.checkpoint(self.pages.wal.metadata()?.len() > WAL_BYTES_KEPT)?;
@@ -241,9 +265,30 @@ impl LocalCopy {
     /// Whether the schema is not empty.
     pub(super) fn has_tables(&mut self) -> Result<bool, Error> {
         let header = self.header()?;
-        let mut first = vec![0; self.sums.page_size as usize];
-        self.pages.follow(header).and_then(|()| self.pages.read_page(1, &mut first))?;
+        let first = self.pages.first_page(header)?;
         // The page type and the number of cells of an empty leaf.
         Ok((first[100], first[103], first[104]) != (13, 0, 0))
     }
+}
+
+fn connect(path: &Path) -> Result<MountedDatabase, Error> {
+    MountedDatabase::open(path).map_err(|error| Error::new(ErrorKind::Local, error.to_string()))
+}
+
+/// Begins a transaction; `None` while an application writes, or if the WAL index is no longer at `version`.
+///
+/// Every commit includes the first page. SQLite has read that page from the kernel's cache, which may show a rejected
+/// write, so it is replaced with the stored one.
+fn begin<'a>(
+    database: &'a mut MountedDatabase,
+    index: &File,
+    pages: &mut CachedPages,
+    version: Option<(u32, [u32; 2])>,
+) -> Result<Option<PageTransaction<'a>>, Error> {
+    let Some(mut transaction) = database.begin()? else { return Ok(None) };
+    let Some(header) = IndexHeader::read(index)?.filter(|it| Some(it.version) == version) else {
+        return Ok(None);
+    };
+    transaction.write(1, &pages.first_page(header)?)?;
+    Ok(Some(transaction))
 }

@@ -10,13 +10,13 @@ use std::{
 use bytes::Bytes;
 use rq_client::{Client, Effect, Host, Request, Response};
 use rq_mount_protocol::{
-    Action, CALL_PATH, Message as _, MountCall, MountReply, Origin, Outcome, PAGES_PATH,
-    PageStreamReader, PagesRequest, Position, READ_LEASE,
+    Action, CALL_PATH, Message as _, MountCall, MountReply, Origin, Outcome, PAGES_PATH, POLL_TIME,
+    PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
 };
 use rq_sqlite::Sums;
 use rq_sync::lock;
 use tempfile::SpooledTempFile;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::shared::Shared;
 use crate::{Error, ErrorKind};
@@ -28,6 +28,9 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 const COMPARISON_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a download from a node that the renewer has left may stall. SQLite retries a read for only ten seconds.
 const DOWNLOAD_STALL: Duration = Duration::from_secs(2);
+/// A request whose response is this late is sent again on a new connection. A load balancer may have given the request to
+/// a node that is frozen, while the renewals succeed on others.
+pub(super) const OVERDUE: Duration = Duration::from_secs(2);
 
 /// The connections of one thread to the cluster.
 pub(super) struct Link {
@@ -58,9 +61,14 @@ impl Link {
         MountCall { origin: self.shared.origin(), action: Some(action) }.encode_to_vec().into()
     }
 
-    /// Makes one attempt to send an encoded call.
-    pub(super) async fn call(&self, body: Bytes, timeout: Duration) -> Result<Outcome, Error> {
-        outcome(self.post_to_current(CALL_PATH, body, timeout).await?).await
+    /// Makes one attempt to send an encoded call, whose response should take no longer than `expected`.
+    pub(super) async fn call(
+        &self,
+        body: Bytes,
+        expected: Duration,
+        timeout: Duration,
+    ) -> Result<Outcome, Error> {
+        outcome(self.post_to_current(CALL_PATH, body, sleep(expected), timeout).await?).await
     }
 
     /// Like [`Self::call`], to a given node.
@@ -93,8 +101,9 @@ impl Link {
     /// Makes one attempt to download pages; `None` if the node needs the checksums.
     pub(super) async fn fetch(&self, request: PagesRequest) -> Result<Option<Download>, Error> {
         let timeout = if request.checksums.is_some() { COMPARISON_TIMEOUT } else { POLL_TIMEOUT };
+        let due = self.until_pages_are_due(&request);
         let mut response =
-            self.post_to_current(PAGES_PATH, request.encode_to_vec().into(), timeout).await?;
+            self.post_to_current(PAGES_PATH, request.encode_to_vec().into(), due, timeout).await?;
         let cache = &self.shared.config.cache;
         let mut file = None;
         while let Some(chunk) = self.next_chunk(&mut response).await? {
@@ -103,6 +112,17 @@ impl Link {
                 .map_err(|error| Error::file("download pages into the cache", cache, error))?;
         }
         Ok(file.map(Download))
+    }
+
+    /// Waits until a node should have responded. A comparison reads the whole database, and is never sent twice.
+    async fn until_pages_are_due(&self, request: &PagesRequest) {
+        if request.checksums.is_some() {
+            return std::future::pending().await;
+        }
+        let end = Instant::now() + POLL_TIME;
+        while request.waits && Instant::now() < end && !self.shared.state().is_behind() {
+            sleep(RENEWAL_INTERVAL).await;
+        }
     }
 
     /// Reads a part of a body. Gives up if the body stalls after the renewer has moved to another node. A download that
@@ -126,15 +146,38 @@ impl Link {
         &self,
         path: &str,
         body: Bytes,
+        due: impl Future<Output = ()>,
         timeout: Duration,
     ) -> Result<Response, Error> {
         let mut hosts = self.shared.host.subscribe();
         let host =
             hosts.borrow_and_update().clone().unwrap_or_else(|| self.client.preferred_host());
+        let repetition = async {
+            due.await;
+            sleep(OVERDUE).await;
+            Box::pin(self.repeat(&host, path, &body)).await
+        };
         tokio::select! {
             biased;
-            response = self.post(&host, path, body, timeout) => response,
+            response = self.post(&host, path, body.clone(), timeout) => response,
+            response = repetition => Ok(response),
             _ = hosts.changed() => Err(Error::new(ErrorKind::Unreachable, format!("{host} did not respond"))),
+        }
+    }
+
+    /// Sends a request on new connections, at growing intervals, until it succeeds.
+    async fn repeat(&self, host: &Host, path: &str, body: &Bytes) -> Response {
+        let mut interval = OVERDUE;
+        loop {
+            let end = Instant::now() + interval;
+            lock(&self.by_host).remove(host);
+            if let Ok(Ok(response)) =
+                timeout_at(end, self.post(host, path, body.clone(), interval)).await
+            {
+                return response;
+            }
+            sleep_until(end).await;
+            interval *= 2;
         }
     }
 

@@ -62,8 +62,8 @@ impl FileChannel {
         serde_json::from_str(&self.0.next_line().await.ok()??).ok()
     }
 
-    async fn decide(&mut self, transaction: u64, errno: Option<i32>) {
-        let line = channel::encode(&Decision { transaction, errno }).unwrap_or_default();
+    async fn decide(&mut self, decision: Decision) {
+        let line = channel::encode(&decision).unwrap_or_default();
         // If the file server has exited, the next read says so.
         drop(self.0.get_mut().write_all(&line).await);
     }

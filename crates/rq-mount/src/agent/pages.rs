@@ -24,7 +24,7 @@ pub(super) struct IndexHeader {
     pub(super) page_count: u32,
     /// Changes when the WAL restarts.
     pub(super) salt: [u32; 2],
-    pub(super) is_fenced: bool,
+    pub(super) has_barrier: bool,
 }
 
 impl IndexHeader {
@@ -33,7 +33,7 @@ impl IndexHeader {
         let mut bytes = [[0; 4]; 25];
         index.read_exact_at(bytes.as_flattened_mut(), 0)?;
         let mut words = bytes.map(u32::from_ne_bytes);
-        let is_fenced = std::mem::take(&mut words[13]) != 0;
+        let has_barrier = std::mem::take(&mut words[13]) != 0;
         let is_valid = words[0] != 0 && words[..12] == words[12..24];
         Ok(is_valid.then_some(Self {
             version: (words[2], [words[6], words[7]]),
@@ -41,7 +41,7 @@ impl IndexHeader {
             checkpointed_frames: words[24],
             page_count: words[5],
             salt: [words[8], words[9]],
-            is_fenced,
+            has_barrier,
         }))
     }
 }
@@ -99,6 +99,14 @@ impl CachedPages {
             frames.insert(self.page_in(frame)?, frame);
         }
         Ok(frames)
+    }
+
+    /// The first page as of this header.
+    pub(super) fn first_page(&mut self, header: IndexHeader) -> io::Result<Vec<u8>> {
+        let mut data = vec![0; self.page_size as usize];
+        self.follow(header)?;
+        self.read_page(1, &mut data)?;
+        Ok(data)
     }
 
     /// Reads the committed content of a page.

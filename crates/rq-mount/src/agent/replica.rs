@@ -20,7 +20,7 @@ use super::{
 use crate::{
     Error, ErrorKind,
     cache::Cache,
-    channel::{CommitFrame, FileEvent, Report},
+    channel::{CommitFrame, Decision, FileEvent, Report},
     clock,
 };
 
@@ -32,6 +32,8 @@ const IDLE_TIME: Duration = Duration::from_millis(250);
 /// The pauses before pages are applied again while an application writes, and fetched again after a failure.
 const APPLY_RETRY: Duration = Duration::from_millis(2);
 const FETCH_RETRY: Duration = Duration::from_millis(100);
+/// Damage ends the mount only if it lasts this long. The agent may have read a write that is about to be rejected.
+const DAMAGE_GRACE: Duration = Duration::from_secs(2);
 
 /// The write transaction of a local application.
 enum LocalWrite {
@@ -65,6 +67,10 @@ pub(super) struct Replica {
     pinned_frames: u32,
     /// The epoch of the last [`Report::Ready`].
     ready_epoch: Option<u64>,
+    /// The [`FileEvent::ResetCaches`] that waits for a writer to finish.
+    pending_reset: Option<u64>,
+    /// When the copy first appeared damaged, since the caches were last reset.
+    damaged_since: Option<Instant>,
 }
 
 impl Replica {
@@ -88,6 +94,8 @@ impl Replica {
             idle_at: None,
             pinned_frames: 0,
             ready_epoch: None,
+            pending_reset: None,
+            damaged_since: None,
         }
     }
 
@@ -117,12 +125,15 @@ impl Replica {
 
     /// Logs a failure that may pass, such as a full disk.
     async fn tolerate(&mut self, error: Error) -> Result<(), Error> {
-        if error.kind == ErrorKind::Damaged {
+        if error.kind != ErrorKind::Damaged {
+            let message = format!(
+                "cannot update the cache {}: {error}; check its disk",
+                self.cache.0.display()
+            );
+            self.link.shared.report(&Report::warning("apply", message));
+        } else if self.damaged_since.get_or_insert_with(Instant::now).elapsed() > DAMAGE_GRACE {
             return Err(error);
         }
-        let message =
-            format!("cannot update the cache {}: {error}; check its disk", self.cache.0.display());
-        self.link.shared.report(&Report::warning("apply", message));
         self.download = None;
         if let LocalWrite::Waiting { id, .. } = self.write {
             self.refuse(id).await;
@@ -139,9 +150,13 @@ impl Replica {
             drop(self.checkpoint());
         }
         // The file server cannot do this if it has died.
-        self.copy.database.fence_readers();
+        self.copy.database.set_read_barrier();
         if is_orderly {
-            drop(self.link.call(self.link.encode(Action::Leave(())), READ_LEASE).await);
+            drop(
+                self.link
+                    .call(self.link.encode(Action::Leave(())), Duration::ZERO, READ_LEASE)
+                    .await,
+            );
         }
     }
 
@@ -149,38 +164,60 @@ impl Replica {
         match event {
             FileEvent::Begin(id) => self.write = LocalWrite::Waiting { id, since: Instant::now() },
             FileEvent::Commit(frame) => self.commit(frame).await,
-            FileEvent::End => {
-                // If the application failed or died after the cluster had committed, the pages are fetched instead.
-                if let LocalWrite::Committed(position, changes) =
-                    std::mem::replace(&mut self.write, LocalWrite::None)
-                    && self.copy.record(&changes)?
-                {
-                    self.link.shared.advance(position);
-                    self.idle_at = Some(Instant::now() + IDLE_TIME);
-                }
+            FileEvent::End => self.end_write()?,
+            FileEvent::Checkpoint(ticket) => {
+                let backlog = self.copy.checkpoint(1);
+                let is_complete = matches!(backlog, Ok(0));
+                self.files.decide(Decision::Checkpointed { ticket, is_complete }).await;
+                self.pinned_frames = backlog?;
             }
+            FileEvent::ResetCaches(overwrite) => self.pending_reset = Some(overwrite),
             FileEvent::Recover => self.copy.recover()?,
             FileEvent::Mounted | FileEvent::Stop => {}
         }
         Ok(())
     }
 
+    fn end_write(&mut self) -> Result<(), Error> {
+        let LocalWrite::Committed(position, changes) =
+            std::mem::replace(&mut self.write, LocalWrite::None)
+        else {
+            return Ok(());
+        };
+        if self.copy.record(&changes)? {
+            self.link.shared.advance(position);
+            self.idle_at = Some(Instant::now() + IDLE_TIME);
+        } else {
+            // The pages are fetched instead.
+            let message = format!(
+                "an application failed or exited during its commit, but the cluster has that commit, at index {}; do \
+                 not repeat the transaction",
+                position.index
+            );
+            self.link.shared.report(&Report::warning(&message, &message));
+        }
+        Ok(())
+    }
+
     async fn commit(&mut self, frame: CommitFrame) {
-        match commit::send(&self.link, &mut self.copy, frame).await {
+        let transaction = frame.transaction;
+        let result = match self.write {
+            LocalWrite::Open => commit::send(&self.link, &mut self.copy, frame).await,
+            _ => Err(Error::new(ErrorKind::Local, "the mount's agent was restarted").into()),
+        };
+        match result {
             Ok((receipt, changes)) => {
-                self.files.decide(frame.transaction, None).await;
+                self.files.decide(Decision::Commit { transaction, errno: None }).await;
                 self.lock.after_commit(receipt.keeps_lock);
                 self.write = LocalWrite::Committed(receipt.position, changes);
                 let mut state = self.link.shared.state();
                 state.needed_index = state.needed_index.max(receipt.position.index);
             }
             Err(error) => {
-                let message = error.message();
-                // Causes that differ only in their numbers share a rate limit.
-                let topic: String =
-                    message.chars().filter(|it| !it.is_ascii_digit()).take(100).collect();
-                self.link.shared.report(&Report::warning(&topic, message));
-                self.files.decide(frame.transaction, Some(error.errno())).await;
+                self.link.shared.report(&error.report(transaction));
+                self.files
+                    .decide(Decision::Commit { transaction, errno: Some(error.errno()) })
+                    .await;
                 self.lock.release();
                 if error.kind == RejectionKind::Diverged {
                     self.copy.distrust();
@@ -199,8 +236,20 @@ impl Replica {
         if !self.is_writing() && !self.copy.verify()? {
             self.forget_position();
         }
+        if let Some(overwrite) = self.pending_reset
+            && !self.is_writing()
+            && self.copy.reset_caches(&self.link.shared.config.database)?
+        {
+            self.pending_reset = None;
+            self.damaged_since = None;
+            self.idle_at = Some(Instant::now() + IDLE_TIME);
+            self.files.decide(Decision::CachesReset(overwrite)).await;
+        }
         self.apply()?;
         let is_behind = self.link.shared.state().is_behind() || self.needs_comparison;
+        if matches!(self.write, LocalWrite::Waiting { .. }) {
+            self.lock.keep_for_waiter();
+        }
         if !self.is_writing() && self.lock.release_time().is_some_and(|at| at <= Instant::now()) {
             self.lock.release();
         }
@@ -221,7 +270,8 @@ impl Replica {
             return Ok(Instant::now() + READ_LEASE);
         }
         self.maintain()?;
-        let retry = self.download.as_ref().map(|_| Instant::now() + APPLY_RETRY);
+        let must_retry = self.download.is_some() || self.pending_reset.is_some();
+        let retry = must_retry.then(|| Instant::now() + APPLY_RETRY);
         let times = [begin_deadline, retry, self.idle_at, self.lock.release_time()];
         Ok(times.into_iter().flatten().fold(Instant::now() + READ_LEASE, Instant::min))
     }
@@ -239,7 +289,8 @@ impl Replica {
         };
         if self.lock.is_held() && !is_behind && silence < READ_LEASE {
             self.write = LocalWrite::Open;
-            self.files.decide(id, None).await;
+            self.lock.after_admission();
+            self.files.decide(Decision::Begin { transaction: id, is_granted: true }).await;
             return None;
         }
         if is_ready && !self.needs_comparison {
@@ -260,7 +311,7 @@ impl Replica {
 
     async fn refuse(&mut self, transaction: u64) {
         self.write = LocalWrite::None;
-        self.files.decide(transaction, Some(libc::EAGAIN)).await;
+        self.files.decide(Decision::Begin { transaction, is_granted: false }).await;
     }
 
     fn start_fetch(&mut self, is_behind: bool) {
@@ -313,6 +364,7 @@ impl Replica {
 
     /// Applies the downloaded pages, unless an application is in the way.
     fn apply(&mut self) -> Result<(), Error> {
+        let is_writing = self.is_writing();
         let is_committing = matches!(self.write, LocalWrite::Committed(..));
         let Some(download) = self.download.as_mut().filter(|_| !is_committing) else {
             return Ok(());
@@ -323,7 +375,7 @@ impl Replica {
         if position.is_none_or(|it| {
             it.index < target.index || (it.index == target.index && self.needs_comparison)
         }) {
-            if !self.copy.apply(download)? {
+            if !self.copy.apply(download, is_writing)? {
                 return Ok(());
             }
             self.link.shared.advance(target);

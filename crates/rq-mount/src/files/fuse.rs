@@ -1,4 +1,4 @@
-//! Decodes the kernel's requests, and serves those that need no rules.
+//! Decodes the kernel's requests, and encodes the responses. Only this file knows the replies of FUSE.
 
 use std::{
     ffi::OsStr,
@@ -17,13 +17,59 @@ use rq_sync::lock;
 
 use super::{
     FileServer,
-    locks::{self, Holder, LockKind, PRESENCE},
-    state::{FENCE_OFFSET, FileKind, FileState, Handle},
+    rules::{
+        self, Access, FileKind, LockRequest,
+        locks::{self, Holder, LockKind},
+    },
+    state::FileState,
+    warnings::Warning,
 };
-use crate::procfs;
+use crate::{channel::Report, clock, procfs};
 
+/// The first byte of the range of the database file that SQLite locks for its shared and exclusive locks.
+const SHARED_FIRST: u64 = 0x4000_0002;
 /// How long the kernel may cache names and attributes. Every change passes through the kernel, so they never go stale.
 const TTL: Duration = Duration::from_secs(3600);
+
+/// The response to a request that the rules decide, with what it carries on success.
+pub(super) enum Reply {
+    Empty(ReplyEmpty),
+    Written(ReplyWrite, u32),
+    Opened(ReplyOpen, FileHandle, FopenFlags),
+}
+
+impl Reply {
+    pub(super) fn send(self, result: Result<(), i32>) {
+        match (self, result.map_err(Errno::from_i32)) {
+            (Self::Empty(reply), Ok(())) => reply.ok(),
+            (Self::Written(reply, length), Ok(())) => reply.written(length),
+            (Self::Opened(reply, handle, flags), Ok(())) => reply.opened(handle, flags),
+            (Self::Empty(reply), Err(errno)) => reply.error(errno),
+            (Self::Written(reply, _), Err(errno)) => reply.error(errno),
+            (Self::Opened(reply, ..), Err(errno)) => reply.error(errno),
+        }
+    }
+}
+
+impl FileKind {
+    pub(super) const ALL: [Self; 3] = [Self::Database, Self::Wal, Self::Index];
+
+    pub(super) fn inode(self) -> INodeNo {
+        INodeNo(self as u64)
+    }
+
+    pub(super) fn of(inode: INodeNo) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.inode() == inode)
+    }
+
+    pub(super) fn suffix(self) -> &'static str {
+        match self {
+            Self::Database => "",
+            Self::Wal => "-wal",
+            Self::Index => "-shm",
+        }
+    }
+}
 
 impl FileState {
     fn name(&self, kind: FileKind) -> String {
@@ -65,19 +111,27 @@ impl FileState {
              replicated. Rename the database with --name, or put it beside other files with --bind",
             self.settings.name
         );
-        self.warn("creating", message);
+        self.report(Report::warning("creating", message));
         Errno::EPERM
     }
 
-    fn read_index(&self, offset: u64, size: u32) -> Vec<u8> {
-        let rest =
-            usize::try_from(offset).ok().and_then(|it| self.index.get(it..)).unwrap_or_default();
-        let mut data = rest[..rest.len().min(size as usize)].to_vec();
-        let fence = FENCE_OFFSET.checked_sub(offset).and_then(|at| usize::try_from(at).ok());
-        if let Some(fence) = fence.and_then(|at| data.get_mut(at)) {
-            *fence = self.is_fenced.into();
+    /// Logs the changes of attributes that are ignored. They succeed, because the entry points of containers depend on
+    /// that. SQLite itself sets the owner and the mode, but to their current values.
+    fn report_ignored(&self, old: &FileAttr, new: &FileAttr) {
+        for (is_changed, attribute, remedy) in [
+            ((old.uid, old.gid) != (new.uid, new.gid), "owner", "use --owner"),
+            (old.perm != new.perm, "mode", "use --mode"),
+            (old.mtime != new.mtime, "modification time", "only checkpoints set it"),
+        ] {
+            if is_changed {
+                self.warn(Warning::IgnoredChange { attribute, remedy });
+            }
         }
-        data
+    }
+
+    fn reject_change(&self, action: &'static str) -> Errno {
+        self.warn(Warning::RejectedChange(action));
+        Errno::EPERM
     }
 }
 
@@ -103,17 +157,17 @@ impl Filesystem for FileServer {
         }
     }
 
-    /// Ignores everything but the size: SQLite itself sets the owner and the mode.
+    /// Changes only the size.
     fn setattr(
         &self,
         request: &Request,
         ino: INodeNo,
-        _mode: Option<u32>,
-        _uid: Option<u32>,
-        _gid: Option<u32>,
+        mode: Option<u32>,
+        uid: Option<u32>,
+        gid: Option<u32>,
         size: Option<u64>,
         _atime: Option<TimeOrNow>,
-        _mtime: Option<TimeOrNow>,
+        mtime: Option<TimeOrNow>,
         _ctime: Option<SystemTime>,
         fh: Option<FileHandle>,
         _crtime: Option<SystemTime>,
@@ -123,13 +177,22 @@ impl Filesystem for FileServer {
         _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
+        let mut state = lock(&self.0);
         if let Some((kind, size)) = FileKind::of(ino).zip(size) {
-            let state = lock(&self.0);
-            let handle = fh.and_then(|fh| state.handles.get(&fh.0)).copied();
-            if let Err(errno) = state.truncate(kind, handle, size) {
-                return reply.error(errno);
+            if let Err(errno) = state.truncate(fh.map_or(0, |fh| fh.0), kind, size) {
+                return reply.error(Errno::from_i32(errno));
             }
+        } else if let Ok(old) = state.attributes(ino) {
+            let new = FileAttr {
+                uid: uid.unwrap_or(old.uid),
+                gid: gid.unwrap_or(old.gid),
+                perm: mode.map_or(old.perm, |mode| (mode & 0o7777) as u16),
+                mtime: mtime.map_or(old.mtime, |_| SystemTime::UNIX_EPOCH),
+                ..old
+            };
+            state.report_ignored(&old, &new);
         }
+        drop(state);
         self.getattr(request, ino, fh, reply);
     }
 
@@ -175,29 +238,18 @@ impl Filesystem for FileServer {
         let mut state = lock(&self.0);
         // The agent opens files on its main thread.
         let is_agent = state.agent.as_ref().is_some_and(|(agent, _)| *agent == request.pid());
-        let settings = &state.settings;
-        if !is_agent && ino == FileKind::Database.inode() {
-            // SQLite then opens the file read-only, and reports writes as SQLITE_READONLY.
-            if settings.read_only && flags.acc_mode() != OpenAccMode::O_RDONLY {
-                return reply.error(Errno::EROFS);
-            }
-            if settings.is_exclusive && state.epoch == 0 && !settings.stale_reads {
-                let message = "opening the database was rejected, because this mount is a standby; use the active host \
-                               (rqctl status), or rqsh";
-                state.warn("standby read", message);
-                return reply.error(Errno::EACCES);
-            }
-        }
-        state.last_id += 1;
-        let id = state.last_id;
-        let handle = Handle { process, is_agent, epoch: state.epoch };
-        state.handles.insert(id, handle);
-        // A rejected write would stay in the kernel's cache, where the recovery of the WAL could find it.
-        let is_wal = ino == FileKind::Wal.inode();
-        reply.opened(
-            FileHandle(id),
-            if is_wal { FopenFlags::FOPEN_DIRECT_IO } else { FopenFlags::FOPEN_KEEP_CACHE },
-        );
+        let Some(file) = FileKind::of(ino) else { return reply.error(Errno::EISDIR) };
+        let access = match flags.acc_mode() {
+            OpenAccMode::O_RDONLY => Access::Read,
+            OpenAccMode::O_WRONLY => Access::Write,
+            OpenAccMode::O_RDWR => Access::ReadWrite,
+        };
+        let mut caching = FopenFlags::FOPEN_KEEP_CACHE;
+        caching.set(FopenFlags::FOPEN_DIRECT_IO, !file.is_cached(access));
+        state.last_handle += 1;
+        let id = state.last_handle;
+        let reply = Reply::Opened(reply, FileHandle(id), caching);
+        state.serve(id, rules::Request::Open { file, access, process, is_agent }, reply);
     }
 
     fn read(
@@ -237,20 +289,15 @@ impl Filesystem for FileServer {
         reply: ReplyWrite,
     ) {
         let mut state = lock(&self.0);
-        let result = match (FileKind::of(ino), state.handles.get(&fh.0).copied()) {
-            (Some(FileKind::Wal), Some(handle)) => {
-                return state.write_wal(handle, offset, data, reply);
-            }
-            (Some(FileKind::Database), Some(handle)) => state.write_database(handle, offset, data),
-            (Some(FileKind::Index), _) => {
-                state.write_index(offset, data, flags.contains(WriteFlags::FUSE_WRITE_CACHE))
-            }
-            _ => Err(Errno::EBADF),
+        let is_mapped = flags.contains(WriteFlags::FUSE_WRITE_CACHE);
+        let verdict = match FileKind::of(ino) {
+            Some(FileKind::Wal) => state.write_wal(fh.0, offset, data),
+            Some(FileKind::Database) => state.write_database(fh.0, offset, data, is_mapped),
+            Some(FileKind::Index) => state.write_index(fh.0, offset, data, is_mapped),
+            None => return reply.error(Errno::EISDIR),
         };
-        match result {
-            Ok(()) => reply.written(u32::try_from(data.len()).unwrap_or_default()),
-            Err(errno) => reply.error(errno),
-        }
+        state
+            .respond(Reply::Written(reply, u32::try_from(data.len()).unwrap_or_default()), verdict);
     }
 
     /// The copy is only a cache. After `ENOSYS` the kernel lets every sync succeed without a request.
@@ -259,8 +306,14 @@ impl Filesystem for FileServer {
     }
 
     fn flush(&self, _: &Request, _: INodeNo, fh: FileHandle, owner: LockOwner, reply: ReplyEmpty) {
-        lock(&self.0).unlock_index(Holder { handle: fh.0, owner: owner.0 }, u16::MAX);
-        reply.ok();
+        let unlock = LockRequest {
+            owner: owner.0,
+            bytes: u16::MAX,
+            kind: LockKind::Unlock,
+            process: 0,
+            thread: 0,
+        };
+        lock(&self.0).serve(fh.0, rules::Request::LockIndex(unlock), Reply::Empty(reply));
     }
 
     fn release(
@@ -273,15 +326,7 @@ impl Filesystem for FileServer {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        let mut state = lock(&self.0);
-        // Locks of an open file description outlive every flush.
-        let holders = state.locks.iter().map(|(holder, _)| holder);
-        for holder in holders.filter(|it| it.handle == fh.0).collect::<Vec<_>>() {
-            state.unlock_index(holder, u16::MAX);
-        }
-        state.close_database(fh.0);
-        state.handles.remove(&fh.0);
-        reply.ok();
+        lock(&self.0).serve(fh.0, rules::Request::Close, Reply::Empty(reply));
     }
 
     fn getlk(
@@ -299,50 +344,46 @@ impl Filesystem for FileServer {
         let bytes = if ino == FileKind::Index.inode() { locks::mask(start, end) } else { 0 };
         let holder = Holder { handle: fh.0, owner: owner.0 };
         let mut state = lock(&self.0);
-        // Newer versions of SQLite look for other users of the WAL index, instead of trying the exclusive lock.
-        if bytes & state.locks.of(holder).shared & PRESENCE != 0 {
-            state.note_exclusive_attempt(holder.owner);
-        }
-        let found = match state.locks.conflict(holder, bytes, lock_kind(typ)) {
-            // Nobody is the first user of the WAL index, who would reset it.
-            _ if bytes & PRESENCE != 0 => libc::F_RDLCK,
-            Some(_) => libc::F_WRLCK,
-            None => libc::F_UNLCK,
+        let found = match state.rules.test_lock(clock::now(), holder, bytes, lock_kind(typ)) {
+            LockKind::Shared => libc::F_RDLCK,
+            LockKind::Exclusive => libc::F_WRLCK,
+            LockKind::Unlock => libc::F_UNLCK,
         };
+        state.run_effects();
         reply.locked(start, end, found, 0);
     }
 
     fn setlk(
         &self,
-        _: &Request,
+        request: &Request,
         ino: INodeNo,
         fh: FileHandle,
         owner: LockOwner,
         start: u64,
         end: u64,
         typ: i32,
-        _: u32,
+        process: u32,
         _: bool,
         reply: ReplyEmpty,
     ) {
         let mut state = lock(&self.0);
-        let Some(handle) = state.handles.get(&fh.0).copied() else {
-            return reply.error(Errno::EBADF);
-        };
-        let holder = Holder { handle: fh.0, owner: owner.0 };
+        let owner = owner.0;
         let kind = lock_kind(typ);
-        match FileKind::of(ino) {
+        let request = match FileKind::of(ino) {
             Some(FileKind::Index) => {
-                state.lock_index(holder, handle, locks::mask(start, end), kind, reply);
+                let bytes = locks::mask(start, end);
+                let thread = request.pid();
+                rules::Request::LockIndex(LockRequest { owner, bytes, kind, process, thread })
             }
-            Some(FileKind::Database) => {
-                match state.lock_database(holder, handle, (start, end), kind) {
-                    Ok(()) => reply.ok(),
-                    Err(errno) => reply.error(errno),
-                }
+            Some(FileKind::Database) if (start..=end).contains(&SHARED_FIRST) => {
+                let user = state.rules.new_database_user(Holder { handle: fh.0, owner });
+                let lacks_companions =
+                    kind == LockKind::Shared && user.is_some_and(|it| state.lacks_companions(it));
+                rules::Request::LockDatabase { owner, kind, lacks_companions }
             }
-            _ => reply.ok(),
-        }
+            _ => return reply.ok(),
+        };
+        state.serve(fh.0, request, Reply::Empty(reply));
     }
 
     fn create(

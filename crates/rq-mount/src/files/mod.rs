@@ -1,21 +1,11 @@
 //! The FUSE file server. It shows the database, its WAL and its WAL index, and nothing else.
 //!
-//! `fuse` decodes the kernel's requests. The rules for applications are in `shm_locks`, `database_locks` and `writes`;
-//! the agent is exempt from them.
-//!
-//! # The fence
-//! Without a read lease, read locks are refused, and SQLite retries for ten seconds. But the connections of one process
-//! share their read locks, so a second reader makes no system call. While such a lock exists without a lease, the server
-//! therefore changes an unused byte in the second copy of the WAL index's header. Every new reader then finds the header
-//! inconsistent, and has to request a lock.
+//! `fuse` decodes the kernel's requests, `rules` decides them, and `state` carries the decisions out.
 
-mod database_locks;
-mod frames;
 mod fuse;
-mod locks;
-mod shm_locks;
+mod rules;
 mod state;
-mod writes;
+mod warnings;
 
 use std::{
     io::{self, BufReader},
@@ -31,16 +21,21 @@ use rq_sync::lock;
 use tokio::sync::mpsc::Sender;
 
 pub(crate) use self::state::FileSettings;
-use self::state::{FENCE_OFFSET, FileKind, FileState};
+use self::{
+    rules::{CacheTask, Event, FileKind},
+    state::{BARRIER_OFFSET, FileState},
+};
 use crate::{
     cache::Cache,
-    channel::{self, FileEvent, Report},
+    channel::{self, Report},
     clock::{self, BootTime},
     procfs,
 };
 
-/// How often timeouts are checked. After a suspend of the host, the fence is set within this time.
+/// How often timeouts are checked. After a suspend of the host, the read barrier is set within this time.
 const TICK: Duration = Duration::from_millis(50);
+/// How long a commit in progress may take once the mount stops.
+const STOP_GRACE: Duration = Duration::from_secs(3);
 
 /// A mounted file system; cheap to clone. Its threads run until the process exits.
 #[derive(Clone)]
@@ -71,7 +66,7 @@ impl FileServer {
         let timer = server.clone();
         thread::Builder::new().name("rq-files".to_owned()).spawn(move || session.run())?;
         thread::Builder::new()
-            .name("rq-fence".to_owned())
+            .name("rq-timer".to_owned())
             .spawn(move || timer.keep_time(&notifier))?;
         Ok(server)
     }
@@ -79,11 +74,13 @@ impl FileServer {
     /// Makes the process with this ID the agent, in place of one that has exited.
     pub(crate) fn attach_agent(&self, process: u32, socket: UnixStream) -> io::Result<()> {
         let mut decisions = BufReader::new(socket.try_clone()?);
-        lock(&self.0).attach_agent(process, socket);
+        let mut state = lock(&self.0);
+        state.agent = Some((process, socket));
+        state.observe(Event::AgentStarted);
         let server = self.clone();
         let read = move || {
             while let Some(decision) = channel::receive(&mut decisions) {
-                lock(&server.0).decide(decision);
+                lock(&server.0).observe(Event::Agent(decision));
             }
         };
         thread::Builder::new().name("rq-decisions".to_owned()).spawn(read).map(drop)
@@ -91,31 +88,27 @@ impl FileServer {
 
     /// Lets applications begin to read until `end`.
     pub(crate) fn extend_lease(&self, end: BootTime) {
-        let mut state = lock(&self.0);
-        if !state.is_stopping {
-            state.lease_end = state.lease_end.max(end);
-            state.timer.notify_one();
-        }
+        lock(&self.0).observe(Event::Lease(end));
     }
 
     pub(crate) fn has_lease(&self) -> bool {
-        lock(&self.0).has_lease()
+        clock::now() < lock(&self.0).rules.lease_end()
     }
 
     /// Sets the epoch of the exclusive lease for files that are opened from now on; 0 on a standby.
     pub(crate) fn set_epoch(&self, epoch: u64) {
-        let mut state = lock(&self.0);
-        state.epoch = epoch;
-        state.fail_transaction();
+        lock(&self.0).observe(Event::Epoch(epoch));
     }
 
-    /// Ends the read lease permanently, and tells the agent to leave the cluster.
+    /// Ends the read lease permanently, and tells the agent to leave the cluster. Blocks until a commit in progress has
+    /// ended, or has been reported as unknown.
     pub(crate) fn stop(&self) {
-        let mut state = lock(&self.0);
-        state.is_stopping = true;
-        state.lease_end = Duration::ZERO;
-        state.timer.notify_one();
-        state.notify_agent(&FileEvent::Stop);
+        lock(&self.0).observe(Event::Stopping);
+        let deadline = clock::now() + STOP_GRACE;
+        while lock(&self.0).rules.is_committing() && clock::now() < deadline {
+            thread::sleep(Duration::from_millis(2));
+        }
+        lock(&self.0).observe(Event::Stopped);
     }
 
     /// Enforces the timeouts, and changes the kernel's cached pages. The kernel may wait for the dispatch thread meanwhile,
@@ -124,26 +117,26 @@ impl FileServer {
         let timer = Arc::clone(&lock(&self.0).timer);
         loop {
             let mut state = lock(&self.0);
-            state.expire_transaction();
-            state.check_database_users();
-            let needs_fence = !state.has_lease() && state.has_application_readers();
-            let is_rewritten = std::mem::take(&mut state.is_header_rewritten);
-            if needs_fence != state.is_fenced || (needs_fence && is_rewritten) {
-                state.is_fenced = needs_fence;
-                drop(state);
-                let byte = [needs_fence.into()];
-                if let Err(error) = notifier.store(FileKind::Index.inode(), FENCE_OFFSET, &byte) {
-                    let message = format!(
-                        "cannot update the WAL index in the kernel's cache: {error}; mount again"
-                    );
-                    lock(&self.0).warn("fence", message);
-                }
-            } else if std::mem::take(&mut state.has_rejected_pages) {
-                drop(state);
-                drop(notifier.inval_inode(FileKind::Database.inode(), 0, 0));
-            } else {
-                let until_expiry = state.lease_end.checked_sub(clock::now()).unwrap_or(TICK);
+            state.observe(Event::Tick);
+            let Some(task) = state.rules.next_cache_task() else {
+                let until_expiry =
+                    state.rules.lease_end().checked_sub(clock::now()).unwrap_or(TICK);
                 drop(timer.wait_timeout(state, until_expiry.min(TICK)));
+                continue;
+            };
+            drop(state);
+            let result = match task {
+                CacheTask::SetBarrier(is_set) => {
+                    notifier.store(FileKind::Index.inode(), BARRIER_OFFSET, &[is_set.into()])
+                }
+                CacheTask::Invalidate(overwrite) => notifier
+                    .inval_inode(FileKind::Database.inode(), 0, 0)
+                    .map(|()| lock(&self.0).observe(Event::Invalidated(overwrite))),
+            };
+            if let Err(error) = result {
+                let message = format!("cannot update the kernel's cache: {error}; mount again");
+                lock(&self.0).report(Report::warning("kernel cache", message));
+                thread::sleep(TICK);
             }
         }
     }

@@ -1,33 +1,31 @@
-//! The state of the file server, and the life of an application's write transaction.
+//! Connects the rules with the files in the cache, the agent and the log.
 
 use std::{
     collections::HashMap,
     fs::File,
     io,
     os::unix::{fs::FileExt as _, net::UnixStream},
+    path::Path,
     sync::{Arc, Condvar},
-    time::{Duration, Instant},
 };
 
-use fuser::{Errno, INodeNo, ReplyEmpty, ReplyWrite};
 use tokio::sync::mpsc::Sender;
 
 use super::{
-    database_locks::DatabaseUser,
-    frames::{CommitHeader, FrameTracker},
-    locks::{Holder, LockKind, LockTable, READERS, WRITER},
+    fuse::Reply,
+    rules::{Effect, Event, FRAME_HEADER_BYTES, FileKind, Policy, Request, Rules, Verdict},
+    warnings::Warning,
 };
 use crate::{
     cache::Cache,
-    channel::{self, Decision, FileEvent, Report},
-    clock::{self, BootTime},
+    channel::{self, Report},
+    clock, procfs,
 };
 
-/// The offset of the fence in the WAL index: an unused field in the second copy of its header.
-pub(super) const FENCE_OFFSET: u64 = 52;
-/// How long a system call waits for an agent that does not respond. The agent's own timeouts are shorter.
-const BEGIN_TIMEOUT: Duration = Duration::from_secs(12);
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(150);
+/// The offset of the read barrier in the WAL index: an unused field in the second copy of its header.
+pub(super) const BARRIER_OFFSET: u64 = 52;
+/// The size limit of the WAL index, which is enough for a WAL of 500 GB.
+const INDEX_BYTES_MAX: usize = 1 << 30;
 
 /// How the files appear.
 #[derive(Clone, Debug)]
@@ -43,108 +41,24 @@ pub(crate) struct FileSettings {
     pub(crate) is_exclusive: bool,
 }
 
-/// One of the three files. The value is its inode number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FileKind {
-    Database = 2,
-    Wal = 3,
-    Index = 4,
-}
-
-/// An open file.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Handle {
-    /// The process that opened the file; 0 if it is not visible.
-    pub(super) process: u32,
-    pub(super) is_agent: bool,
-    /// The epoch of the exclusive lease when the file was opened.
-    pub(super) epoch: u64,
-}
-
-/// The write transaction of an application.
-pub(super) struct WriteTransaction {
-    pub(super) id: u64,
-    pub(super) holder: Holder,
-    pub(super) handle: Handle,
-    pub(super) phase: Phase,
-}
-
-/// The phase of a [`WriteTransaction`].
-pub(super) enum Phase {
-    /// The application waits for the writer's lock.
-    Beginning {
-        reply: ReplyEmpty,
-        since: Instant,
-    },
-    Open(FrameTracker),
-    /// The application waits in the write of `length` bytes that completes the commit frame.
-    Committing {
-        reply: ReplyWrite,
-        length: u32,
-        header: CommitHeader,
-        since: Instant,
-    },
-    /// Further writes only correct checksums, or repeat the commit frame as padding.
-    Committed,
-    /// Every write fails until the end.
-    Failed,
-}
-
-/// Everything that the file server knows.
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
+/// Everything that the file server has.
 pub(super) struct FileState {
     pub(super) settings: FileSettings,
-    pub(super) page_size: u32,
+    pub(super) rules: Rules,
     /// The device number of the mount.
     pub(super) device: Option<String>,
     pub(super) database: File,
     pub(super) wal: File,
     /// The pages of the WAL index that the kernel has written back. The current ones are in the kernel's cache.
     pub(super) index: Vec<u8>,
-    pub(super) handles: HashMap<u64, Handle>,
-    /// The last ID of a handle or a transaction.
-    pub(super) last_id: u64,
-    pub(super) locks: LockTable,
-    /// The applications that have locked the database file, by lock owner.
-    pub(super) database_users: HashMap<u64, DatabaseUser>,
-    /// The applications that wait for the agent's checkpoint to end.
-    pub(super) checkpoint_queue: Vec<(Holder, ReplyEmpty)>,
-    pub(super) transaction: Option<WriteTransaction>,
+    pub(super) last_handle: u64,
     /// The agent's process ID and socket.
     pub(super) agent: Option<(u32, UnixStream)>,
-    pub(super) lease_end: BootTime,
-    pub(super) epoch: u64,
-    pub(super) is_stopping: bool,
-    pub(super) is_fenced: bool,
-    /// Whether a writer may have removed the fence since it was set.
-    pub(super) is_header_rewritten: bool,
-    /// Whether the kernel's cache may hold the data of a rejected write to the database file.
-    pub(super) has_rejected_pages: bool,
-    /// Whether the agent has yet to act on a [`FileEvent::Recover`].
-    pub(super) awaits_recovery: bool,
-    /// Wakes the thread that sets the fence.
+    /// Wakes the thread that changes the kernel's cache.
     pub(super) timer: Arc<Condvar>,
-    pub(super) reports: Sender<Report>,
-}
-
-impl FileKind {
-    pub(super) const ALL: [Self; 3] = [Self::Database, Self::Wal, Self::Index];
-
-    pub(super) fn inode(self) -> INodeNo {
-        INodeNo(self as u64)
-    }
-
-    pub(super) fn of(inode: INodeNo) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.inode() == inode)
-    }
-
-    pub(super) fn suffix(self) -> &'static str {
-        match self {
-            Self::Database => "",
-            Self::Wal => "-wal",
-            Self::Index => "-shm",
-        }
-    }
+    /// The deferred requests, by ticket.
+    deferred: HashMap<u64, Reply>,
+    reports: Sender<Report>,
 }
 
 impl FileState {
@@ -154,117 +68,190 @@ impl FileState {
         settings: FileSettings,
         reports: Sender<Report>,
     ) -> io::Result<Self> {
+        let FileSettings { read_only, stale_reads, is_exclusive, .. } = settings;
         Ok(Self {
             settings,
-            page_size,
+            rules: Rules::new(Policy { page_size, read_only, stale_reads, is_exclusive }),
             device: None,
             database: cache.open("")?,
             wal: cache.open("-wal")?,
             index: vec![0; 32 << 10],
-            handles: HashMap::new(),
-            last_id: 0,
-            locks: LockTable::default(),
-            database_users: HashMap::new(),
-            checkpoint_queue: Vec::new(),
-            transaction: None,
+            last_handle: 0,
             agent: None,
-            lease_end: Duration::ZERO,
-            epoch: 0,
-            is_stopping: false,
-            is_fenced: false,
-            is_header_rewritten: false,
-            has_rejected_pages: false,
-            awaits_recovery: false,
             timer: Arc::default(),
+            deferred: HashMap::new(),
             reports,
         })
     }
 
-    pub(super) fn has_lease(&self) -> bool {
-        clock::now() < self.lease_end
+    /// Serves a request that changes no file.
+    pub(super) fn serve(&mut self, handle: u64, request: Request<'_>, reply: Reply) {
+        let verdict = self.decide(handle, request);
+        self.respond(reply, verdict);
     }
 
-    pub(super) fn is_agent(&self, holder: Holder) -> bool {
-        self.handles.get(&holder.handle).is_some_and(|handle| handle.is_agent)
+    pub(super) fn observe(&mut self, event: Event) {
+        self.rules.observe(clock::now(), event);
+        self.run_effects();
     }
 
-    pub(super) fn has_application_readers(&self) -> bool {
-        self.locks
-            .iter()
-            .any(|(holder, locks)| locks.shared & READERS != 0 && !self.is_agent(holder))
-    }
-
-    /// Logs why an operation is rejected. Under a flood, messages are dropped.
-    pub(super) fn warn(&self, topic: &str, message: impl Into<String>) {
-        drop(self.reports.try_send(Report::warning(topic, message)));
-    }
-
-    pub(super) fn notify_agent(&self, event: &FileEvent) {
-        if let Some((_, socket)) = &self.agent {
-            channel::send(socket, event);
-        }
-    }
-
-    pub(super) fn attach_agent(&mut self, process: u32, socket: UnixStream) {
-        self.agent = Some((process, socket));
-        self.awaits_recovery = false;
-        self.notify_agent(&FileEvent::Mounted);
-        match &self.transaction {
-            Some(WriteTransaction { id, phase: Phase::Beginning { .. }, .. }) => {
-                self.notify_agent(&FileEvent::Begin(*id));
+    /// Responds, or keeps the reply for later. The cause of a refusal is logged before the application can exit.
+    pub(super) fn respond(&mut self, reply: Reply, verdict: Verdict) {
+        match verdict {
+            Verdict::Grant => reply.send(Ok(())),
+            Verdict::Refuse(errno) => {
+                self.run_effects();
+                reply.send(Err(errno));
             }
-            _ => self.fail_transaction(),
+            Verdict::Defer(ticket) => {
+                assert!(self.deferred.insert(ticket, reply).is_none(), "a ticket has one request");
+            }
         }
+        self.run_effects();
     }
 
-    /// Completes the system call that waits for the agent.
-    pub(super) fn decide(&mut self, Decision { transaction: id, errno }: Decision) {
-        let Some(mut transaction) = self.transaction.take_if(|it| it.id == id) else { return };
-        transaction.phase = match (transaction.phase, errno) {
-            (Phase::Beginning { reply, .. }, _) => {
-                if errno.is_some()
-                    || !self.locks.set(transaction.holder, WRITER, LockKind::Exclusive)
-                {
-                    self.notify_agent(&FileEvent::End);
-                    return reply.error(Errno::EAGAIN);
+    pub(super) fn run_effects(&mut self) {
+        for effect in self.rules.take_effects() {
+            match effect {
+                Effect::Resume(ticket, verdict) => self.resume(ticket, verdict),
+                Effect::Acknowledge(ticket, (offset, header)) => {
+                    let result = self.store(&self.wal, offset, &header);
+                    if result.is_err() {
+                        self.observe(Event::CommitNotStored);
+                    }
+                    self.resume(
+                        ticket,
+                        result.map_or(Verdict::Refuse(libc::EIO), |()| Verdict::Grant),
+                    );
                 }
-                reply.ok();
-                Phase::Open(FrameTracker::default())
-            }
-            (Phase::Committing { reply, length, header: (offset, header), .. }, _) => {
-                if errno.is_none() && self.wal.write_all_at(&header, offset).is_ok() {
-                    reply.written(length);
-                    Phase::Committed
-                } else {
-                    reply.error(errno.map_or(Errno::EIO, Errno::from_i32));
-                    Phase::Failed
+                Effect::Notify(event) => {
+                    if let Some((_, socket)) = &self.agent {
+                        channel::send(socket, &event);
+                    }
                 }
+                Effect::Warn(warning) => self.warn(warning),
+                Effect::WakeTimer => self.timer.notify_one(),
             }
-            (Phase::Open(_), Some(_)) => Phase::Failed,
-            (phase, _) => phase,
-        };
-        self.transaction = Some(transaction);
-    }
-
-    /// Fails the transaction, unless it is committed. It keeps the writer's lock until the application rolls back: a
-    /// connection that lost the lock would combine its cached pages with a newer header.
-    pub(super) fn fail_transaction(&mut self) {
-        if let Some(transaction) = self.transaction.as_ref().map(|it| it.id) {
-            self.decide(Decision { transaction, errno: Some(libc::EIO) });
         }
     }
 
-    pub(super) fn expire_transaction(&mut self) {
-        let has_expired = match self.transaction.as_ref().map(|it| &it.phase) {
-            Some(Phase::Beginning { since, .. }) => since.elapsed() > BEGIN_TIMEOUT,
-            Some(Phase::Committing { since, .. }) => since.elapsed() > COMMIT_TIMEOUT,
-            _ => false,
+    fn decide(&mut self, handle: u64, request: Request<'_>) -> Verdict {
+        self.rules.request(clock::now(), handle, request)
+    }
+
+    fn resume(&mut self, ticket: u64, verdict: Verdict) {
+        let reply = self.deferred.remove(&ticket).expect("a deferred request is resumed once");
+        self.respond(reply, verdict);
+    }
+
+    pub(super) fn read_index(&self, offset: u64, size: u32) -> Vec<u8> {
+        let rest =
+            usize::try_from(offset).ok().and_then(|it| self.index.get(it..)).unwrap_or_default();
+        let mut data = rest[..rest.len().min(size as usize)].to_vec();
+        let barrier = BARRIER_OFFSET.checked_sub(offset).and_then(|at| usize::try_from(at).ok());
+        if let Some(barrier) = barrier.and_then(|at| data.get_mut(at)) {
+            *barrier = self.rules.has_barrier().into();
+        }
+        data
+    }
+
+    pub(super) fn write_index(
+        &mut self,
+        handle: u64,
+        offset: u64,
+        data: &[u8],
+        is_mapped: bool,
+    ) -> Verdict {
+        let Some(start) = usize::try_from(offset).ok().filter(|it| *it < INDEX_BYTES_MAX) else {
+            return Verdict::Refuse(libc::EFBIG);
         };
-        if has_expired {
-            let message = "a write failed, because the mount's agent is busy or stopped; if this persists, see rqctl \
-                           runbook stuck-mount";
-            self.warn("agent timeout", message);
-            self.fail_transaction();
+        let length = self.index.len();
+        let is_ordinary = is_mapped || (length..=length + (64 << 10)).contains(&start);
+        let verdict = self.decide(handle, Request::WriteIndex { is_ordinary });
+        if verdict == Verdict::Grant {
+            self.index.resize(length.max(start + data.len()), 0);
+            self.index[start..][..data.len()].copy_from_slice(data);
+        }
+        verdict
+    }
+
+    pub(super) fn write_database(
+        &mut self,
+        handle: u64,
+        offset: u64,
+        data: &[u8],
+        is_mapped: bool,
+    ) -> Verdict {
+        match self.decide(handle, Request::WriteDatabase { is_mapped }) {
+            Verdict::Grant => self
+                .store(&self.database, offset, data)
+                .map_or_else(Verdict::Refuse, |()| Verdict::Grant),
+            refusal => refusal,
+        }
+    }
+
+    pub(super) fn write_wal(&mut self, handle: u64, offset: u64, data: &[u8]) -> Verdict {
+        let result = match self.decide(handle, Request::WriteWal { offset, data }) {
+            Verdict::Grant if self.rules.withholds_header_at(offset) => {
+                let data = [&[0; FRAME_HEADER_BYTES], &data[FRAME_HEADER_BYTES..]].concat();
+                self.store(&self.wal, offset, &data)
+            }
+            Verdict::Grant => self.store(&self.wal, offset, data),
+            refusal => return refusal,
+        };
+        self.decide(handle, Request::FinishWalWrite(result))
+    }
+
+    /// Truncates a file; `handle` is 0 if the file is not open.
+    pub(super) fn truncate(&mut self, handle: u64, file: FileKind, size: u64) -> Result<(), i32> {
+        let verdict = self.decide(handle, Request::Truncate { file, size });
+        self.run_effects();
+        let file = match (verdict, file) {
+            (Verdict::Grant, FileKind::Database) => &self.database,
+            (Verdict::Grant, FileKind::Wal) => &self.wal,
+            _ => return Err(libc::EPERM),
+        };
+        file.set_len(size).map_err(|error| self.cache_failure(&error))
+    }
+
+    fn store(&self, file: &File, offset: u64, data: &[u8]) -> Result<(), i32> {
+        file.write_all_at(data, offset).map_err(|error| self.cache_failure(&error))
+    }
+
+    fn cache_failure(&self, error: &io::Error) -> i32 {
+        let message = format!(
+            "cannot write to the cache: {error}; free space there, or use another --cache-dir"
+        );
+        self.report(Report::warning("cache", message));
+        error.raw_os_error().unwrap_or(libc::EIO)
+    }
+
+    /// Whether a process reaches the database through a bind mount that lacks the WAL or its index.
+    pub(super) fn lacks_companions(&self, process: u32) -> bool {
+        let mut mounts = procfs::mounts(&process.to_string());
+        mounts.retain(|mount| Some(&mount.device) == self.device.as_ref());
+        let is_bound = |point: &Path, suffix| {
+            let companion = format!("{}{suffix}", point.display());
+            mounts.iter().any(|mount| mount.point == Path::new(&companion))
+        };
+        mounts.iter().filter(|mount| mount.root.ends_with(&self.settings.name)).any(|mount| {
+            !(is_bound(&mount.point, "-wal") && is_bound(&mount.point, "-shm"))
+                && (mounts.len() == 1 || procfs::has_open(process, &mount.point) == Some(true))
+        })
+    }
+
+    pub(super) fn warn(&self, warning: Warning) {
+        let report = warning.report(&self.settings.name);
+        match warning {
+            Warning::UnknownOutcome { .. } => drop(self.reports.try_send(report)),
+            _ => self.report(report),
+        }
+    }
+
+    /// Logs a problem. Under a flood, messages are dropped, which leaves capacity for the outcomes of commits.
+    pub(super) fn report(&self, report: Report) {
+        if self.reports.capacity() > self.reports.max_capacity() / 2 {
+            drop(self.reports.try_send(report));
         }
     }
 }

@@ -190,8 +190,8 @@ fn check_header(old: &[u8], new: &[u8]) -> Result<(), &'static str> {
         )
     } else if auto_vacuum(old) != auto_vacuum(new) {
         Err(
-            "the commit changes auto_vacuum, which a cluster does not support; remove that PRAGMA, and reclaim space \
-             with rqsh -c VACUUM",
+            "the commit changes auto_vacuum, which a cluster does not support; reclaim space with rqsh -c VACUUM \
+             instead, or remove that PRAGMA",
         )
     } else if encoding(old) != encoding(new) {
         Err(

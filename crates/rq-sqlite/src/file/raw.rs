@@ -19,7 +19,7 @@ unsafe extern "C" {
     fn rq_finish_pages(database: *mut ffi::sqlite3, count: u32) -> c_int;
     fn rq_begin_pages(database: *mut ffi::sqlite3) -> c_int;
     fn rq_end_pages(database: *mut ffi::sqlite3, commit: c_int) -> c_int;
-    fn rq_fence_readers(database: *mut ffi::sqlite3);
+    fn rq_set_read_barrier(database: *mut ffi::sqlite3);
 }
 
 /// The pages of a connection's main database. Reading and writing fail outside a write transaction.
@@ -84,9 +84,9 @@ impl<'a> RawPages<'a> {
     }
 
     /// Makes the two copies of the WAL index's header differ.
-    pub(crate) fn fence_readers(self) {
+    pub(crate) fn set_read_barrier(self) {
         // SAFETY: the connection is alive.
-        unsafe { rq_fence_readers(self.database) }
+        unsafe { rq_set_read_barrier(self.database) }
     }
 }
 

@@ -60,8 +60,8 @@ impl MountedDatabase {
     }
 
     /// Makes every new read transaction request a lock from the file system, even if its process already holds one.
-    pub fn fence_readers(&mut self) {
-        RawPages::of(&self.0).fence_readers();
+    pub fn set_read_barrier(&mut self) {
+        RawPages::of(&self.0).set_read_barrier();
     }
 }
 

@@ -7,13 +7,13 @@
 /// The length of the WAL's own header.
 const WAL_HEADER_BYTES: u64 = 32;
 /// The length of a frame's header.
-pub(super) const FRAME_HEADER_BYTES: usize = 24;
+pub(crate) const FRAME_HEADER_BYTES: usize = 24;
 
 /// The offset and the header of a commit frame, which is kept out of the WAL until the cluster has the commit.
 pub(super) type CommitHeader = (u64, [u8; FRAME_HEADER_BYTES]);
 
 /// What a transaction has written to the WAL.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct FrameTracker {
     /// Whether the application writes pages before their headers; `None` before its first frame.
     is_page_first: Option<bool>,
@@ -27,13 +27,16 @@ pub(super) struct FrameTracker {
 /// The meaning of one write.
 #[derive(Debug, Default)]
 pub(super) struct FrameWrite {
-    /// Whether the data begins with the header of the commit frame.
-    pub(super) has_commit_header: bool,
     /// The commit frame, if this write completes it.
     pub(super) commit: Option<CommitHeader>,
 }
 
 impl FrameTracker {
+    /// Whether the header of a commit frame was written at this offset.
+    pub(super) fn is_commit_frame(&self, offset: u64) -> bool {
+        self.commit.is_some_and(|(frame, _)| frame == offset)
+    }
+
     /// Records a write. Returns `None` if no known version of SQLite would make this write.
     pub(super) fn record(
         &mut self,
@@ -56,7 +59,7 @@ impl FrameTracker {
             let is_page = offset >= frame + FRAME_HEADER_BYTES as u64;
             let commit = self.commit.filter(|_| end == frame_end);
             return (is_page && (is_page_first || frame <= self.last_frame))
-                .then_some(FrameWrite { has_commit_header: false, commit });
+                .then_some(FrameWrite { commit });
         }
         let header = *data.first_chunk::<FRAME_HEADER_BYTES>()?;
         self.last_frame = frame;
@@ -65,10 +68,8 @@ impl FrameTracker {
         }
         self.commit = Some((frame, header));
         let is_complete = end == frame_end || (is_page_first && previous_end == frame_end);
-        (is_complete || !is_page_first).then_some(FrameWrite {
-            has_commit_header: true,
-            commit: self.commit.filter(|_| is_complete),
-        })
+        (is_complete || !is_page_first)
+            .then_some(FrameWrite { commit: self.commit.filter(|_| is_complete) })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The POSIX locks on bytes 120 to 128 of the `-shm` file, as bit masks.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 /// Byte 120: the one writer.
 pub(super) const WRITER: u16 = 1;
@@ -12,38 +12,40 @@ pub(super) const RECOVERY: u16 = 1 << 2;
 pub(super) const FILE_READERS: u16 = 1 << 3;
 /// Bytes 123 to 127: all readers.
 pub(super) const READERS: u16 = 0b11111 << 3;
+/// Bytes 124 to 127: readers that use the WAL. A restart of the WAL excludes them.
+pub(super) const WAL_READERS: u16 = READERS & !FILE_READERS;
 /// Byte 128: every process that uses the WAL index shares it. The first one would reset the index.
 pub(super) const PRESENCE: u16 = 1 << 8;
 
 /// The holder of locks. Unlike in POSIX, the handle counts too: a process that opens and closes `-shm`, as a backup
 /// does, must not lose the locks of its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Holder {
-    pub(super) handle: u64,
-    pub(super) owner: u64,
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Holder {
+    pub(crate) handle: u64,
+    pub(crate) owner: u64,
 }
 
 /// What a lock request asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LockKind {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum LockKind {
     Shared,
     Exclusive,
     Unlock,
 }
 
 /// The bytes that one holder has locked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Locks {
     pub(super) shared: u16,
     pub(super) exclusive: u16,
 }
 
 /// The locks of all holders.
-#[derive(Debug, Default)]
-pub(super) struct LockTable(HashMap<Holder, Locks>);
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct LockTable(BTreeMap<Holder, Locks>);
 
 /// The mask of the lock bytes from `start` to `end`, both included.
-pub(super) fn mask(start: u64, end: u64) -> u16 {
+pub(crate) fn mask(start: u64, end: u64) -> u16 {
     (0..9).filter(|bit| (start..=end).contains(&(120 + bit))).map(|bit| 1 << bit).sum()
 }
 
