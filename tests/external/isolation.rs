@@ -59,4 +59,7 @@ fn run_in(mut child: Command, name: &str, test: fn()) {
     let printed = String::from_utf8_lossy(&output.stdout);
     let passed = output.status.success() && printed.contains(" 1 passed");
     assert!(passed, "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    if env::args().any(|argument| argument == "--nocapture") {
+        println!("{printed}");
+    }
 }

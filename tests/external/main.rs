@@ -111,6 +111,7 @@ fn main() -> ExitCode {
         tls_matrix::suites(),
         nemesis::suites(),
         mount::suites(),
+        mount::rule_suites(),
         upgrade::suites(),
         packages::suites(),
     ];

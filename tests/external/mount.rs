@@ -4,10 +4,14 @@ mod applications;
 mod exclusive;
 mod failures;
 mod files;
+mod libraries;
 mod nemesis;
+mod safety;
 mod starting;
 mod supervision;
+mod sweep;
 mod versions;
+mod waits;
 
 use std::{
     fs::File,
@@ -23,6 +27,8 @@ use crate::{Suite, clients::tool, isolation::in_new_machine};
 
 /// For tests that need a stable leader: with this timeout, a stall of the machine does not cost the leader its lease.
 const STEADY: &str = "-raft-election-timeout=3s";
+/// A mount whose agent is stopped has no read lease after this long.
+const READ_LEASE: Duration = Duration::from_secs(1);
 
 /// Defines the suite that runs a test in its own namespaces.
 macro_rules! suite {
@@ -87,6 +93,28 @@ pub(crate) fn suites() -> Vec<Suite> {
         ),
         suite!(applications::the_documented_shell_commands_survive_a_failover),
         suite!(nemesis::bank_transfers, nemesis::need),
+    ]
+}
+
+/// The tests of the rules that protect the cluster from a mount, and applications from each other.
+pub(crate) fn rule_suites() -> Vec<Suite> {
+    vec![
+        suite!(safety::a_checkpoint_that_races_with_a_remote_commit_loses_nothing, libraries::need),
+        suite!(safety::a_checkpoint_through_a_mapping_loses_nothing, libraries::need),
+        suite!(safety::a_transaction_that_spills_without_a_lease_commits_whole, libraries::need),
+        suite!(safety::what_was_read_from_a_rejected_write_is_never_committed),
+        suite!(safety::a_copy_under_the_write_lock_is_complete_or_reported),
+        suite!(safety::a_failed_commit_that_may_appear_is_logged, libraries::need),
+        suite!(safety::a_forked_child_writes),
+        suite!(safety::ignored_attributes_are_logged),
+        suite!(waits::a_waiting_checkpoint_stops_no_reader, libraries::need),
+        suite!(waits::threads_of_one_process_never_block_the_agent),
+        suite!(waits::a_writer_whose_busy_handler_sleeps_gets_its_turn),
+        suite!(waits::a_frozen_node_behind_a_load_balancer_is_a_pause),
+        suite!(sweep::sqlite_3_9_2, libraries::need),
+        suite!(sweep::system_sqlite, libraries::need),
+        suite!(sweep::sqlite_3_51_2, libraries::need),
+        suite!(sweep::bundled_sqlite, libraries::need),
     ]
 }
 
