@@ -28,6 +28,8 @@ pub const SNAPSHOT: &str = "/snapshot";
 pub const REAP: &str = "/reap";
 /// Skips the log entry at which a node has stopped.
 pub const SKIP: &str = "/recover/skip";
+/// Runs the log entry of another SQLite version at which a node has stopped.
+pub const APPLY: &str = "/recover/apply";
 /// Replaces a node's database with that of another member.
 pub const REPAIR: &str = "/recover/repair";
 /// Removes a node from the cluster.

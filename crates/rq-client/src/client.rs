@@ -383,6 +383,13 @@ impl Client {
         self.done(Request::post(paths::SKIP, body)).await.map(|_| ())
     }
 
+    /// Runs the log entry of another SQLite version at which a host has stopped. Its effect may differ from the
+    /// acknowledged one.
+    pub async fn apply_entry(&self, index: u64) -> Result<(), Error> {
+        let body = serde_json::json!({ "index": index }).to_string().into_bytes().into();
+        self.done(Request::post(paths::APPLY, body)).await.map(|_| ())
+    }
+
     /// Replaces a host's database with that of another member.
     pub async fn repair_from(&self, node: &str) -> Result<(), Error> {
         let request = Request::post(paths::REPAIR, MemberId::json(node).into());

@@ -3,7 +3,9 @@
 use jiff::Timestamp;
 use rq_api::{
     nodes::{Contact, Node},
-    status::{Archive, LOG_WAITS, NOT_APPLIED, Status, WRITES_REFUSED, WRITES_WAIT},
+    status::{
+        Archive, LOG_WAITS, NOT_APPLIED, Status, UPGRADE_BLOCKS_WRITES, WRITES_REFUSED, WRITES_WAIT,
+    },
 };
 
 use serde_json::{Value, json};
@@ -268,7 +270,9 @@ impl MemberStatus {
 
     /// Why writes are blocked while it is the leader, if they are.
     pub fn blocked_reason(&self) -> Option<&str> {
-        self.impairments.iter().map(String::as_str).find(|trouble| trouble.ends_with(WRITES_WAIT))
+        self.impairments.iter().map(String::as_str).find(|trouble| {
+            trouble.ends_with(WRITES_WAIT) || trouble.starts_with(UPGRADE_BLOCKS_WRITES)
+        })
     }
 
     /// Converts a `/status` document. Fields that rqlite does not report keep their defaults.

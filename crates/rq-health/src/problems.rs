@@ -214,6 +214,9 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
             Some((what, remedy)) if remedy.contains(": rqctl recover ") => {
                 (what, format!("to {remedy}"))
             }
+            _ if trouble.starts_with(rq_api::status::UPGRADING) => {
+                (trouble.as_str(), "finish the upgrade: rqctl runbook upgrade".to_owned())
+            }
             _ => (trouble.as_str(), "see its log for details".to_owned()),
         };
         let stops_writes = [state.refusal(), state.blocked_reason()].contains(&Some(trouble));

@@ -152,6 +152,13 @@ mod tests {
             ("3", "store.impairments", json!([LOG_WAITS]), "runbook full-disk"),
             ("23", "store.impairments", json!([LOG_WAITS]), "the quorum is 2"),
             ("1", "store.impairments", json!([WRITES_WAIT]), "Writes are blocked"),
+            (
+                "1",
+                "store.impairments",
+                json!([rq_api::status::UPGRADE_BLOCKS_WRITES]),
+                "Writes are blocked",
+            ),
+            ("3", "store.impairments", json!([rq_api::status::UPGRADING]), "runbook upgrade"),
             ("3", "store.impairments", json!([NOT_APPLIED]), "cannot tolerate"),
             ("3", "store.raft.applied_index", json!(3999), "1001 entries behind"),
             ("3", "store.raft.applied_index", json!(4000), "All is well"),

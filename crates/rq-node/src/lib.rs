@@ -46,7 +46,7 @@
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` records row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
 //! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `mount` and `leases` serve mounts |
-//! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` resolves parked entries; `maintenance` checkpoints, purges the log and watches the disk |
+//! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `maintenance` checkpoints, purges the log and watches the disk |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
 //! # Invariants

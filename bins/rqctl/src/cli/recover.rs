@@ -53,6 +53,14 @@ pub enum Recover {
         /// Index of the entry, as `rqctl status` shows it
         index: u64,
     },
+    /// Run the log entry of another SQLite version at which the running nodes have stopped
+    ///
+    /// During an upgrade, nodes copy the effect of such an entry from a node that has applied it. Use this command only
+    /// if that node is lost: the effect may differ from the one that was acknowledged.
+    Apply {
+        /// Index of the entry, as `rqctl status` shows it
+        index: u64,
+    },
     /// Give all members the database of one node, if no database has a majority
     Repair {
         /// Node whose database is kept

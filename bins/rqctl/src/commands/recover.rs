@@ -48,6 +48,7 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
             let advice = compare_with_stores(context, &directory, backups.as_deref()).await?;
             recover(context, &directory, raft_addr.as_deref(), copy.as_deref(), advice)
         }
+        Recover::Apply { index } => repair::apply(context, *index).await,
         Recover::Skip { index } => repair::skip(context, *index).await,
         Recover::Repair { from } => repair::repair(context, from).await,
         Recover::Void { data_dir, entry, reader: named } => {

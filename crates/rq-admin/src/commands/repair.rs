@@ -1,4 +1,4 @@
-//! `recover skip` and `recover repair`: decide for running nodes what they cannot decide safely themselves.
+//! `recover skip`, `apply` and `repair`: decide for running nodes what they cannot decide safely themselves.
 
 use rq_api::paths;
 use rq_terminal::{
@@ -28,6 +28,26 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
     }
     client.skip_entry(index).await?;
     context.done(&format!("entry {index} was skipped"), &name, json!({ "skipped": index }))
+}
+
+/// `recover apply`. One node is enough: the others copy its database.
+pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
+    let client = context.client()?;
+    let change = format!(
+        "This runs the entries from {index} on with another version of SQLite: their effect may differ from what was \
+         acknowledged"
+    );
+    let name = index.to_string();
+    let requests = [format!("POST {}", paths::APPLY)];
+    if !context.agree(&change, Some(&Danger::Severe(name.clone())), &requests)? {
+        return Ok(());
+    }
+    client.apply_entry(index).await?;
+    context.done(
+        &format!("the node continues with entry {index}"),
+        &name,
+        json!({ "applied": index }),
+    )
 }
 
 /// `recover repair`.

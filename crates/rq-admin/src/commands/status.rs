@@ -133,6 +133,10 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     text.extend(follows.map(|(url, txid)| {
         format!("\nThis node serves tx{txid} of the archive {url} read-only; the table above shows its own, empty database\n")
     }));
+    text.extend(cluster.members.iter().filter_map(|member| {
+        let (id, path) = (&member.node.id, terminal::printable(replaced_database(member)?));
+        Some(format!("\nNode {id} was repaired. Its former database is {path}; delete that file once you have examined it\n"))
+    }));
     for Problem { what, advice, .. } in problems {
         write!(text, "\n! {what}\n  → {advice}\n").expect("writing to a String cannot fail");
     }
@@ -172,7 +176,15 @@ fn member_data(cluster: &Cluster, member: &Member) -> Value {
     if let Some(priority) = priority(member).filter(|_| has_priorities(cluster)) {
         data["leader_priority"] = json!(priority);
     }
+    if let Some(path) = replaced_database(member) {
+        data["replaced_database"] = json!(path);
+    }
     data
+}
+
+/// The path of the database that a member's last repair replaced.
+fn replaced_database(member: &Member) -> Option<&str> {
+    member.state.as_ref().ok()?.document["store"]["replaced_database"].as_str()
 }
 
 /// A member's leadership priority, if it has reported its status.

@@ -18,6 +18,10 @@ pub const NOT_APPLIED: &str = " could not be applied and is tried again: ";
 /// The prefix of the impairment of a node with too little free space for writes. It still serves reads.
 pub const WRITES_REFUSED: &str = "writes are refused: ";
 
+/// The prefix of an impairment that different versions of SQLite cause.
+pub const UPGRADING: &str = "upgrade in progress: ";
+/// Like [`UPGRADING`], on a leader.
+pub const UPGRADE_BLOCKS_WRITES: &str = "upgrade in progress: writes are ";
 /// The suffix of the impairment for an entry that is taking long to apply.
 pub const WRITES_WAIT: &str = ", and later writes wait for it";
 

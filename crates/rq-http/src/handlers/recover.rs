@@ -1,4 +1,4 @@
-//! `/recover/skip` and `/recover/repair`: the operator's decisions about this node's database; never forwarded.
+//! `/recover/*`: the operator's decisions about this node's database; never forwarded.
 
 use http::StatusCode;
 use rq_node::Error;
@@ -11,18 +11,30 @@ use crate::{
 
 /// Skips the entry that the body `{"index": N}` names.
 pub(crate) async fn skip(call: &mut HttpCall<'_>) -> Reply {
-    let body = match call.read_body().await {
-        Ok(body) => {
-            serde_json::from_slice::<Value>(rq_text::without_mark(&body)).unwrap_or_default()
-        }
+    let index = match entry_index(call).await {
+        Ok(index) => index,
         Err(refusal) => return refusal,
-    };
-    let Some(index) = body["index"].as_u64() else {
-        return invalid_body_reply(r#"{"index": NUMBER}"#);
     };
     let service = call.service;
     let skipped = async { service.node()?.skip_entry(index).await }.await;
     reply(call, skipped)
+}
+
+/// Runs the entry that the body `{"index": N}` names.
+pub(crate) async fn apply(call: &mut HttpCall<'_>) -> Reply {
+    let index = match entry_index(call).await {
+        Ok(index) => index,
+        Err(refusal) => return refusal,
+    };
+    let service = call.service;
+    let applied = async { service.node()?.apply_entry(index).await }.await;
+    reply(call, applied)
+}
+
+async fn entry_index(call: &mut HttpCall<'_>) -> Result<u64, Reply> {
+    let body = call.read_body().await?;
+    let body = serde_json::from_slice::<Value>(rq_text::without_mark(&body)).unwrap_or_default();
+    body["index"].as_u64().ok_or_else(|| invalid_body_reply(r#"{"index": NUMBER}"#))
 }
 
 /// Fetches the database of the member that the body `{"id": ID}` names.

@@ -156,7 +156,7 @@ fn storage(out: &mut Families, status: &Status) {
 }
 
 fn impairments(out: &mut Families, status: &Status) {
-    const KINDS: [&str; 12] = [
+    const KINDS: [&str; 13] = [
         "disk_full",
         "log_waits",
         "apply_stalled",
@@ -169,6 +169,7 @@ fn impairments(out: &mut Families, status: &Status) {
         "diverged",
         "wal_held",
         "possible_damage",
+        "upgrading",
     ];
     let position = |impairment: &Impairment| match impairment {
         Impairment::DiskFull { .. } => 0,
@@ -183,6 +184,7 @@ fn impairments(out: &mut Families, status: &Status) {
         Impairment::Diverged { .. } => 9,
         Impairment::WalHeld { .. } => 10,
         Impairment::PossibleDamage { .. } => 11,
+        Impairment::Upgrading { .. } => 12,
     };
     let present: Vec<_> = status.impairments.iter().map(position).collect();
     for (index, kind) in KINDS.iter().enumerate() {

@@ -316,6 +316,9 @@ fn store(service: &Service, status: &Status) -> shown::Store {
     if status.settings.leader_priority > 0 {
         other.insert("leader_priority".to_owned(), json!(status.settings.leader_priority));
     }
+    if let Some(path) = &status.replaced_database {
+        other.insert("replaced_database".to_owned(), json!(path.display().to_string()));
+    }
     shown::Store {
         open: json!({}),
         node_id: status.node_id.clone(),
@@ -461,6 +464,11 @@ fn impairment(impairment: &Impairment) -> String {
         ),
         Impairment::SettingsDiffer { sentence } | Impairment::WalHeld { sentence } => {
             sentence.clone()
+        }
+        Impairment::Upgrading { sentence, blocks_writes } => {
+            let prefix =
+                if *blocks_writes { shown::UPGRADE_BLOCKS_WRITES } else { shown::UPGRADING };
+            format!("{prefix}{sentence}")
         }
         Impairment::Excluded { reason } => {
             format!("{EXCLUDED}{reason}")

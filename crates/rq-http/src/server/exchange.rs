@@ -163,6 +163,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Boot
         | Endpoint::MountCall
         | Endpoint::Skip
+        | Endpoint::Apply
         | Endpoint::Repair
         | Endpoint::Remove
         | Endpoint::Promote

@@ -50,6 +50,8 @@ pub(crate) enum Endpoint {
     Reap,
     /// Skipping a log entry.
     Skip,
+    /// Running a log entry of another SQLite version.
+    Apply,
     /// Fetching the database of another member.
     Repair,
     /// Removing a node.
@@ -200,6 +202,7 @@ static ROUTES: [Route; 31] = {
         row(paths::BOOT, Exact, E::Boot, &[P::Load], M::Post, None),
         row(paths::SNAPSHOT, Exact, E::Snapshot, &[P::Snapshot], M::Post, None),
         row(paths::REAP, Exact, E::Reap, &[P::Snapshot], M::Post, None),
+        row(paths::APPLY, Exact, E::Apply, &[P::Load], M::Post, None),
         row(paths::SKIP, Exact, E::Skip, &[P::Load], M::Post, None),
         row(paths::REPAIR, Exact, E::Repair, &[P::Load], M::Post, None),
         row(paths::REMOVE, Prefix, E::Remove, &[P::Remove], M::Delete, None),

@@ -312,6 +312,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Reap => snapshot::reap(&call),
         Endpoint::Status => Box::pin(status::status(&call)).await,
         Endpoint::Nodes => Box::pin(nodes::nodes(&call)).await,
+        Endpoint::Apply => Box::pin(recover::apply(&mut call)).await,
         Endpoint::Skip => Box::pin(recover::skip(&mut call)).await,
         Endpoint::Repair => Box::pin(recover::repair(&mut call)).await,
         Endpoint::Remove => Box::pin(remove::remove(&mut call)).await,

@@ -9,6 +9,8 @@ use std::{fmt::Debug, sync::Arc};
 use rq_storage::{Execution, Files, RealFiles};
 use rq_transport::{Network, NoNetwork};
 
+use crate::base::sqlite_version::SqliteVersion;
+
 /// The wall clock.
 pub trait Clock: Send + Sync + Debug {
     /// Milliseconds since 1970. May step back, as on any machine.
@@ -38,6 +40,8 @@ pub struct Environment {
     pub network: Arc<dyn Network>,
     /// The newest rules by which entries are applied here: [`rq_sqlite::NEWEST_RULES`], except in tests.
     pub rules: u32,
+    /// The version of SQLite, as in `SQLITE_VERSION_NUMBER`: that of the library, except in tests.
+    pub sqlite_number: u32,
     /// Identifies the machine's current boot. Without an ID, every start counts as a reboot.
     pub boot_id: Option<String>,
     /// Makes entries fail or crash the node.
@@ -56,10 +60,23 @@ impl Environment {
             execution: Execution::Threads,
             network: Arc::new(NoNetwork),
             rules: rq_sqlite::NEWEST_RULES,
+            sqlite_number: rq_sqlite::sqlite_version()
+                .split('.')
+                .fold(0, |number, part| number * 1000 + part.parse().unwrap_or(0)),
             boot_id: boot_id(),
             #[cfg(test)]
             world: None,
         }
+    }
+
+    /// The version of SQLite that runs SQL on this node.
+    pub(crate) fn sqlite(&self) -> SqliteVersion {
+        SqliteVersion::decode(self.rules, self.sqlite_number)
+    }
+
+    /// [`Self::sqlite`], as this node announces it beside its rules.
+    pub(crate) fn sqlite_field(&self) -> u32 {
+        self.sqlite().encode(self.rules)
     }
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod observe;
 pub(crate) mod options;
 pub(crate) mod protobuf;
 pub(crate) mod request;
+pub(crate) mod sqlite_version;
 pub(crate) mod threads;
 pub(crate) mod worker_permits;
 

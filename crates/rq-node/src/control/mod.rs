@@ -4,6 +4,7 @@ pub(crate) mod cluster;
 pub(crate) mod consistency;
 pub(crate) mod maintenance;
 pub(crate) mod skipping;
+pub(crate) mod upgrading;
 
 use std::sync::Arc;
 

@@ -45,6 +45,7 @@ pub(crate) struct Progress {
     stopping: AtomicBool,
     rejects_reads: AtomicBool,
     is_outvoted: AtomicBool,
+    awaits_copy: AtomicBool,
     health: Mutex<Health>,
     applying: Mutex<Option<CurrentEntry>>,
     leader: Mutex<LeaderContact>,
@@ -168,6 +169,7 @@ impl Progress {
             stopping: AtomicBool::new(false),
             rejects_reads: AtomicBool::new(false),
             is_outvoted: AtomicBool::new(false),
+            awaits_copy: AtomicBool::new(false),
             health: Mutex::default(),
             applying: Mutex::default(),
             leader: Mutex::default(),
@@ -461,6 +463,15 @@ impl Progress {
     /// level none.
     pub(crate) fn is_outvoted(&self) -> bool {
         self.is_outvoted.load(Ordering::Acquire)
+    }
+
+    /// Whether the applier has stopped at SQL of another SQLite version, and has not caught up since.
+    pub(crate) fn awaits_copy(&self) -> bool {
+        self.awaits_copy.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_awaits_copy(&self, awaits: bool) {
+        self.awaits_copy.store(awaits, Ordering::Release);
     }
 
     /// Why the node no longer participates in its cluster, if so.

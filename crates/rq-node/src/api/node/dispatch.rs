@@ -411,11 +411,12 @@ impl Inner {
     ) -> Result<JoinPermission, Error> {
         let members = self.replication.consensus.members();
         let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
-        let rules = newcomer.rules;
+        let Newcomer { rules, sqlite, .. } = *newcomer;
         if known.is_some_and(|known| {
-            known.peer.rules < rules && newcomer.peer() == Peer { rules, ..known.peer.clone() }
+            (known.peer.rules < rules || (known.peer.rules == rules && known.peer.sqlite != sqlite))
+                && newcomer.peer() == Peer { rules, sqlite, ..known.peer.clone() }
         }) {
-            // An existing member is only announcing an upgrade.
+            // An existing member is only announcing newer rules or another SQLite.
             return Ok(JoinPermission::Everybody);
         }
         let all = self.permit(credentials, Permission::Join, "join").await;

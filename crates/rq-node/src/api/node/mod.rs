@@ -184,7 +184,8 @@ impl Inner {
             && !view.pending
             && !(view.leads && self.serving.writes.awaits_initial_database.load(Ordering::Relaxed))
             && self.has_caught_up(&view)
-            && !self.replication.receiver.is_needed(self.state.progress.applied().index)
+            // The repeated copies during an upgrade must not take a node out of service.
+&& (self.state.progress.awaits_copy() || !self.replication.receiver.is_needed(self.state.progress.applied().index))
             && self.state.progress.stop_reason().is_none()
             && !self.state.progress.is_outvoted()
             && self.serving.reads.archive_readers.as_ref().is_none_or(|it| it.readers().is_ok())
@@ -203,6 +204,7 @@ impl Inner {
         } else {
             view.cluster_committed.is_some_and(|committed| applied.index >= committed)
         };
+        let reached = self.control.checks.may_become_ready(view, reached);
         if reached {
             self.caught_up.store(true, Ordering::Relaxed);
         }

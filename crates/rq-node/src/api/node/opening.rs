@@ -165,6 +165,10 @@ impl LowerLayers {
         let root = &options.directory;
         let engine =
             Engine::start(database, parking, &changes, &progress, &metrics, environment, root)?;
+        if stored.membership().nodes().any(|(_, it)| it.sqlite_version() != environment.sqlite()) {
+            // Rule 3 of `control/upgrading`.
+            engine.durability.make_durable().await.map_err(OpenError::Log)?;
+        }
         let site = recovery::RecoveryContext {
             options,
             environment,

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::{Error, Node, control::skipping};
+use crate::{
+    Error, Node,
+    control::{skipping, upgrading},
+};
 
 impl Node {
     /// Skips the entry at which this node is parked, although an unreachable or rebooted member may have applied it.
@@ -13,6 +16,15 @@ impl Node {
     pub async fn skip_entry(&self, index: u64) -> Result<(), Error> {
         let checks = Arc::clone(&self.open_inner()?.control.checks);
         run_to_completion(async move { skipping::force(&checks, index).await }).await
+    }
+
+    /// Runs the entry of another SQLite version at which this node is parked, although an unreachable member may have
+    /// acknowledged it. The other nodes copy the result.
+    ///
+    /// # Errors
+    /// This node is not parked at such an entry, or a reachable node can provide its effect.
+    pub async fn apply_entry(&self, index: u64) -> Result<(), Error> {
+        upgrading::force(&self.open_inner()?.control.checks, index).await.map_err(Error::Membership)
     }
 
     /// Replaces this node's database with that of the member with this node ID.

@@ -53,6 +53,7 @@ impl Node {
             database: inner.database_status(),
             directory: inner.base.options.directory.clone(),
             free_bytes: inner.state.progress.free_bytes(),
+            replaced_database: inner.control.checks.replaced_database(),
             settings: inner.settings_status(),
             // A node is not ready until it has caught up after startup, even if it knows a leader.
             leader: view.leader.clone().filter(|_| inner.has_caught_up(&view)),
@@ -95,6 +96,7 @@ impl Inner {
         impairments.extend(
             self.control.maintainer.wal_holder().map(|sentence| Impairment::WalHeld { sentence }),
         );
+        impairments.extend(self.control.checks.upgrade_impairments());
         impairments
     }
 
@@ -257,6 +259,7 @@ impl Inner {
         // A node that has stopped accepts no entries either.
         let has_stopped = self.state.progress.stop_reason().is_some();
         let disk = if has_stopped { DiskState::Stuck } else { self.state.progress.disk() };
+        let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
         Metadata {
             name: self.base.identity.name.clone(),
             raft_id: self.base.identity.raft_id,
@@ -277,11 +280,13 @@ impl Inner {
             checks: lock(&self.control.checks.checksums).clone(),
             clock_ms: Some(self.base.environment.clock.now_ms()),
             silent_term: self.replication.consensus.silent_term().filter(|_| !has_stopped),
-            leader_priority: self.base.options.leader_priority,
+            // A node that would return the leadership at once must not attract it.
+            leader_priority: if may_lead { self.base.options.leader_priority } else { 0 },
             applied_index: self.state.progress.applied().index,
             // Read after the applied index, so that no skipped entry appears as applied.
             parking: Some(Box::new(self.state.engine.parking.report())),
             rules: Some(self.base.environment.rules),
+            sqlite: self.base.environment.sqlite_field(),
         }
     }
 }

@@ -140,6 +140,9 @@ impl Inner {
                 return Ok(ControlFlow::Continue(request));
             }
         }
+        if request.level == Level::Linearizable && self.serving.reads.depends_on_copies() {
+            return Ok(ControlFlow::Continue(request));
+        }
         self.count(&request);
         match self.serving.reads.establish(&request, route.timeout).await {
             Ok(served) => Ok(ControlFlow::Break(AcceptedRequest {

@@ -141,6 +141,7 @@ impl LowerLayers {
         });
         let checks = Arc::new(Checks {
             checksums: Mutex::default(),
+            copies: Mutex::default(),
             repair_lock: tokio::sync::Mutex::default(),
             repair,
             base: Arc::clone(base),

@@ -46,6 +46,7 @@ use crate::base::{
         transaction::{SessionMessage, TransactionMessage},
     },
     environment::Environment,
+    sqlite_version::SqliteVersion,
 };
 
 /// Commands beyond this many encoded bytes are compressed.
@@ -69,6 +70,8 @@ pub(crate) struct Command {
     seed: [u8; 16],
     settings: Settings,
     rules: u32,
+    /// The SQLite version of the leader, encoded; see [`SqliteVersion::decode`].
+    sqlite: u32,
     /// The extensions that the command's statements may use.
     extensions: Vec<String>,
     work: Work,
@@ -94,6 +97,14 @@ pub(crate) enum Work {
 }
 
 impl Work {
+    /// Whether the effect of the work may depend on the version of SQLite.
+    pub(crate) fn runs_sql(&self) -> bool {
+        match self {
+            Self::Batch(_) | Self::Maintenance(_) | Self::Transaction(_) => true,
+            Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) => false,
+        }
+    }
+
     /// Whether the work comes from a session, and so needs the rules that introduced sessions.
     fn needs_sessions(&self) -> bool {
         match self {
@@ -216,7 +227,8 @@ impl Stamper {
             (false, false) => EXTENSIONS,
             (false, true) => rules.min(EXTENSIONS - 1),
         };
-        let command = Command { clock_ms, seed, settings, rules, extensions, work, tags };
+        let sqlite = self.environment.sqlite().encode(rules);
+        let command = Command { clock_ms, seed, settings, rules, sqlite, extensions, work, tags };
         Payload { bytes: command.encode(), command: Some(Arc::new(command)) }
     }
 }
@@ -313,6 +325,11 @@ impl Command {
     /// The apply rules of the command.
     pub(crate) fn rules(&self) -> u32 {
         self.rules
+    }
+
+    /// The SQLite version under which the command was proposed; `None` if the command runs no SQL.
+    pub(crate) fn sqlite(&self) -> Option<SqliteVersion> {
+        self.work.runs_sql().then(|| SqliteVersion::decode(self.rules, self.sqlite))
     }
 
     /// The random seed chosen by the leader.
@@ -445,6 +462,8 @@ struct CommandMessage {
     transaction: Option<TransactionMessage>,
     #[prost(message, repeated, tag = "16")]
     tags: Vec<Tag>,
+    #[prost(uint32, tag = "30")]
+    sqlite: u32,
     #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
     mount: Option<pages::MountMessage>,
 }
@@ -549,6 +568,7 @@ impl From<&Command> for CommandMessage {
             budget_memory: command.settings.budget.memory,
             extensions: command.extensions.clone(),
             tags: command.tags.clone(),
+            sqlite: command.sqlite,
             ..Self::default()
         };
         match &command.work {
@@ -643,7 +663,8 @@ impl TryFrom<CommandMessage> for Command {
         let settings = Settings { foreign_keys: message.foreign_keys, budget };
         // The caller sets the rules: they are encoded before the message.
         let (clock_ms, extensions, tags) = (message.clock_ms, message.extensions, message.tags);
-        Ok(Self { clock_ms, seed, settings, rules: OLDEST_RULES, extensions, work, tags })
+        let sqlite = message.sqlite;
+        Ok(Self { clock_ms, seed, settings, rules: OLDEST_RULES, sqlite, extensions, work, tags })
     }
 }
 
@@ -710,6 +731,7 @@ mod tests {
             seed: [7; 16],
             settings,
             rules: NEWEST_RULES,
+            sqlite: 3_056_000,
             extensions: vec!["a.so".to_owned()],
             work,
             tags: vec![Tag::default(), Tag { origin: u64::MAX, sequence: 2, term: 3 }],

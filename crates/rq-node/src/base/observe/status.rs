@@ -81,6 +81,13 @@ pub enum Impairment {
         /// A message with the size, the process and the remedy.
         sentence: String,
     },
+    /// The members run different versions of SQLite, and this node waits for a copy of the database or for an upgrade.
+    Upgrading {
+        /// What the node waits for, and the remedy if the operator is needed.
+        sentence: String,
+        /// Whether this node is the leader, so that all writes wait too.
+        blocks_writes: bool,
+    },
     /// The node was removed from its cluster and gets no more data.
     Removed {
         /// When the node learned of its removal, in milliseconds since 1970.
@@ -130,6 +137,8 @@ pub struct Status {
     pub directory: PathBuf,
     /// Free bytes on the data directory's file system, as of the last check.
     pub free_bytes: Option<u64>,
+    /// The database that the last repair replaced, until the operator removes the file.
+    pub replaced_database: Option<PathBuf>,
     /// The node's Raft and maintenance settings.
     pub settings: SettingsStatus,
 }

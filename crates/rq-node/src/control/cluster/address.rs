@@ -35,14 +35,19 @@ use crate::{
 
 /// The interval between checks of this node's membership entry, plus a random jitter of up to half as much.
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
+/// The interval while the entry has another SQLite version: readiness and writes may wait for the update.
+const URGENT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs the checks until the node stops.
 pub(crate) async fn watch(membership: Weak<Membership>) {
     loop {
         let Some(node) = membership.upgrade() else { return };
-        let random = node.random_below(CHECK_INTERVAL / 2);
+        let announced = node.replication.consensus.sqlite_of(node.base.identity.raft_id);
+        let is_urgent = announced.is_some_and(|version| version != node.base.environment.sqlite());
+        let interval = if is_urgent { URGENT_INTERVAL } else { CHECK_INTERVAL };
+        let random = node.random_below(interval / 2);
         drop(node);
-        tokio::time::sleep(CHECK_INTERVAL + random).await;
+        tokio::time::sleep(interval + random).await;
         let Some(node) = membership.upgrade() else { return };
         if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
             return;

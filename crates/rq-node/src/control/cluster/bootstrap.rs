@@ -142,8 +142,8 @@ impl Membership {
             return refuse("this node has accepted another bootstrap proposal in the meantime");
         }
         let members = founders.into_iter().map(|founder| {
-            let Newcomer { name, raft_id, raft_addr, api_url, rules, .. } = founder;
-            (raft_id, Peer { name, raft_addr, api_url, replica: false, rules })
+            let Newcomer { name, raft_id, raft_addr, api_url, rules, sqlite, .. } = founder;
+            (raft_id, Peer { name, raft_addr, api_url, replica: false, rules, sqlite })
         });
         let members: BTreeMap<u64, Peer> = members.collect();
         tracing::info!(

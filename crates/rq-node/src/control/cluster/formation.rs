@@ -466,6 +466,7 @@ impl Membership {
             api_url: self.base.options.api_url.clone(),
             replica: self.base.options.replica,
             rules: self.rules(),
+            sqlite: self.base.environment.sqlite_field(),
             cluster: self.base.identity.id().filter(|_| member),
             process: Some(self.process),
             ..Newcomer::default()

@@ -342,7 +342,8 @@ impl Membership {
         members.retain(|member| member.voter && member.raft_id != self.base.identity.raft_id);
         let farthest = members.into_iter().max_by_key(|member| {
             // A voter that has not responded recently is the last choice.
-            (responded_recently(member), member.matched)
+            let may_lead = self.replication.consensus.may_lead(member.peer.sqlite_version());
+            (responded_recently(member), may_lead, member.matched)
         });
         farthest.map_or_else(|| refuse("cannot find peer"), Ok)
     }
@@ -363,6 +364,9 @@ impl Membership {
             }
             Ok(metadata) if metadata.disk_state() == DiskState::Stuck => {
                 refuse("it has stopped, or its disk is not writable")
+            }
+            Ok(metadata) if !self.replication.consensus.may_lead(metadata.sqlite_version()) => {
+                refuse("its version of SQLite does not lead the cluster; finish the upgrade")
             }
             Ok(_) => Ok(()),
             Err(error) => refuse(&format!("it is unreachable: {error}")),

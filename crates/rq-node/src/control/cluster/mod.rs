@@ -68,6 +68,7 @@ impl Membership {
             api_url: self.base.options.api_url.clone(),
             replica: self.base.options.replica,
             rules: self.rules(),
+            sqlite: self.base.environment.sqlite_field(),
         }
     }
 

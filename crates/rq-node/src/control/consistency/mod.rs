@@ -6,6 +6,7 @@
 //! agrees on another one, the member stops serving and fetches the pages that differ (`repair`). Databases of rules 1
 //! are not compared.
 
+mod evidence;
 pub(crate) mod repair;
 mod verdict;
 
@@ -35,7 +36,7 @@ use crate::{
 const CHECKS_KEPT: usize = 16;
 /// After a repair there is no check for this many times as long as it took. So a node that diverges repeatedly still
 /// serves most of the time.
-const PAUSE_FACTOR: u32 = 10;
+pub(crate) const PAUSE_FACTOR: u32 = 10;
 
 /// Compares the database with those of the voters, and repairs it.
 pub(crate) struct Checks {
@@ -44,10 +45,22 @@ pub(crate) struct Checks {
     pub(crate) repair: RepairInbox,
     /// Locked during a repair.
     pub(crate) repair_lock: tokio::sync::Mutex<()>,
+    pub(crate) copies: Mutex<Copies>,
 
     pub(crate) base: Arc<BaseLayer>,
     pub(crate) state: Arc<StateLayer>,
     pub(crate) replication: Arc<ReplicationLayer>,
+}
+
+/// The copies of the database that this process has fetched in place of SQL of another SQLite (`upgrading`).
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    /// When the last copy was installed, and how long it took.
+    pub(crate) last: Option<(Instant, Duration)>,
+    /// Whether the leader is too old to send a copy.
+    pub(crate) is_unavailable: bool,
+    /// What the node waits for.
+    pub(crate) status: String,
 }
 
 /// Runs checks until the node stops.

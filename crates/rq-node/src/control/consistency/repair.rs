@@ -16,17 +16,21 @@ use rq_sqlite::Arrival;
 use rq_sync::lock;
 use tokio::{
     sync::oneshot,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
     Error,
     control::consistency::Checks,
     replication::{
-        raft::{change::RaftMember, installer::SnapshotInstaller, wire::Header},
-        rpc::message::{Repair, RpcRequest},
+        raft::{Peer, change::RaftMember, installer::SnapshotInstaller, wire::Header},
+        rpc::{
+            client::CONTACT_TIMEOUT,
+            message::{Repair, RpcRequest},
+        },
         snapshot::{Installer, SnapshotSource},
     },
+    state_machine::apply::pause::Pause,
 };
 
 /// The closing message that marks a transfer as a repair. A snapshot closes with a vote instead.
@@ -35,11 +39,18 @@ const REPAIR: &[u8] = b"\0repair";
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Timeout for each of the other steps.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
+/// A transfer is abandoned if its source is unreachable for this long.
+const SOURCE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A transfer is abandoned if it makes no progress for this long.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Delivers the received database to the waiting repair. The file exists until the accompanying sender is used or
-/// dropped.
-pub(crate) type RepairInbox = Arc<Mutex<Option<oneshot::Sender<(Arrival, oneshot::Sender<()>)>>>>;
+/// A received database. The file exists until the accompanying sender is used or dropped.
+type ReceivedDatabase = (Arrival, oneshot::Sender<()>);
+
+/// Delivers the received database to the waiting repair.
+pub(crate) type RepairInbox = Arc<Mutex<Option<oneshot::Sender<ReceivedDatabase>>>>;
 
 /// Hands received databases to a repair, or else to Raft.
 pub(crate) struct Installers {
@@ -85,20 +96,85 @@ impl Checks {
     /// Like [`Self::repair`], but also on the leader: the operator may choose a node that cannot become the leader.
     pub(crate) async fn copy_from(&self, from: &RaftMember) -> Result<(), String> {
         let _guard = self.repair_lock.lock().await;
+        let (pause, received) = self.fetch(from.raft_id, &from.peer, 0).await?;
+        let evidence = self.link_database();
+        self.install(pause, received).await?;
+        let kept = match self.keep_replaced(evidence) {
+            Ok(path) => format!("the replaced database is kept as {}", path.display()),
+            Err(reason) => format!("the replaced database was not kept: {reason}"),
+        };
+        self.state.progress.set_divergence(None);
+        self.base.metrics.repairs.add(1);
+        tracing::info!(
+            component = "store",
+            "the database was repaired with the pages of node {}; {kept}",
+            from.peer.name
+        );
+        Ok(())
+    }
+
+    /// Replaces a database that is intact but lacks the entry `index` with that of another node.
+    pub(crate) async fn catch_up_from(
+        &self,
+        raft_id: u64,
+        peer: &Peer,
+        index: u64,
+    ) -> Result<(), String> {
+        let _guard = self.repair_lock.lock().await;
+        let (pause, received) = self.fetch(raft_id, peer, index).await?;
+        self.install(pause, received).await
+    }
+
+    /// Pauses the applier, and receives a database that holds `index` and all entries that are applied here.
+    async fn fetch(
+        &self,
+        raft_id: u64,
+        peer: &Peer,
+        index: u64,
+    ) -> Result<(Pause<'_>, ReceivedDatabase), String> {
         let pause = self.state.engine.applier.pause().await?;
         let (awaited, arrived) = oneshot::channel();
         *lock(&self.repair) = Some(awaited);
-        let address = self.base.identity.address(from.raft_id, &from.peer.raft_addr);
+        let address = self.base.identity.address(raft_id, &peer.raft_addr);
         let request = RpcRequest::Repair(Repair {
             raft_id: self.base.identity.raft_id,
-            index: self.state.progress.applied().index,
+            index: self.state.progress.applied().index.max(index),
         });
-        let (arrival, done) = tokio::select! {
-            Ok(arrived) = arrived => arrived,
+        tokio::select! {
+            biased;
+            Ok(received) = arrived => Ok((pause, received)),
             response = self.replication.client.call(&address, request, None, TRANSFER_TIMEOUT) => {
-                return Err(response.map_or_else(|error| error.to_string(), |_| "no database came".to_owned()));
+                Err(response.map_or_else(|error| error.to_string(), |_| "no database came".to_owned()))
             }
-        };
+            () = self.source_fails(&address) => Err(format!("node {} has stopped sending", peer.name)),
+        }
+    }
+
+    /// Returns when the source of a transfer is unreachable or sends nothing, so that another source can be tried.
+    async fn source_fails(&self, address: &str) {
+        let (mut responded, mut progressed) = (Instant::now(), Instant::now());
+        let mut before = None;
+        while responded.elapsed() < SOURCE_TIMEOUT
+            && progressed.elapsed() < PROGRESS_TIMEOUT
+            && !self.state.progress.is_stopping()
+        {
+            sleep(PROBE_INTERVAL).await;
+            if self.replication.client.metadata(address, CONTACT_TIMEOUT).await.is_ok() {
+                responded = Instant::now();
+            }
+            let status = self.replication.receiver.status();
+            if status != before {
+                (before, progressed) = (status, Instant::now());
+            }
+        }
+    }
+
+    /// Installs a received database, and waits until the applier has reached its last entry.
+    async fn install(
+        &self,
+        pause: Pause<'_>,
+        (arrival, done): ReceivedDatabase,
+    ) -> Result<(), String> {
         let index = arrival.state.applied.unwrap_or_default().index;
         until(
             || self.replication.consensus.view().commit_index >= index,
@@ -113,13 +189,6 @@ impl Checks {
                 return Err("this node has stopped".to_owned());
             }
         }
-        self.state.progress.set_divergence(None);
-        self.base.metrics.repairs.add(1);
-        tracing::info!(
-            component = "store",
-            "the database was repaired with the pages of node {}",
-            from.peer.name
-        );
         Ok(())
     }
 

@@ -9,6 +9,8 @@
 //! Disks of one cluster tend to fill up together. Leadership only goes to a member whose disk is in a better state, so
 //! it stays where it is if all are equal.
 //!
+//! A leader whose SQLite version may not lead hands over in the same way (`upgrading`).
+//!
 //! This is a task of its own because the cluster's other background tasks wait for entries to be committed, which a
 //! disk that does not respond may prevent.
 
@@ -39,6 +41,8 @@ const TRANSFER_PAUSE: Duration = Duration::from_secs(1);
 const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// If this much time has passed since the last pause ended, the next one is short again.
 const TRANSFER_BACKOFF_RESET: Duration = Duration::from_secs(5);
+/// How long a leader with the wrong SQLite version waits, so that it does not hand back to a node that is shutting down.
+const YIELD_DELAY: Duration = Duration::from_millis(500);
 /// The time between two searches for a member with a healthier disk.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 /// After this many election timeouts without a leader, a node runs for leader whatever the state of its disk.
@@ -68,6 +72,8 @@ struct DiskWatch {
     last_state: DiskState,
     elections_disabled: bool,
     leaderless_since: Option<Instant>,
+    /// Since when this node has been the leader with a SQLite version that may not lead.
+    displaced_since: Option<Instant>,
     handovers: TransferBackoff,
 }
 
@@ -166,17 +172,26 @@ impl Maintainer {
             watch.elections_disabled = elections_disabled;
             self.replication.consensus.set_elections_enabled(!elections_disabled);
         }
-        let now = Instant::now();
-        let due = watch.handovers.is_due(now);
-        if state == DiskState::Healthy || !due || !self.replication.consensus.leads() {
+        self.hand_over_if_unfit(watch, state).await;
+    }
+
+    async fn hand_over_if_unfit(&self, watch: &mut DiskWatch, state: DiskState) {
+        let (now, consensus) = (Instant::now(), &self.replication.consensus);
+        let is_displaced = consensus.leads() && !consensus.may_lead(self.base.environment.sqlite());
+        watch.displaced_since = is_displaced.then(|| watch.displaced_since.unwrap_or(now));
+        let must_yield = watch.displaced_since.is_some_and(|since| now >= since + YIELD_DELAY);
+        let rating = if must_yield { DiskState::Stuck } else { state };
+        if rating == DiskState::Healthy || !watch.handovers.is_due(now) || !consensus.leads() {
             return;
         }
-        let Some(to) = self.healthier_voter(state).await else {
+        let Some(to) = self.healthier_voter(rating).await else {
             watch.handovers.last_search = Some(now);
             return;
         };
         watch.handovers.record(now);
-        let reason = if self.state.progress.is_outvoted() {
+        let reason = if must_yield {
+            "that node's version of SQLite leads the cluster"
+        } else if self.state.progress.is_outvoted() {
             "this node's database has diverged"
         } else if self.state.progress.is_apply_stalled() {
             "entries cannot be applied here"
@@ -192,7 +207,7 @@ impl Maintainer {
         match self.replication.consensus.transfer(to.raft_id).await {
             // Only if the disk is stuck: otherwise entries already proposed may still complete.
             Ok(()) if state == DiskState::Stuck => {
-                self.replication.consensus.mark_transferred(term)
+                self.replication.consensus.mark_transferred(term);
             }
             Ok(()) => {}
             Err(error) => {
@@ -207,6 +222,7 @@ impl Maintainer {
         let last = self.replication.log.state().last.map_or(0, |last| last.index);
         let others = self.replication.consensus.members().into_iter().filter(|member| {
             member.voter
+                && self.replication.consensus.may_lead(member.peer.sqlite_version())
                 && member.raft_id != self.base.identity.raft_id
                 && member.since_response.is_some_and(|elapsed| elapsed < RECENT)
                 && member.matched.is_some_and(|matched| matched + CLOSE_ENTRIES >= last)
@@ -215,9 +231,14 @@ impl Maintainer {
             let response =
                 self.replication.client.metadata(&member.peer.raft_addr, DISK_STATE_TIMEOUT).await;
             match response {
+                // The member has restarted, and has not announced its new version yet.
+                Ok(metadata) if metadata.sqlite_version() != member.peer.sqlite_version() => {
+                    (DiskState::Stuck, member)
+                }
                 Ok(metadata) if metadata.raft_id == member.raft_id => {
                     (metadata.disk_state(), member)
                 }
+                _ if self.state.progress.disk() == DiskState::Healthy => (DiskState::Stuck, member),
                 // A member that is alive but does not report its disk may still be better than one whose disk is stuck.
                 _ => (DiskState::Short, member),
             }

@@ -325,6 +325,8 @@ impl Maintainer {
         }
         let snapshot = self.replication.consensus.snapshot(applied.index).await?;
         let keep = trailing_logs.unwrap_or_else(|| self.trailing_logs());
+        // A copied database may be ahead of entries that the applier still reads from the log.
+        let snapshot = snapshot.min(self.state.progress.applied().index);
         let upto = snapshot.checked_sub(keep).map(|upto| {
             match self.replication.transfers.oldest_index() {
                 // A member that is receiving the database needs the entries after it. Keep them, unless the log is too
@@ -351,7 +353,7 @@ impl Maintainer {
     pub(crate) fn unpurgeable_log_bytes(&self) -> Option<u64> {
         let bytes = self.replication.log.state().bytes_on_disk;
         (bytes > self.base.options.snapshots.log_bytes_max
-            && self.state.progress.is_apply_stalled())
+            && (self.state.progress.is_apply_stalled() || self.state.progress.awaits_copy()))
         .then_some(bytes)
     }
 

@@ -20,26 +20,25 @@
 //!    of a load, a half-finished VACUUM, or an entry older than rules 5.
 //!
 //! The operator is needed if a decider leaves, loses its disk or reboots before it has promised. An orderly restart
-//! makes a node that has not promised try again. `testing/schedules/scenarios/skips.rs` tests each rule.
+//! makes a node that has not promised try again. `testing/scenarios/scripted/skips.rs` tests each rule.
 
 mod decision;
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt as _, stream::FuturesUnordered};
+use futures_util::{Stream, StreamExt as _};
 use rq_sqlite::Writer;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::decision::{Decision, Report, Reports, decide};
 use crate::{
-    control::consistency::Checks,
+    control::{consistency::Checks, upgrading},
     replication::{
         raft::membership::{self, ListedMember},
-        rpc::{client::CONTACT_TIMEOUT, forward::Router},
+        rpc::forward::Router,
     },
     state_machine::{
         parking::{Obstacle, ParkedEntry, Parking, Skippable},
@@ -95,7 +94,9 @@ pub(crate) async fn watch(node: Weak<Checks>) {
             _ => Case::new(parked),
         });
         if let Some(case) = &mut current {
-            if let Err(error) = case.advance(&node).await {
+            if let Obstacle::OtherSqlite(version) = case.parked.obstacle {
+                Box::pin(upgrading::advance(&node, &case.parked, version)).await;
+            } else if let Err(error) = case.advance(&node).await {
                 node.base.log_limit.warn(
                     "store",
                     &format!("entry {} is still not applied: {error}", case.parked.index),
@@ -192,29 +193,13 @@ impl Case {
 
     /// Requests the reports of the deciders and of the current members.
     fn poll<'a>(&self, node: &'a Checks) -> impl Stream<Item = (u64, Report)> + Unpin + use<'a> {
-        let deciders = self.deciders.iter().map(|it| (it.raft_id, it.peer.raft_addr.clone()));
-        let members = node
-            .replication
-            .consensus
-            .members()
-            .into_iter()
-            .map(|it| (it.raft_id, it.peer.raft_addr));
-        let mut addresses: BTreeMap<u64, String> = deciders.chain(members).collect();
-        addresses.remove(&node.base.identity.raft_id);
-        let requests = addresses.into_iter().map(|(id, address)| async move {
-            let it = node
-                .replication
-                .client
-                .metadata(&node.base.identity.address(id, &address), CONTACT_TIMEOUT)
-                .await
-                .ok()?;
-            let report = Report {
+        upgrading::poll(node, &self.parked).filter_map(|polled| {
+            let report = polled.report.map(|it| Report {
                 applied_index: it.applied_index,
                 parking: *it.parking.unwrap_or_default(),
-            };
-            (it.raft_id == id && it.cluster == node.base.identity.id()).then_some((id, report))
-        });
-        requests.collect::<FuturesUnordered<_>>().filter_map(std::future::ready)
+            });
+            std::future::ready(report.map(|report| (polled.raft_id, report)))
+        })
     }
 
     async fn carry_out(&self, node: &Checks, decision: Decision) -> Result<(), String> {
@@ -270,6 +255,7 @@ impl Case {
     /// Refuses writes, and shows the failure and `advice` in the status, until the applier continues.
     async fn report_stall(&self, node: &Checks, advice: &str) {
         let reason = match &self.parked.obstacle {
+            Obstacle::OtherSqlite(_) => return,
             Obstacle::NotDecider => format!("this node was not a member at that entry; {advice}"),
             Obstacle::Failed(failure) | Obstacle::FailedAlone(failure) => {
                 format!("{failure}; {advice}")
@@ -296,7 +282,9 @@ impl Case {
             );
         }
         match (obstacle, skippable) {
-            (Obstacle::NotDecider, _) => return "no reachable node has applied it yet".to_owned(),
+            (Obstacle::NotDecider | Obstacle::OtherSqlite(_), _) => {
+                return "no reachable node has applied it yet".to_owned();
+            }
             (Obstacle::FailedAlone(_), _) | (_, Skippable::Never) => {
                 return "start a node that has applied it, or restore a backup: rqctl runbook lost-cluster".to_owned();
             }

@@ -67,6 +67,7 @@ pub(crate) fn encode(membership: &ClusterMembership) -> Vec<u8> {
             api_url: peer.api_url.clone(),
             replica: peer.replica,
             rules: peer.rules,
+            sqlite: peer.sqlite,
         })
         .collect();
     MembershipMessage { configs: voters, nodes }.encode_to_vec()
@@ -84,8 +85,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<ClusterMembership, String> {
         .nodes
         .into_iter()
         .map(|node| {
-            let NodeMessage { id, name, raft_addr, api_url, replica, rules } = node;
-            (id, Peer { name, raft_addr, api_url, replica, rules })
+            let NodeMessage { id, name, raft_addr, api_url, replica, rules, sqlite } = node;
+            (id, Peer { name, raft_addr, api_url, replica, rules, sqlite })
         })
         .collect();
     Membership::new(configs, nodes).map_err(|error| error.to_string())
@@ -141,6 +142,8 @@ struct NodeMessage {
     replica: bool,
     #[prost(uint32, tag = "6")]
     rules: u32,
+    #[prost(uint32, tag = "7")]
+    sqlite: u32,
 }
 
 #[cfg(test)]

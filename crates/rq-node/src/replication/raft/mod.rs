@@ -23,7 +23,7 @@ use openraft::{
 };
 use rq_sqlite::{Applied, EntryId};
 
-use crate::base::command::Payload;
+use crate::base::{command::Payload, sqlite_version::SqliteVersion};
 
 pub(crate) mod acknowledged;
 pub(crate) mod change;
@@ -41,6 +41,7 @@ pub(crate) mod network;
 pub(crate) mod runtime;
 pub(crate) mod state_machine;
 pub(crate) mod timing;
+mod versions;
 pub(crate) mod wire;
 
 /// The type parameters of openraft.
@@ -88,6 +89,15 @@ pub(crate) struct Peer {
     pub(crate) replica: bool,
     /// The newest apply rules that the member supports; 0 if it did not report them.
     pub(crate) rules: u32,
+    /// The member's SQLite version, encoded; see [`SqliteVersion::decode`].
+    pub(crate) sqlite: u32,
+}
+
+impl Peer {
+    /// The SQLite version that the member has announced.
+    pub(crate) fn sqlite_version(&self) -> SqliteVersion {
+        SqliteVersion::decode(self.rules, self.sqlite)
+    }
 }
 
 /// The callbacks of a proposal: one runs when the entry is committed, the other receives its result. Both may run on

@@ -89,6 +89,7 @@ fn newcomer() -> Newcomer {
         api_url: "http://n:4001".to_owned(),
         replica: true,
         rules: 1,
+        sqlite: 0,
         cluster: Some("c".to_owned()),
         process: Some(10),
         ..Newcomer::default()
@@ -201,6 +202,7 @@ fn responses() -> Vec<Bytes> {
     let metadata = Metadata {
         parking: None,
         rules: None,
+        sqlite: 0,
         name: "n".to_owned(),
         raft_id: 9,
         cluster: Some("c".to_owned()),

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use rq_sqlite::{Budget, SESSIONS, Settings};
 
 use crate::{
-    base::disk_state::DiskState, replication::raft::Peer, state_machine::parking::ParkingReport,
+    base::{disk_state::DiskState, sqlite_version::SqliteVersion},
+    replication::raft::Peer,
+    state_machine::parking::ParkingReport,
 };
 
 /// A node that wants to join or bootstrap a cluster.
@@ -40,13 +42,16 @@ pub(crate) struct Newcomer {
     /// A random number that identifies the node's process.
     #[prost(fixed64, optional, tag = "9")]
     pub(crate) process: Option<u64>,
+    /// The node's SQLite version, encoded; see [`SqliteVersion::decode`].
+    #[prost(uint32, tag = "10")]
+    pub(crate) sqlite: u32,
 }
 
 impl Newcomer {
     /// The node's entry for the membership.
     pub(crate) fn peer(&self) -> Peer {
-        let Self { name, raft_addr, api_url, replica, rules, .. } = self.clone();
-        Peer { name, raft_addr, api_url, replica, rules }
+        let Self { name, raft_addr, api_url, replica, rules, sqlite, .. } = self.clone();
+        Peer { name, raft_addr, api_url, replica, rules, sqlite }
     }
 }
 
@@ -123,6 +128,9 @@ pub(crate) struct Metadata {
     /// The newest apply rules that the node supports.
     #[prost(uint32, optional, tag = "41")]
     pub(crate) rules: Option<u32>,
+    /// The node's SQLite version, encoded; see [`SqliteVersion::decode`].
+    #[prost(uint32, tag = "42")]
+    pub(crate) sqlite: u32,
 }
 
 impl Metadata {
@@ -135,6 +143,11 @@ impl Metadata {
     pub(crate) fn newest_rules(&self) -> u32 {
         // The first release reports no settings, and announces no rules.
         self.rules.unwrap_or(if self.settings.is_some() { SESSIONS } else { 0 })
+    }
+
+    /// The SQLite version that the node runs.
+    pub(crate) fn sqlite_version(&self) -> SqliteVersion {
+        SqliteVersion::decode(self.newest_rules(), self.sqlite)
     }
 
     /// The state of the node's disk.

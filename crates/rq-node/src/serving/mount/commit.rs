@@ -134,10 +134,13 @@ impl Mounts {
         }
     }
 
-    /// Whether the members know different apply rules. Each version of SQLite has rules of its own.
+    /// Whether the members know different apply rules, or run different versions of SQLite.
     fn is_being_upgraded(&self) -> bool {
         let oldest = self.replication.consensus.rules();
-        self.replication.consensus.members().iter().any(|member| member.peer.rules > oldest)
+        self.replication.consensus.members().iter().any(|member| {
+            member.peer.rules > oldest
+                || member.peer.sqlite_version() != self.base.environment.sqlite()
+        })
     }
 }
 

@@ -92,7 +92,8 @@ impl Mounts {
                 format!("the node belongs to cluster {cluster}, not to {}", origin.cluster);
             return Ok(Some(Outcome::rejected(RejectionKind::OtherCluster, message)));
         }
-        if self.state.progress.is_outvoted() || self.state.progress.apply_fault().is_some() {
+        let progress = &self.state.progress;
+        if progress.is_outvoted() || progress.awaits_copy() || progress.apply_fault().is_some() {
             return Err(Error::NotReady);
         }
         if self.replication.consensus.rules() >= RULES_5 {

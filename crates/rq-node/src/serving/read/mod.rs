@@ -193,8 +193,9 @@ impl Reads {
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
     async fn wait_for_own_term(&self) -> Result<(), Error> {
-        let applied =
-            self.state.progress.wait_term(self.replication.consensus.term(), NEW_LEADER_TIMEOUT);
+        let timeout =
+            if self.state.progress.awaits_copy() { ROUND_TIMEOUT } else { NEW_LEADER_TIMEOUT };
+        let applied = self.state.progress.wait_term(self.replication.consensus.term(), timeout);
         match applied.await {
             Err(Error::NotReady) if !self.replication.consensus.leads() => {
                 Err(self.replication.consensus.not_leader(&self.base.identity))
@@ -263,7 +264,7 @@ impl Reads {
         let Some(freshness) = read.freshness.filter(|freshness| !freshness.is_zero()) else {
             return Ok(());
         };
-        if self.state.progress.apply_fault().is_some() {
+        if self.state.progress.apply_fault().is_some() || self.state.progress.awaits_copy() {
             return Err(Error::StaleRead);
         }
         if self.replication.consensus.leads() {
@@ -344,6 +345,12 @@ impl Reads {
         let waited_for_leader =
             read.level == Level::Linearizable && self.replication.consensus.leader().is_none();
         error.leader_is_elsewhere() && !waited_for_leader
+    }
+
+    /// Whether this node gets the effects of SQL by copying databases, so that the leader serves a fresh read sooner.
+    pub(crate) fn depends_on_copies(&self) -> bool {
+        self.state.progress.awaits_copy()
+            || self.replication.consensus.leader_differs_from(self.base.environment.sqlite())
     }
 
     /// Replaces level `auto`: weak on a voter, none on a read replica or a node that is not a member.

@@ -59,6 +59,7 @@ impl Transactions {
         call: LeaderCall,
         credentials: Option<&Credentials>,
     ) -> Result<Reply, SessionError> {
+        self.writes.wait_for_handover(None).await;
         self.writes.admit()?;
         self.writes.check_session_rules()?;
         let LeaderCall { id, releases_lock, .. } = call;

@@ -521,7 +521,11 @@ impl BatchLoop {
         } else {
             tags.iter().map(|tag| tag.unwrap_or_default()).collect()
         };
-        let payload = self.stamper.stamp(work, logged, self.consensus.rules(), free);
+        let (rules, may_lead) = self.consensus.rules_for(self.stamper.environment().sqlite());
+        if work.runs_sql() && !may_lead {
+            return waiters.into_iter().for_each(|it| it.respond(Err(Error::LeaderNotFound)));
+        }
+        let payload = self.stamper.stamp(work, logged, rules, free);
         if !has_capacity(&self.log, payload.bytes().len() as u64).await {
             for waiter in waiters {
                 waiter.respond(Err(self.progress.disk_full()));

@@ -44,6 +44,10 @@ use crate::{
     state_machine::StateLayer,
 };
 
+/// How long a write waits for a handover. Shorter than a forwarding node waits, so that the client learns *not done*.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(20);
+const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Accepts writes while this node is the leader.
 pub(crate) struct Writes {
     pub(crate) batcher: Batcher,
@@ -73,6 +77,7 @@ impl Writes {
             (None, _) => Mode::Unified,
         };
         let request = EntryRequest { mode, transaction, statements };
+        self.wait_for_handover(timeout).await;
         self.admit()?;
         if session.is_some() {
             self.check_session_rules()?;
@@ -103,6 +108,25 @@ impl Writes {
         self.replication.consensus.barrier().await
     }
 
+    /// Whether this leader must first copy the database, or yield to another SQLite version (`upgrading`).
+    fn awaits_handover(&self) -> bool {
+        self.state.progress.awaits_copy()
+            || !self.replication.consensus.may_lead(self.base.environment.sqlite())
+    }
+
+    /// Delays a write during the handover between two versions of SQLite. [`Self::admit`] then decides.
+    pub(crate) async fn wait_for_handover(&self, timeout: Option<Duration>) {
+        let mut remaining = timeout.unwrap_or(Duration::MAX).min(HANDOVER_TIMEOUT);
+        while self.awaits_handover()
+            && self.replication.consensus.leads()
+            && !self.state.progress.is_stopping()
+            && remaining > HANDOVER_POLL_INTERVAL
+        {
+            tokio::time::sleep(HANDOVER_POLL_INTERVAL).await;
+            remaining -= HANDOVER_POLL_INTERVAL;
+        }
+    }
+
     /// Checks that this node is the leader, and may accept writes now.
     pub(crate) fn admit(&self) -> Result<(), Error> {
         self.base.options.check_own_database()?;
@@ -110,7 +134,7 @@ impl Writes {
         if !self.replication.consensus.leads() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        if self.awaits_initial_database.load(Ordering::Relaxed) {
+        if self.awaits_initial_database.load(Ordering::Relaxed) || self.awaits_handover() {
             return Err(Error::NotReady);
         }
         Ok(())

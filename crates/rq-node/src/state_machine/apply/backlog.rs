@@ -46,7 +46,7 @@ impl Worker {
         let is_decider =
             self.is_decider.unwrap_or_else(|| (self.parking.is_decider)(&self.membership()));
         self.is_decider = Some(is_decider);
-        self.parking.admit(job.id.index, job.skippable(), is_decider)
+        self.parking.admit(job.id.index, job.skippable(), job.sqlite(), is_decider)
     }
 
     /// The encoded membership after the last applied entry.
@@ -66,6 +66,7 @@ impl Worker {
                 job.excerpt()
             );
         }
+        self.progress.set_awaits_copy(matches!(obstacle, Obstacle::OtherSqlite(_)));
         let is_half_applied =
             self.writer.as_ref().is_none_or(|writer| writer.is_half_applied(index));
         let skippable = if is_half_applied { Skippable::Never } else { job.skippable() };
@@ -94,6 +95,9 @@ impl Worker {
                 WaitingEntries::Jobs(jobs) => worker.apply(jobs, faults, &mut respond_to_client),
                 WaitingEntries::Deferred(entries) => worker.apply_later(entries, faults),
             });
+        }
+        if !self.is_parked() {
+            self.progress.set_awaits_copy(false);
         }
     }
 }

@@ -86,6 +86,7 @@ impl Worker {
         // The snapshot contains every entry that has waited.
         drop(self.unpark());
         let state = self.install(arrival, faults, &mut || {})?;
+        self.progress.set_awaits_copy(false);
         self.incoming_loads.forget_before(state.applied.map_or(0, |applied| applied.index));
         Ok(state)
     }

@@ -7,7 +7,10 @@ use rq_sqlite::{
 };
 
 use crate::{
-    base::command::{Command, tag::Tag},
+    base::{
+        command::{Command, tag::Tag},
+        sqlite_version::SqliteVersion,
+    },
     state_machine::parking::{SKIPPED, Skippable},
 };
 
@@ -28,6 +31,14 @@ impl Job {
             _ => return None,
         };
         applied.requests.iter().all(|outcome| outcome.error.is_none()).then_some(id)
+    }
+
+    /// The SQLite version under which the entry was proposed, if the entry runs SQL.
+    pub(super) fn sqlite(&self) -> Option<SqliteVersion> {
+        match &self.content {
+            Content::Command(command) => command.sqlite(),
+            Content::Blank | Content::Membership(_) => None,
+        }
     }
 
     /// How the entry may be skipped.

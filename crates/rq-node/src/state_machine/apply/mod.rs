@@ -32,7 +32,7 @@ pub(crate) mod durability;
 pub(crate) mod incoming_loads;
 mod install;
 mod job;
-mod pause;
+pub(crate) mod pause;
 mod stall;
 pub(crate) mod unlogged;
 mod worker;

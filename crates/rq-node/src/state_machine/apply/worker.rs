@@ -182,9 +182,10 @@ impl Worker {
         while let Some(job) = jobs.next() {
             self.lend();
             if Some(job.id.index) <= self.skips_up_to {
-                // A client that is still waiting gets *outcome unknown*.
+                // A client that still waits for a command gets *outcome unknown*. Other entries have no results.
                 self.attempts.skip(job.id);
-                self.record_applied(Job { respond: None, ..job }, Applied::default(), report);
+                let respond = job.respond.filter(|_| !matches!(job.content, Content::Command(_)));
+                self.record_applied(Job { respond, ..job }, Applied::default(), report);
                 continue;
             }
             let applied = match self.apply_or_skip(&job, faults, report)? {

@@ -19,7 +19,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use self::{crashes::Crashes, fence::Fence};
-use crate::{OpenError, base::environment::Environment};
+use crate::{
+    OpenError,
+    base::{environment::Environment, sqlite_version::SqliteVersion},
+};
 
 /// The error of each request of a skipped entry.
 pub(crate) const SKIPPED: &str = "not done: the log entry with this request failed on every node, and was skipped. \
@@ -45,6 +48,8 @@ pub(crate) enum Skippable {
 pub(crate) enum Obstacle {
     /// This node is not a decider, and knows of no node that has applied the entry.
     NotDecider,
+    /// The entry holds SQL that was proposed under this other version of SQLite (`upgrading`).
+    OtherSqlite(SqliteVersion),
     /// The entry has failed here, for this reason.
     Failed(String),
     /// The entry has failed again after another node applied it, so this node needs a repair.
@@ -102,6 +107,8 @@ struct State {
     /// A copy of [`Writer::skips`], which can be read while the disk is slow.
     skips: Skips,
     parked: Option<ParkedEntry>,
+    /// The entries up to this one may run whatever their SQLite version.
+    any_sqlite_up_to: u64,
 }
 
 /// Returns whether an encoded membership makes this node a decider.
@@ -153,20 +160,30 @@ impl Parking {
             environment: environment.clone(),
             path,
             crashes: Mutex::new(crashes),
-            state: Mutex::new(State { stored, skips: writer.skips(), parked: None }),
+            state: Mutex::new(State { stored, skips: writer.skips(), ..State::default() }),
         })
     }
 
     /// Decides what to do with the next entry.
-    pub(crate) fn admit(&self, index: u64, skippable: Skippable, is_decider: bool) -> Admission {
+    pub(crate) fn admit(
+        &self,
+        index: u64,
+        skippable: Skippable,
+        sqlite: Option<SqliteVersion>,
+        is_decider: bool,
+    ) -> Admission {
         if skippable == Skippable::Never {
             return Admission::Run;
         }
         let crashes = lock(&self.crashes).of(index);
         let crashed = || format!("the process ended {crashes} times while applying it");
-        let State { stored, skips, .. } = &*lock(&self.state);
+        let State { stored, skips, any_sqlite_up_to, .. } = &*lock(&self.state);
         if skips.indexes.contains(&index) {
             Admission::Skip
+        } else if let Some(other) = sqlite.filter(|it| *it != self.environment.sqlite())
+            && index > *any_sqlite_up_to
+        {
+            Admission::Park(Obstacle::OtherSqlite(other))
         } else if index <= stored.confirmed {
             // Another node has passed this entry, so one more attempt is allowed.
             if crashes > CRASHES_MAX {
@@ -184,6 +201,11 @@ impl Parking {
         } else {
             Admission::Run
         }
+    }
+
+    /// Lets this process run the entries up to `index`, even if they were proposed under another SQLite.
+    pub(crate) fn permit_any_sqlite(&self, index: u64) {
+        lock(&self.state).any_sqlite_up_to = index;
     }
 
     /// Records that an attempt to apply this entry begins.
@@ -280,7 +302,7 @@ impl Parking {
 
     /// The report for other nodes. It covers every applied index that was read before this call.
     pub(crate) fn report(&self) -> ParkingReport {
-        let State { stored, skips, parked } = &*lock(&self.state);
+        let State { stored, skips, parked, .. } = &*lock(&self.state);
         ParkingReport {
             parked: parked.as_ref().map(|parked| parked.index),
             promised: stored.promises.keys().copied().collect(),

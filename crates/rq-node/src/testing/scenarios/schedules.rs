@@ -68,6 +68,8 @@ impl Tally {
         self.purges += other.purges;
         self.installs += other.installs;
         self.skips += other.skips;
+        self.upgrades += other.upgrades;
+        self.last_resorts += other.last_resorts;
         self.terms += other.terms;
         self.transactions += other.transactions;
         self.mount_commits += other.mount_commits;
@@ -89,6 +91,7 @@ impl Tally {
         assert!(self.terms > self.schedules * 2, "{self:?}");
         assert!(self.transactions > self.schedules, "{self:?}");
         assert!(self.mount_commits > self.schedules / 2, "{self:?}");
+        assert!(self.upgrades >= self.schedules && self.last_resorts > 0, "{self:?}");
         let clients = self.clients;
         assert!(clients.acknowledged > self.schedules * 20, "{self:?}");
         assert!(clients.refused > 0 && clients.unknown > 0, "{self:?}");

@@ -16,7 +16,12 @@ use rq_sqlite::{
 use rq_sync::lock;
 use tempfile::TempDir;
 
-use crate::{base::command::Command, state_machine::apply::Content};
+use crate::{
+    Environment,
+    base::{command::Command, sqlite_version::SqliteVersion},
+    state_machine::apply::Content,
+    testing::simulator::{versions, world::World},
+};
 
 thread_local! {
     static LISTENING: RefCell<Option<History>> = const { RefCell::new(None) };
@@ -33,6 +38,12 @@ struct Entries {
     by_index: BTreeMap<u64, (EntryId, Recorded)>,
     /// Whether each entry was skipped.
     is_skipped: BTreeMap<u64, bool>,
+    /// The SQLite version that ran each entry last.
+    ran_on: BTreeMap<u64, SqliteVersion>,
+    /// The number of times that an entry ran on a SQLite other than its own.
+    last_resorts: u64,
+    /// The disks whose effects must be preserved.
+    holders: Vec<Arc<World>>,
     contradiction: Option<String>,
 }
 
@@ -53,15 +64,38 @@ pub(crate) fn note(id: EntryId, content: &Content) {
 }
 
 /// Called after a node has applied or skipped an entry.
-pub(crate) fn note_outcome(index: u64, is_skipped: bool) {
+pub(crate) fn note_outcome(index: u64, is_skipped: bool, node: &Environment) {
     let Some(history) = LISTENING.with_borrow(Clone::clone) else { return };
     let mut entries = lock(&history.entries);
     if entries.is_skipped.insert(index, is_skipped) == Some(!is_skipped) {
         entries.contradiction.get_or_insert(format!("entry {index} was both applied and skipped"));
     }
+    entries.ran_on.insert(index, node.sqlite());
+    let Some((_, Recorded::Command(command))) = entries.by_index.get(&index) else { return };
+    let (Some(version), Some(world), false) = (command.sqlite(), &node.world, is_skipped) else {
+        return;
+    };
+    if version == node.sqlite() {
+        lock(&world.effects).entries.insert(index, version);
+        return;
+    }
+    entries.last_resorts += 1;
+    if entries.holders.iter().any(|holder| lock(&holder.effects).entries.contains_key(&index)) {
+        entries.contradiction.get_or_insert(format!("entry {index} ran on two versions of SQLite"));
+    }
 }
 
 impl History {
+    /// Sets the disks that belong to the cluster.
+    pub(crate) fn set_holders(&self, holders: Vec<Arc<World>>) {
+        lock(&self.entries).holders = holders;
+    }
+
+    /// The number of times that an entry ran on a SQLite other than its own.
+    pub(crate) fn last_resorts(&self) -> u64 {
+        lock(&self.entries).last_resorts
+    }
+
     /// The number of entries that any node has skipped.
     pub(crate) fn skips(&self) -> u64 {
         lock(&self.entries).is_skipped.values().map(|is_skipped| u64::from(*is_skipped)).sum()
@@ -120,6 +154,7 @@ impl Reference {
                 *id,
                 recorded,
                 entries.is_skipped.get(&self.next) == Some(&true),
+                entries.ran_on.get(&self.next).copied().unwrap_or(SqliteVersion::decode(0, 0)),
             );
             self.next += 1;
         }
@@ -128,7 +163,13 @@ impl Reference {
     }
 }
 
-fn apply(database: &mut Database, id: EntryId, recorded: &Recorded, is_skipped: bool) {
+fn apply(
+    database: &mut Database,
+    id: EntryId,
+    recorded: &Recorded,
+    is_skipped: bool,
+    version: SqliteVersion,
+) {
     let settings =
         Settings { foreign_keys: false, budget: Budget { steps: 0, pages: 0, memory: 0 } };
     let (seed, rules) = ([0; 16], rq_sqlite::OLDEST_RULES);
@@ -142,5 +183,5 @@ fn apply(database: &mut Database, id: EntryId, recorded: &Recorded, is_skipped: 
         }
         Recorded::Command(command) => command.entry(id),
     };
-    database.writer.apply(&entry, false).unwrap();
+    versions::apply(version, &mut database.writer, &entry, false).unwrap();
 }

@@ -5,6 +5,7 @@
 //! | [`seeded`], [`watch`] | a clock, randomness and wake-ups that depend on the seed alone |
 //! | [`node`] | one node, and requests to it |
 //! | [`world`], [`pause`], [`poison`] | faults: of disks, of processes and of entries |
+//! | [`versions`] | a fictitious next SQLite |
 //! | [`workload`], [`history`] | requests with known effects, and a reference engine |
 //! | [`switchboard`], [`cluster`] | several nodes on a network that can be partitioned |
 //! | [`transfers`] | two databases, and a snapshot transfer between them |
@@ -19,6 +20,7 @@ pub(crate) mod schedules;
 pub(crate) mod seeded;
 pub(crate) mod switchboard;
 pub(crate) mod transfers;
+pub(crate) mod versions;
 pub(crate) mod watch;
 pub(crate) mod workload;
 pub(crate) mod world;

@@ -3,7 +3,10 @@
 use rq_sqlite::{Applied, ApplyError, Entry, LocalError, LocalKind, Operation, Writer};
 use rq_sync::lock;
 
-use crate::{state_machine::parking::Parking, testing::simulator::history};
+use crate::{
+    state_machine::parking::Parking,
+    testing::simulator::{history, versions},
+};
 
 /// What a poisoned entry does to a machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,8 +46,8 @@ pub(crate) fn apply(
             Poison::Harmless => {}
         }
     }
-    let applied = writer.apply(entry, wants_results)?;
-    history::note_outcome(entry.id.index, parking.is_skipped(entry.id.index));
+    let applied = versions::apply(parking.environment.sqlite(), writer, entry, wants_results)?;
+    history::note_outcome(entry.id.index, parking.is_skipped(entry.id.index), &parking.environment);
     Ok(applied)
 }
 

@@ -15,7 +15,7 @@ use rq_sync::lock;
 
 use crate::{
     Environment,
-    testing::simulator::{node::simulated, poison::Poison, seeded::Seeded},
+    testing::simulator::{node::simulated, poison::Poison, seeded::Seeded, versions::HeldEffects},
 };
 
 /// A fault at a file operation.
@@ -54,6 +54,7 @@ pub(crate) const FAULTS: [(Event, Fate); 6] = [
 #[derive(Debug, Default)]
 pub(crate) struct World {
     pub(crate) poison: Mutex<Poison>,
+    pub(crate) effects: Mutex<HeldEffects>,
     state: Mutex<State>,
 }
 
@@ -280,6 +281,10 @@ impl Disks {
     /// completely.
     pub(crate) fn restart_process(&mut self) {
         assert!(!self.database.is_crashed(), "a torn write is a matter of power cuts");
+        if self.world.happened().is_some() {
+            // A failed sync loses data too.
+            lock(&self.world.effects).cut_power();
+        }
         self.files.restart();
         self.database.lose_failed_syncs().unwrap();
         self.resume();
@@ -296,6 +301,7 @@ impl Disks {
     /// Like [`Self::cut_power`]; the database keeps `survivors` quarters of what was not synced.
     pub(crate) fn reboot(&mut self, survivors: u64, chance: &Seeded) {
         self.boots += 1;
+        lock(&self.world.effects).cut_power();
         let mut survives = |_: &rq_sqlite::UnsyncedEffect<'_>| chance.next() % 4 < survivors;
         self.database.lose_unsynced(&mut survives).unwrap();
         self.files.lose_unsynced(&mut || chance.next()).unwrap();

@@ -241,6 +241,7 @@ impl RecoveryContext<'_> {
                 api_url: known.peer.api_url.clone(),
                 replica: listed.non_voter,
                 rules: known.peer.rules,
+                sqlite: known.peer.sqlite,
             };
             after.push(ListedMember { raft_id: known.raft_id, peer, voter: !listed.non_voter });
         }

@@ -26,6 +26,7 @@ fn newcomer(name: &str, raft_id: u64) -> Newcomer {
         raft_addr: address(name),
         api_url: format!("http://{name}:4001"),
         rules: rq_sqlite::NEWEST_RULES,
+        sqlite: 0,
         ..Newcomer::default()
     }
 }

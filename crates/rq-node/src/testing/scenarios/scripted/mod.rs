@@ -4,6 +4,7 @@ mod failovers;
 mod mounts;
 mod priorities;
 mod skips;
+mod upgrades;
 
 use std::{
     sync::{Arc, Mutex},

@@ -80,11 +80,6 @@ impl Story {
         !values(&self.life(position).node, sql, Level::None).await.unwrap().is_empty()
     }
 
-    async fn crash(&mut self, position: usize, fate: Fate) {
-        self.machines[position].fate = Some(fate);
-        self.stop(position, false).await;
-    }
-
     /// Restarts crashed processes for a minute, as a service manager would. Returns the number of crashes.
     async fn supervise(&mut self) -> usize {
         let mut crashes = 0;

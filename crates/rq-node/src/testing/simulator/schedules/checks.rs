@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use crate::{
     Level,
     replication::raft::change::RaftMember,
+    state_machine::parking::Obstacle,
     testing::simulator::{
         node::write,
         schedules::{
@@ -57,6 +58,15 @@ impl Story {
         let mut advice = String::new();
         for Life { node, host, .. } in self.machines.iter().filter_map(Machine::running) {
             if let Some(parked) = node.inner().state.engine.parking.parked() {
+                if matches!(parked.obstacle, Obstacle::OtherSqlite(_)) {
+                    // Only the loss of a member justifies this command.
+                    if self.machines.iter().any(|machine| !machine.wanted)
+                        || self.tally.lost_disks > 0
+                    {
+                        drop(host.run(node.apply_entry(parked.index)).await);
+                    }
+                    continue;
+                }
                 let skipped = host.run(node.skip_entry(parked.index)).await;
                 self.trace
                     .note(|| format!("the operator skips entry {}: {skipped:?}", parked.index));
@@ -78,7 +88,10 @@ impl Story {
         let wanted: Vec<&Machine> = self.machines.iter().filter(|machine| machine.wanted).collect();
         for machine in &wanted {
             let life = machine.running().ok_or_else(|| format!("{} is down", machine.name))?;
-            if !life.node.is_ready() || life.node.inner().state.engine.parking.parked().is_some() {
+            let state = &life.node.inner().state;
+            let is_stuck =
+                state.engine.parking.parked().is_some() && (still || !state.progress.awaits_copy());
+            if !life.node.is_ready() || is_stuck {
                 return Err(format!("{} is not ready", machine.name));
             }
         }
@@ -174,7 +187,7 @@ impl Story {
             let _ = writeln!(
                 text,
                 "{} ({:x}, wanted: {wanted}, ready: {}): {:?} in term {}, leader {:?}, log {:?}, \
-                 committed {}, applied {:?}, members {members:?}, stopped {:?}, paused {}",
+                 committed {}, applied {:?}, members {members:?}, impairments {:?}, paused {}",
                 machine.name,
                 inner.base.identity.raft_id,
                 life.node.is_ready(),
@@ -184,7 +197,7 @@ impl Story {
                 inner.replication.log.state().last,
                 view.commit_index,
                 inner.state.progress.applied(),
-                inner.state.progress.stopped(),
+                life.node.status().impairments,
                 life.host.pause.is_set(),
             );
         }

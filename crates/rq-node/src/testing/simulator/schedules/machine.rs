@@ -16,6 +16,7 @@ use crate::{
             trace::Trace,
         },
         seeded::Seeded,
+        versions::Release,
         world::{Disks, Event, Fate, scratch_directory},
     },
 };
@@ -35,6 +36,8 @@ pub(crate) struct Machine {
     pub(crate) adjust: fn(&mut Options),
     /// How the next crash ends, unless that is random. A power cut then loses all that the database has not synced.
     pub(crate) fate: Option<Fate>,
+    /// The program of the next start.
+    pub(crate) release: Release,
     directory: TempDir,
     /// Whether the node's log is purged often, so that a lagging follower needs a snapshot.
     purges_often: bool,
@@ -64,6 +67,7 @@ impl Machine {
             life: None,
             wanted: true,
             fate: None,
+            release: Release::Current,
             adjust: |_| {},
             directory: scratch_directory(),
             purges_often: chance.next().is_multiple_of(2),
@@ -116,7 +120,7 @@ impl Machine {
         let host = Host::new(Arc::clone(&self.disks.world));
         let environment = Environment {
             network: air.line(&self.address(), &host),
-            ..self.disks.environment(self.chance.next())
+            ..self.release.environment(self.disks.environment(self.chance.next()))
         };
         let opening = held(&host.pause, Node::open(self.options(), environment));
         let opened = tokio::time::timeout(TEST_TIMEOUT, opening).await.expect("opening ends");
@@ -133,6 +137,8 @@ impl Machine {
                 return false;
             }
         };
+        rq_sync::lock(&self.disks.world.effects).version =
+            Some(node.inner().base.environment.sqlite());
         let forming = {
             let (node, host) = (node.clone(), Arc::clone(&host));
             tokio::spawn(async move {

@@ -2,7 +2,7 @@
 //!
 //! Nodes run on one thread with simulated disks ([`machine`]), a simulated network ([`network`]) and simulated time;
 //! clients ([`clients`]) write and read through any of them. A [`story`] randomly partitions, pauses, kills, wipes,
-//! joins and removes nodes, at any disk operation or message. These invariants are checked throughout, and after each
+//! upgrades, joins and removes nodes, at any disk operation or message. These invariants are checked throughout, and after each
 //! recovery ([`checks`]):
 //!
 //! - there is one leader per term, one vote per member and term, and one entry per index;
@@ -11,6 +11,7 @@
 //! - interactive transactions are strictly serializable ([`appends`]);
 //! - mounts read nothing stale, and their commits take effect at most once ([`mounts`]);
 //! - no entry is both applied and skipped;
+//! - no entry runs on a second version of SQLite while a member holds its effect;
 //! - all members agree on the membership, and each node ID appears once;
 //! - images at the same index are equal to each other, and to an engine that never crashed;
 //! - the cluster serves again, and every request completes.

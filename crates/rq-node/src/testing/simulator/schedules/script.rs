@@ -13,6 +13,7 @@ use crate::{
             trace::Trace,
             watch_panics,
         },
+        world::Fate,
     },
 };
 
@@ -70,6 +71,11 @@ impl Story {
             self.air.cut(&address(name), &address(&other.name));
             self.air.cut(&address(&other.name), &address(name));
         }
+    }
+
+    pub(crate) async fn crash(&mut self, position: usize, fate: Fate) {
+        self.machines[position].fate = Some(fate);
+        self.stop(position, false).await;
     }
 
     /// Sends a request of a client to one node.

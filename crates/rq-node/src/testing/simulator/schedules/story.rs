@@ -24,6 +24,7 @@ use crate::{
             trace::Trace,
         },
         seeded::Seeded,
+        versions::Release,
         workload::Workload,
         world::{Event, scratch_directory},
     },
@@ -45,6 +46,8 @@ pub(crate) struct Story {
     pub(crate) machines: Vec<Machine>,
     /// Changes the options of the machines that are added.
     pub(crate) adjust: fn(&mut Options),
+    /// The program of the machines that are added.
+    pub(crate) release: Release,
     pub(crate) ledger: SharedLedger,
     appends: Arc<std::sync::Mutex<Appends>>,
     pub(crate) directory: Directory,
@@ -80,6 +83,9 @@ pub(crate) struct Tally {
     pub(crate) installs: u64,
     pub(crate) terms: u64,
     pub(crate) skips: u64,
+    pub(crate) upgrades: u64,
+    /// The number of times that an entry ran on a SQLite other than its own.
+    pub(crate) last_resorts: u64,
     /// The number of interactive transactions that committed writes.
     pub(crate) transactions: u64,
     pub(crate) mount_commits: u64,
@@ -96,6 +102,7 @@ impl Story {
             air: SimulatedNetwork::new(seed ^ 0xa1, trace.clone()),
             machines: Vec::new(),
             adjust: |_| {},
+            release: Release::Current,
             ledger: Arc::new(std::sync::Mutex::new(Ledger::new(seed ^ 0x1ed))),
             appends: Arc::default(),
             directory: Directory::default(),
@@ -134,13 +141,17 @@ impl Story {
                 .await
                 .expect("the tables are created");
         }
-        for _ in 0..ROUNDS {
+        let first_upgrade = self.below(ROUNDS);
+        for round in 0..ROUNDS {
             self.begin_clients();
             self.begin_transactions();
             for _ in 0..mounts {
                 self.clients.push(mounts::start(&self.ledger, &self.directory, self.chance.next()));
             }
-            for _ in 0..=self.below(STEPS_MAX) {
+            for step in 0..=self.below(STEPS_MAX) {
+                if round >= first_upgrade && (step == 0 || self.below(3) == 0) {
+                    self.change_release().await;
+                }
                 self.step().await;
                 tokio::time::sleep(Duration::from_millis(self.below(1500))).await;
                 self.start_maintenance().await;
@@ -227,6 +238,7 @@ impl Story {
     fn add_machine(&mut self, name: &str) {
         let mut machine = Machine::new(name, self.chance.next());
         machine.adjust = self.adjust;
+        machine.release = self.release;
         if self.trace.is_keeping() {
             machine.trace_files();
         }
@@ -276,7 +288,9 @@ impl Story {
         }
     }
 
-    fn publish(&self) {
+    pub(crate) fn publish(&self) {
+        let members = self.machines.iter().filter(|machine| machine.wanted);
+        self.history.set_holders(members.map(|it| Arc::clone(&it.disks.world)).collect());
         let lives = self.machines.iter().filter_map(|machine| machine.life.as_ref());
         *lock(&self.directory) =
             lives.map(|life| (life.node.clone(), Arc::clone(&life.host))).collect();
@@ -313,6 +327,32 @@ impl Story {
             23 => self.poison(),
             _ => self.keep_house(&name, some),
         }
+    }
+
+    /// Restarts a machine with the next SQLite, or rarely with the current one again.
+    async fn change_release(&mut self) {
+        let (from, to) = match self.below(8) {
+            0 if self.tally.upgrades > 0 && self.release == Release::Current => {
+                (Release::Next, Release::Current)
+            }
+            _ => (Release::Current, Release::Next),
+        };
+        let candidates: Vec<_> = (0..self.machines.len())
+            .filter(|it| self.machines[*it].wanted && self.machines[*it].release == from)
+            .collect();
+        if candidates.is_empty() {
+            return;
+        }
+        if to == Release::Next && candidates.len() == 1 {
+            // A downgrade of an upgraded cluster is a documented limit.
+            self.release = Release::Next;
+        }
+        let position = candidates[self.index_below(candidates.len())];
+        self.trace.step(&format!("{} gets the release {to:?}", self.machines[position].name));
+        self.tally.upgrades += 1;
+        self.stop(position, self.below(3) > 0).await;
+        self.machines[position].release = to;
+        self.start_only(position).await;
     }
 
     fn partition(&mut self) {
@@ -427,6 +467,7 @@ impl Story {
         self.tally.removals += 1;
         self.reduced = true;
         self.machines[position].wanted = false;
+        self.publish();
         self.errand(move |life| {
             let (life, name) = ((life.node.clone(), Arc::clone(&life.host)), name.clone());
             Box::pin(async move {
@@ -585,6 +626,7 @@ impl Story {
         self.serve_again(true).await;
         self.compare().await;
         self.check_integrity().await;
+        self.tally.last_resorts = self.history.last_resorts();
         self.tally.skips = self.history.skips();
         self.tally.seconds = self.trace.elapsed().as_secs();
         self.tally.terms = self.air.witness(|witness| witness.terms());

@@ -1,0 +1,37 @@
+//! Keeps the database that the latest repair replaced, because it may hold the only copy of some rows.
+
+use std::{fs, io, path::PathBuf};
+
+use rq_storage::Disposable;
+
+use crate::control::consistency::Checks;
+
+/// The name of the kept file in the data directory.
+const REPLACED: &str = "replaced.sqlite";
+
+impl Checks {
+    /// The kept database, if there is one.
+    pub(crate) fn replaced_database(&self) -> Option<PathBuf> {
+        Some(self.base.options.directory.join(REPLACED)).filter(|path| path.exists())
+    }
+
+    /// Gives the database file a second name. A replacement first moves the whole WAL into that file.
+    pub(super) fn link_database(&self) -> io::Result<Disposable> {
+        let options = self.state.engine.applier.replacer().options();
+        let link = options.scratch.join(REPLACED);
+        fs::hard_link(&options.path, &link).map(|()| Disposable(link))
+    }
+
+    /// Moves the link into the data directory after the replacement, if that leaves space for another repair.
+    pub(super) fn keep_replaced(&self, link: io::Result<Disposable>) -> io::Result<PathBuf> {
+        let link = link?;
+        let path = self.base.options.directory.join(REPLACED);
+        drop(Disposable(path.clone()));
+        let needed =
+            fs::metadata(&link.0)?.len().saturating_add(self.base.options.limits.free_bytes_min);
+        if self.state.engine.free_bytes().is_some_and(|free| free < needed) {
+            return Err(io::Error::other("the disk has too little free space"));
+        }
+        fs::rename(&link.0, &path).map(|()| path)
+    }
+}

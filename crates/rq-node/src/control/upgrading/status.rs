@@ -1,0 +1,77 @@
+//! What a node reports while the members run different versions of SQLite: its readiness, and what it waits for.
+
+use rq_sqlite::{OLDEST_RULES, RULES_6};
+use rq_sync::lock;
+
+use crate::{
+    Impairment,
+    control::consistency::Checks,
+    replication::raft::consensus::View,
+    state_machine::parking::{Obstacle, ParkedEntry},
+};
+
+impl Checks {
+    /// Applies rule 6 to a node that has started. `has_caught_up` says whether it has applied all committed entries.
+    pub(crate) fn may_become_ready(&self, view: &View, has_caught_up: bool) -> bool {
+        let (consensus, own) = (&self.replication.consensus, self.base.environment.sqlite());
+        let is_announced =
+            consensus.sqlite_of(self.base.identity.raft_id).is_none_or(|it| it == own);
+        // A leader that runs the first release cannot record the announcement.
+        if !is_announced
+            && (consensus.rules() > OLDEST_RULES
+                || !consensus.leader_differs_from(own)
+                || view.leads)
+        {
+            return false;
+        }
+        if consensus.leading_sqlite() == Some(own) {
+            let is_uniform = consensus.members().iter().all(|it| it.peer.sqlite_version() == own);
+            let is_handed_over = !consensus.leader_differs_from(own)
+                && self.state.progress.applied().term == view.term;
+            return has_caught_up && (is_uniform || is_handed_over);
+        }
+        let copies = lock(&self.copies);
+        has_caught_up || copies.last.is_some() || copies.is_unavailable
+    }
+
+    /// What this node waits for because of the versions of SQLite.
+    pub(crate) fn upgrade_impairments(&self) -> impl Iterator<Item = Impairment> {
+        let blocks_writes = self.replication.consensus.leads();
+        let sentences = self.awaited_copy().into_iter().chain(self.awaited_upgrade());
+        sentences.map(move |sentence| Impairment::Upgrading { sentence, blocks_writes })
+    }
+
+    fn awaited_copy(&self) -> Option<String> {
+        let ParkedEntry { index, obstacle: Obstacle::OtherSqlite(version), .. } =
+            self.state.engine.parking.parked()?
+        else {
+            return None;
+        };
+        let copies = lock(&self.copies);
+        let duration = copies.last.map_or_else(
+            || "about 10 s per GB".to_owned(),
+            |(_, took)| format!("the last took {:.1} s", took.as_secs_f64()),
+        );
+        let separator = if copies.status.is_empty() { "" } else { "; " };
+        Some(format!(
+            "waiting for a copy of the database ({duration}), because entry {index} was proposed under SQLite \
+             {version} and this node runs {}{separator}{}",
+            self.base.environment.sqlite(),
+            copies.status
+        ))
+    }
+
+    fn awaited_upgrade(&self) -> Option<String> {
+        let (consensus, own) = (&self.replication.consensus, self.base.environment.sqlite());
+        let leading = consensus.leading_sqlite().filter(|it| *it != own && consensus.leads())?;
+        let members = consensus.members().into_iter().map(|member| member.peer);
+        let names: Vec<_> =
+            members.filter(|it| it.sqlite_version() == leading).map(|it| it.name).collect();
+        let extent =
+            if consensus.rules() < RULES_6 { "every member runs" } else { "most voters run" };
+        Some(format!(
+            "waiting for a leader with SQLite {leading}, until {extent} {own}: start, upgrade or remove node {}",
+            names.join(" and node ")
+        ))
+    }
+}
