@@ -1,4 +1,4 @@
-//! What clients see of a multi-threaded node: batching, consistency levels, deadlines, rejections and shutdown.
+//! What clients see of a node: batching, consistency levels, deadlines, rejections and shutdown.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,6 +15,7 @@ use crate::{
             TEST_TIMEOUT, done, number, open, options, reading, simulated, simulated_runtime,
             values, wait_ready, with_parameters, write,
         },
+        threads::use_threads,
         world::World,
     },
 };
@@ -37,7 +38,7 @@ pub(super) async fn until(what: &str, holds: impl Fn() -> bool) {
     assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.is_ok(), "{what}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn concurrent_writes_share_entries() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -76,7 +77,7 @@ fn a_disruptive_request_gets_its_own_entry_the_next_time() {
     });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn every_level_sees_acknowledged_writes_and_reports_the_level_used() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -100,7 +101,7 @@ async fn every_level_sees_acknowledged_writes_and_reports_the_level_used() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_read_waits_for_the_index_it_names() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -123,7 +124,7 @@ async fn a_read_waits_for_the_index_it_names() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn mixed_statements_go_through_the_log_only_if_one_writes() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -153,8 +154,9 @@ impl IntoValue for i64 {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_read_is_cancelled_when_its_client_disconnects() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let reader = {
@@ -167,8 +169,9 @@ async fn a_read_is_cancelled_when_its_client_disconnects() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn reads_time_out_and_do_not_block_shutdown() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let limited =
@@ -187,7 +190,7 @@ async fn reads_time_out_and_do_not_block_shutdown() {
     assert!(end.is_err() || end.is_ok_and(|(found, _)| found.error.is_some()));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_timed_out_write_is_not_proposed() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -201,7 +204,7 @@ async fn a_timed_out_write_is_not_proposed() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_disallowed_pragma_fails_the_whole_request() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -216,7 +219,7 @@ async fn a_disallowed_pragma_fails_the_whole_request() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn too_little_free_space_refuses_writes_and_serves_reads() {
     let directory = tempdir().unwrap();
     let mut full = options(directory.path());
@@ -254,7 +257,7 @@ fn a_writer_meets_the_floor_of_free_space_however_fast_it_is() {
     });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_oversized_result_does_not_undo_the_write() {
     let directory = tempdir().unwrap();
     let mut small = options(directory.path());
@@ -271,7 +274,7 @@ async fn an_oversized_result_does_not_undo_the_write() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_snapshot_is_made_once_for_what_was_applied() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -288,7 +291,7 @@ async fn a_snapshot_is_made_once_for_what_was_applied() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn syntax_is_checked_without_running_anything() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -300,8 +303,9 @@ async fn syntax_is_checked_without_running_anything() {
 }
 
 /// Every outcome reported to a client during shutdown still holds after the restart.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn stopping_tells_every_client_what_became_of_its_write() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;

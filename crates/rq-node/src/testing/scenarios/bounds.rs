@@ -15,9 +15,12 @@ use tempfile::tempdir;
 
 use crate::{
     Node, Request,
-    testing::simulator::node::{
-        TEST_TIMEOUT, done, number, open, options, simulated, simulated_runtime, wait_ready,
-        with_parameters, write,
+    testing::simulator::{
+        node::{
+            TEST_TIMEOUT, done, number, open, options, simulated, simulated_runtime, wait_ready,
+            with_parameters, write,
+        },
+        threads::use_threads,
     },
 };
 
@@ -119,8 +122,9 @@ fn the_log_is_purged_under_small_writes_while_a_reader_is_open() {
     });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_oversized_log_is_purged_regardless_of_other_thresholds() {
+    use_threads();
     let directory = tempdir().unwrap();
     let mut small = options(directory.path());
     small.log.segment_bytes = 64 << 10;
@@ -141,8 +145,9 @@ async fn an_oversized_log_is_purged_regardless_of_other_thresholds() {
 }
 
 /// A reader of an old snapshot prevents WAL resets. Beyond the cap it is cancelled, and the WAL shrinks again.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_reader_that_pins_the_wal_beyond_its_cap_is_cancelled() {
+    use_threads();
     let directory = tempdir().unwrap();
     let mut small = options(directory.path());
     small.limits.wal_bytes_max = 18 << 20;
@@ -174,8 +179,9 @@ async fn a_reader_that_pins_the_wal_beyond_its_cap_is_cancelled() {
 }
 
 /// A statement that hits its page limit has grown the WAL file, although none of it is in use.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn wal_space_of_a_rejected_statement_is_freed() {
+    use_threads();
     let directory = tempdir().unwrap();
     let mut small = options(directory.path());
     small.budget.pages = 30_000;

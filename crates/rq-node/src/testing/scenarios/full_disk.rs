@@ -19,6 +19,7 @@ use crate::{
                 TEST_TIMEOUT, Written, done, number, options, values, wait_ready, with_parameters,
                 write,
             },
+            threads::use_threads,
             world::{Disks, Event, World},
         },
     },
@@ -73,8 +74,9 @@ async fn finish(node: &Node, waiting: JoinHandle<Result<Written, Error>>) {
     done(node, &["INSERT INTO t VALUES (1)"]).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_entry_waits_for_space_in_the_database() {
+    use_threads();
     let (_directory, world, node) = on_small_disk().await;
     world.fill_database(true);
     let waiting = send(&node, 1);
@@ -96,8 +98,9 @@ async fn an_entry_waits_for_space_in_the_database() {
 }
 
 /// A write waiting in the log would block votes.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_write_to_a_full_log_is_rejected_and_raft_continues() {
+    use_threads();
     let (_directory, world, node) = on_small_disk().await;
     world.fill_log(true);
     let mut accepted = 0;
@@ -128,11 +131,12 @@ async fn a_write_to_a_full_log_is_rejected_and_raft_continues() {
 
 /// A statement larger than the disk would fill it, and its entry would be retried forever. Instead it fails on a limit
 /// that is stored in the entry.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_statement_cannot_outgrow_the_free_space() {
     const LARGE: &str =
         "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 30)
          INSERT INTO t SELECT zeroblob(1000000) FROM c";
+    use_threads();
     let directory = tempdir().unwrap();
     let disks = Disks::new();
     let environment =
@@ -156,8 +160,9 @@ async fn a_statement_cannot_outgrow_the_free_space() {
 }
 
 /// While nothing is committed, requests wait for backlog capacity only until the enqueue timeout or their own.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_write_to_a_full_backlog_is_rejected_in_time() {
+    use_threads();
     for (timeout, expected) in
         [(None, Error::EnqueueTimeout), (Some(Duration::from_millis(20)), Error::DeadlineExceeded)]
     {
@@ -183,8 +188,9 @@ async fn a_write_to_a_full_backlog_is_rejected_in_time() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_large_batch_goes_beside_one_that_is_not_committed_yet() {
+    use_threads();
     let (_directory, world, node) = on_small_disk().await;
     let batches = || node.counters()["store"]["num_batches"];
     let before = batches();
@@ -205,8 +211,9 @@ async fn a_large_batch_goes_beside_one_that_is_not_committed_yet() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_node_whose_log_fails_stops_and_says_so() {
+    use_threads();
     let (_directory, world, node) = on_small_disk().await;
     // The fault may hit the preallocation of the next segment instead, which does not stop the node.
     let mut failed = None;
@@ -233,8 +240,9 @@ async fn a_node_whose_log_fails_stops_and_says_so() {
 
 /// A failed sync is never retried: a retry might succeed without the lost data, which would then be purged from the
 /// log.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_node_whose_database_cannot_be_synced_stops_and_says_so() {
+    use_threads();
     let (_directory, world, node) = on_small_disk().await;
     done(&node, &["INSERT INTO t VALUES (1)"]).await;
     world.fail_database_syncs();
@@ -303,8 +311,9 @@ async fn the_wal_is_truncated_when_free_space_is_below_the_limit() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn each_start_on_a_full_disk_releases_a_part_of_the_reserve() {
+    use_threads();
     let directory = tempdir().unwrap();
     for (free_bytes, reserve_kib) in [(None, 2048), (Some(0), 1920), (Some(0), 1792), (None, 2048)]
     {
@@ -319,8 +328,9 @@ async fn each_start_on_a_full_disk_releases_a_part_of_the_reserve() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_metadata_file_is_written_with_reserved_space() {
+    use_threads();
     let (directory, _world, node) = on_small_disk().await;
     node.shutdown().await;
     let disks = Disks::new();

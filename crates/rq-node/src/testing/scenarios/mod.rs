@@ -6,7 +6,7 @@
 //! | [`simulation`] | one seed, one history: a node runs the same way twice |
 //! | [`crash`] | promises P1, P2, P3 at crashes at any file operation |
 //! | [`interrupted_loads`], [`interrupted_changes`] | loads and the change store survive a crash or an error at any file operation |
-//! | [`behaviour`], [`opening`], [`bounds`], [`full_disk`] | what clients and operators see of a node with threads |
+//! | [`behaviour`], [`opening`], [`bounds`], [`full_disk`] | what clients and operators see of a node |
 //! | [`differential`] | a session behaves like a SQLite connection |
 //! | [`recovery`] | a node is recovered after a lost quorum, once, whatever interrupts it |
 //! | [`cluster`] | several nodes in one process form, forward, follow and change |

@@ -8,8 +8,12 @@ use tempfile::{TempDir, tempdir};
 use crate::{
     Environment, Level, Node, OpenError, Options,
     serving::read::gather::ValueCollector,
-    testing::simulator::node::{
-        TEST_TIMEOUT, done, number, open, options, simulated, simulated_runtime, values, wait_ready,
+    testing::simulator::{
+        node::{
+            TEST_TIMEOUT, done, number, open, options, simulated, simulated_runtime, values,
+            wait_ready,
+        },
+        threads::use_threads,
     },
 };
 
@@ -71,7 +75,7 @@ fn content(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     files
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_program_too_old_for_its_database_names_the_one_it_needs() {
     let directory = used(3).await;
     let notes = directory.path().join("raft/database.json");
@@ -89,7 +93,7 @@ async fn a_program_too_old_for_its_database_names_the_one_it_needs() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_restart_keeps_all_data_and_accepts_writes() {
     let directory = used(30).await;
     let node = open(options(directory.path())).await;
@@ -106,7 +110,7 @@ async fn a_restart_keeps_all_data_and_accepts_writes() {
 }
 
 /// The database file may be older than the log. Exactly the missing entries are applied again.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_older_database_catches_up_from_the_log() {
     let directory = used(10).await;
     let older = tempdir().unwrap();
@@ -175,7 +179,7 @@ fn a_restarted_leader_serves_no_read_before_it_has_caught_up() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_changed_address_is_stored() {
     let directory = used(0).await;
     let mut moved = options(directory.path());
@@ -204,15 +208,16 @@ async fn a_changed_address_is_stored() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn another_node_id_is_refused() {
     let directory = used(1).await;
     let error = refusal(named(directory.path(), "second")).await.to_string();
     assert!(error.contains("belongs to node id \"first\", not \"second\""), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_second_process_is_refused_with_the_pid_of_the_first() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let error = Node::open_alone(options(directory.path()), Environment::real()).await;
@@ -223,7 +228,7 @@ async fn a_second_process_is_refused_with_the_pid_of_the_first() {
     node.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_doubtful_identity_is_refused() {
     for missing in ["raft", "node.json"] {
         let directory = used(1).await;
@@ -239,7 +244,7 @@ async fn a_doubtful_identity_is_refused() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_newer_directory_is_refused() {
     let directory = used(1).await;
     let path = directory.path().join("node.json");
@@ -251,7 +256,7 @@ async fn a_newer_directory_is_refused() {
     assert!(error.contains("format 99"), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_damaged_log_is_refused_with_file_and_offset() {
     let directory = used(30).await;
     let raft = directory.path().join("raft");
@@ -272,7 +277,7 @@ async fn a_damaged_log_is_refused_with_file_and_offset() {
 }
 
 /// With the entries purged, an empty database would make the node forget all it acknowledged.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_lost_database_is_refused_if_the_log_does_not_hold_everything() {
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
@@ -316,7 +321,7 @@ async fn a_lost_database_is_refused_if_the_log_does_not_hold_everything() {
     assert!(error.contains("another node or cluster wrote it"), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_file_that_is_no_database_is_refused() {
     let directory = used(1).await;
     let path = directory.path().join("db.sqlite");
@@ -326,8 +331,9 @@ async fn a_file_that_is_no_database_is_refused() {
     assert!(error.contains("db.sqlite"), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn timings_that_contradict_each_other_are_refused() {
+    use_threads();
     let directory = tempdir().unwrap();
     let mut wrong = options(directory.path());
     wrong.timing.lease_timeout = Duration::from_secs(5);

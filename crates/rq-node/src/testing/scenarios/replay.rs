@@ -29,7 +29,10 @@ use crate::{
         state_machine::RUN_ENTRIES_MAX,
     },
     state_machine::apply::{Content, DeferredEntries, Job},
-    testing::scenarios::conformance::{Builder, Guard, Orderly},
+    testing::{
+        scenarios::conformance::{Builder, Guard, Orderly},
+        simulator::threads::use_threads,
+    },
 };
 
 const MEBIBYTE: usize = 1 << 20;
@@ -50,8 +53,9 @@ async fn append(log: &mut LogStore, indexes: std::ops::Range<u64>) {
     log.blocking_append(entries.collect::<Vec<EntryOf<TypeConfig>>>()).await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn entries_are_fetched_as_they_are_applied() {
+    use_threads();
     let (guard, store) = store().await;
     let (progress, ahead) = (Arc::clone(&guard.progress), AtomicU64::new(0));
     let some = RUN_ENTRIES_MAX as u64;
@@ -65,8 +69,9 @@ async fn entries_are_fetched_as_they_are_applied() {
     assert!(ahead <= some, "{ahead} were fetched before any of them was applied");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_log_is_read_as_far_as_it_is_wanted() {
+    use_threads();
     let (_guard, mut store) = store().await;
     append(&mut store.log, 0..12).await;
     let mut reader = store.log.get_log_reader().await;
@@ -77,8 +82,9 @@ async fn the_log_is_read_as_far_as_it_is_wanted() {
     assert_eq!(rest, (1..13).map(at).collect::<Vec<_>>(), "the last came when some were read");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn memory_for_unapplied_entries_is_bounded() {
+    use_threads();
     let (_guard, mut store) = store().await;
     append(&mut store.log, 0..64).await;
     let kept = store.log.unapplied_bytes();
@@ -112,8 +118,9 @@ impl DeferredEntries for UntilLent {
 }
 
 /// If checkpoints had to wait for the end of the replay, the WAL would grow until then.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_writer_is_lent_while_much_is_applied_later() {
+    use_threads();
     let (guard, _) = store().await;
     let later = Arc::new(UntilLent { next: AtomicU64::new(0), lent: AtomicU64::new(0) });
     guard.applier.apply_later(Arc::clone(&later) as _).unwrap();
@@ -132,8 +139,9 @@ async fn the_writer_is_lent_while_much_is_applied_later() {
 }
 
 /// The entries of one batch may change gigabytes.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_writer_is_lent_in_the_middle_of_a_run() {
+    use_threads();
     let (guard, _) = store().await;
     let (applier, progress) = (Arc::clone(&guard.applier), Arc::clone(&guard.progress));
     let borrower = thread::spawn(move || {

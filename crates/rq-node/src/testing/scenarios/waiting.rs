@@ -13,9 +13,12 @@ use crate::{
     serving::read::gather::ValueCollector,
     testing::{
         scenarios::behaviour::until,
-        simulator::node::{
-            TEST_TIMEOUT, Written, done, number, open, options, reading, simulated,
-            simulated_runtime, wait_ready, with_parameters, write,
+        simulator::{
+            node::{
+                TEST_TIMEOUT, Written, done, number, open, options, reading, simulated,
+                simulated_runtime, wait_ready, with_parameters, write,
+            },
+            threads::use_threads,
         },
     },
 };
@@ -66,14 +69,13 @@ fn plain(key: i64) -> Request {
     Request::execute(statements)
 }
 
-/// One thread with a clock that jumps when idle, so that the round's 30 s timeout passes at once.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_round_without_a_response_times_out_for_all_its_reads() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
     let busy = Busy::keep(&node);
-    tokio::time::pause();
     let strong = |timeout| Request { timeout, ..reading("SELECT count(*) FROM t", Level::Strong) };
     let ask = |read| node.query_here(read, ValueCollector::default());
     let began = tokio::time::Instant::now();
@@ -81,7 +83,8 @@ async fn a_round_without_a_response_times_out_for_all_its_reads() {
     assert_eq!(hasty, Err(Error::DeadlineExceeded));
     let waited = began.elapsed();
     assert!(waited >= Duration::from_millis(50) && waited < Duration::from_secs(1), "{waited:?}");
-    let ends = join_all([None, None, None].map(|timeout| ask(strong(timeout)))).await;
+    let reads = join_all([None, None, None].map(|timeout| ask(strong(timeout))));
+    let (ends, ()) = tokio::join!(reads, tokio::time::advance(Duration::from_secs(29)));
     for end in ends {
         let error = end.map(|(found, _)| found.values).unwrap_err();
         assert_eq!(error, Error::DeadlineExceeded, "the default timeout is bounded as well");
@@ -91,15 +94,15 @@ async fn a_round_without_a_response_times_out_for_all_its_reads() {
     // Weaker consistency levels need no confirmation round.
     let (found, _) = ask(reading("SELECT count(*) FROM t", Level::Weak)).await.unwrap();
     assert_eq!(found.values, [Value::Integer(0)]);
-    tokio::time::resume();
     drop(busy);
     assert_eq!(number(&node, "SELECT count(*) FROM t").await, 0, "later rounds succeed");
     node.shutdown().await;
 }
 
 /// Otherwise a load could replace a write that its copy of the database lacks.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_change_mark_waits_for_writes_in_flight() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     done(&node, &["CREATE TABLE t (x)"]).await;
@@ -130,8 +133,9 @@ async fn the_change_mark_waits_for_writes_in_flight() {
 }
 
 /// Simulates a client that disconnects.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_load_is_aborted_when_its_client_disconnects() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let copy =
@@ -156,8 +160,9 @@ async fn a_load_is_aborted_when_its_client_disconnects() {
 }
 
 /// A read whose entries are not applied in time reports that.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_linearizable_read_ends_when_what_it_must_see_is_not_applied_in_time() {
+    use_threads();
     let directory = tempdir().unwrap();
     let node = open(options(directory.path())).await;
     let index = done(&node, &["CREATE TABLE t (x)"]).await.index;
@@ -183,9 +188,10 @@ async fn a_linearizable_read_ends_when_what_it_must_see_is_not_applied_in_time()
 
 /// Backlog capacity is released with the response, not at commit. Otherwise writes would pile up without limit between
 /// log and database during a slow statement.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn committed_but_unapplied_writes_count_towards_the_backlog() {
     const BACKLOG_CAPACITY: u64 = 16 << 10;
+    use_threads();
     let directory = tempdir().unwrap();
     let mut small = options(directory.path());
     small.limits.backlog_bytes_max = BACKLOG_CAPACITY;

@@ -17,7 +17,7 @@ use tokio::{runtime::Runtime, task::JoinHandle};
 use crate::{
     Error, Level, Node, Options, Request, ServiceReport,
     serving::read::gather::ValueCollector,
-    testing::simulator::node::{TEST_TIMEOUT, done, open, options, reading},
+    testing::simulator::node::{TEST_TIMEOUT, done, options, reading, wait_ready},
 };
 
 /// Blocks reads until it is dropped.
@@ -80,7 +80,8 @@ fn start(workers: usize, change: impl FnOnce(&mut Options)) -> (TempDir, Runtime
     let mut options = options(directory.path());
     change(&mut options);
     let node = runtime.block_on(async {
-        let node = open(options).await;
+        let node = crate::Node::open_alone(options, crate::Environment::real()).await.unwrap();
+        wait_ready(&node).await;
         done(&node, &["CREATE TABLE t (x)", "INSERT INTO t VALUES (1)"]).await;
         node
     });

@@ -9,7 +9,6 @@ use std::{
 };
 
 use tempfile::TempDir;
-use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::{
     Environment, Error, Formation, Level, Node, Options, Request, Route,
@@ -75,14 +74,9 @@ impl Cluster {
         }
     }
 
-    /// Threads and real time on a multi-threaded runtime, and otherwise the simulation.
+    /// The environment of a node on this cluster's network.
     pub(crate) fn environment(&self, name: &str) -> Environment {
-        let base = match Handle::current().runtime_flavor() {
-            RuntimeFlavor::CurrentThread => {
-                simulated(self.last_seed.fetch_add(1, Ordering::Relaxed) + 1)
-            }
-            _ => Environment::real(),
-        };
+        let base = super::threads::environment(self.last_seed.fetch_add(1, Ordering::Relaxed) + 1);
         Environment { network: self.board.line(&address(name)), ..base }
     }
 

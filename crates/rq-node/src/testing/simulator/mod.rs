@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`seeded`], [`watch`] | a clock, randomness and wake-ups that depend on the seed alone |
 //! | [`node`] | one node, and requests to it |
+//! | [`threads`] | real threads on the paused clock |
 //! | [`world`], [`pause`], [`poison`] | faults: of disks, of processes and of entries |
 //! | [`versions`] | a fictitious next SQLite |
 //! | [`workload`], [`history`] | requests with known effects, and a reference engine |
@@ -19,6 +20,7 @@ pub(crate) mod poison;
 pub(crate) mod schedules;
 pub(crate) mod seeded;
 pub(crate) mod switchboard;
+pub(crate) mod threads;
 pub(crate) mod transfers;
 pub(crate) mod versions;
 pub(crate) mod watch;

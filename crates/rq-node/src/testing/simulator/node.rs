@@ -119,9 +119,9 @@ pub(crate) fn simulated_runtime() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
 }
 
-/// Opens a multi-threaded node and waits until it is ready.
+/// Opens a single node and waits until it is ready.
 pub(crate) async fn open(options: Options) -> Node {
-    let node = Node::open_alone(options, Environment::real()).await.unwrap();
+    let node = Node::open_alone(options, super::threads::environment(1)).await.unwrap();
     wait_ready(&node).await;
     node
 }

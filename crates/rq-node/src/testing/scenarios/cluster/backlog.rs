@@ -1,7 +1,9 @@
 //! Backpressure when a majority responds but stores nothing: latency rises first, then writes are rejected with advice,
 //! and no accepted write is lost.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::{
     EffectKnown, Error, Formation, Level, Options,
@@ -17,7 +19,7 @@ use crate::{
 /// The capacity of the backlog.
 const BACKLOG_CAPACITY: u64 = 16 << 10;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_lagging_majority_causes_latency_and_then_rejections() {
     const ENQUEUE_TIMEOUT: Duration = Duration::from_millis(200);
     let mut cluster = Cluster::new();

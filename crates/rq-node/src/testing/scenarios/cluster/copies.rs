@@ -161,7 +161,7 @@ async fn a_clone_is_excluded_while_its_original_runs() {
 }
 
 /// An old backup of a node's data directory is started because the original node is unreachable.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn tier2_an_excluded_node_does_not_block_its_replacement() {
     let mut cluster = Cluster::filled(&["a", "b", "c"]).await;
     let stopped = cluster.stop("c").await;

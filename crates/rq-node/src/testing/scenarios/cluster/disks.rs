@@ -13,6 +13,7 @@ use crate::{
         simulator::{
             cluster::{Cluster, address, count, insert, join, route},
             node::{TEST_TIMEOUT, wait_ready, write},
+            threads::use_threads,
             world::{Disks, World},
         },
     },
@@ -70,7 +71,7 @@ impl FillableCluster {
 
 /// Inserts a row, with retries, because a brief disk stall can cause an election. A duplicate row is not an error.
 async fn insert_in_the_end(node: &Node, n: i64) {
-    let began = std::time::Instant::now();
+    let began = tokio::time::Instant::now();
     while let Err(error) = insert(node, n).await {
         assert!(began.elapsed() < TEST_TIMEOUT, "writes resume: {error}");
     }
@@ -87,7 +88,7 @@ pub(super) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// Reads at a consistency level, tolerating an election in the meantime.
 async fn reads(node: &Node, level: Level) {
-    let began = std::time::Instant::now();
+    let began = tokio::time::Instant::now();
     loop {
         match count(node, level).await {
             Ok(found) => return assert_eq!(found, 1, "{level:?}"),
@@ -97,7 +98,7 @@ async fn reads(node: &Node, level: Level) {
 }
 
 async fn refuses(node: &Node) {
-    let began = std::time::Instant::now();
+    let began = tokio::time::Instant::now();
     loop {
         match insert(node, 2).await {
             Err(Error::DiskFull { .. }) => return,
@@ -106,8 +107,9 @@ async fn refuses(node: &Node) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn disks_that_fill_together_leave_a_leader_and_reads() {
+    use_threads();
     let mut tight = FillableCluster::new().await;
     (0..3).for_each(|number| tight.fill(number, true));
     for number in 0..3 {
@@ -137,8 +139,9 @@ async fn disks_that_fill_together_leave_a_leader_and_reads() {
     tight.cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
+    use_threads();
     let tight = FillableCluster::new().await;
     // Fill the second node first, so that it reports its state when the leader asks.
     tight.fill(1, true);
@@ -154,8 +157,9 @@ async fn leadership_moves_to_the_member_with_free_space_and_stays_there() {
 }
 
 /// Other blocked tasks do not keep the disk from being monitored.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leadership_is_transferred_while_a_membership_change_is_pending() {
+    use_threads();
     let mut cluster = Cluster::new();
     let disks = Disks::new();
     let environment = Environment {
@@ -186,8 +190,9 @@ async fn leadership_is_transferred_while_a_membership_change_is_pending() {
 }
 
 /// A node whose database accepts no writes does not run for leader, but only for a while: the cluster needs a leader.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_is_elected_although_all_disks_are_full() {
+    use_threads();
     let mut tight = FillableCluster::new().await;
     (0..3).for_each(|number| tight.world(number).fill_database(true));
     let leader = (0..3).find(|number| tight.node(*number).is_leader()).expect("there is one");
@@ -212,9 +217,10 @@ async fn a_leader_is_elected_although_all_disks_are_full() {
 }
 
 /// This holds however many entries the node has yet to apply, even enough to block openraft.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_that_cannot_apply_keeps_storing_and_voting() {
     const ENTRIES: i64 = 1_500;
+    use_threads();
     let mut tight = FillableCluster::new().await;
     let leader = (0..3).find(|number| tight.node(*number).is_leader()).expect("there is one");
     let (full, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -251,8 +257,9 @@ async fn a_follower_that_cannot_apply_keeps_storing_and_voting() {
 }
 
 /// A full log must not keep its node from voting: with one member down, the majority needs it.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_whose_log_is_full_votes() {
+    use_threads();
     let mut tight = FillableCluster::new().await;
     let (leading, second, full) = (tight.node(0), tight.node(1), tight.node(2));
     tight.world(2).fill_log(true);
@@ -272,8 +279,9 @@ async fn a_member_whose_log_is_full_votes() {
 }
 
 /// Heartbeats still reach such a node, but its data is stale.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_that_cannot_apply_is_neither_ready_nor_fresh() {
+    use_threads();
     for fill in [World::fill_database, World::fill_log] {
         let tight = FillableCluster::new().await;
         let (leader, follower) = (tight.node(0), tight.node(2));
@@ -302,9 +310,10 @@ async fn a_follower_that_cannot_apply_is_neither_ready_nor_fresh() {
 }
 
 /// The same holds for a node that was the leader, with writes in flight, when its database disk filled up.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn tier2_a_former_leader_that_cannot_apply_keeps_storing_and_voting() {
     const ENTRIES: i64 = 1_500;
+    use_threads();
     let mut tight = FillableCluster::new().await;
     let full = (0..3).find(|number| tight.node(*number).is_leader()).expect("there is one");
     let filled = tight.node(full);
@@ -338,8 +347,9 @@ async fn tier2_a_former_leader_that_cannot_apply_keeps_storing_and_voting() {
 }
 
 /// The received snapshot waits until it can be installed, without blocking Raft.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn tier2_a_node_keeps_voting_while_a_snapshot_waits_to_be_installed() {
+    use_threads();
     let mut tight = FillableCluster::new().await;
     let (leader, stalled) = (tight.node(0), tight.node(2));
     assert!(leader.is_leader());
@@ -371,8 +381,9 @@ async fn tier2_a_node_keeps_voting_while_a_snapshot_waits_to_be_installed() {
     tight.cluster.close().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_load_is_rejected_up_front_if_a_member_lacks_space() {
+    use_threads();
     let tight = FillableCluster::new().await;
     let first = tight.node(0);
     let copy = async || {
@@ -387,13 +398,15 @@ async fn a_load_is_rejected_up_front_if_a_member_lacks_space() {
     first.replace_database(copy().await, &route(), &LoadProgress::default()).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_whose_disk_fills_during_a_load_catches_up() {
+    use_threads();
     disk_fills_during_a_load(loads::copy).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_whose_disk_fills_during_a_long_script_catches_up() {
+    use_threads();
     disk_fills_during_a_load(async |node| loads::script(node, "DELETE FROM t WHERE n = 2")).await;
 }
 

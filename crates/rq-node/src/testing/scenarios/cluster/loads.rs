@@ -26,6 +26,7 @@ use crate::{
         simulator::{
             cluster::{Cluster, address, count, insert, join, route},
             node::{TEST_TIMEOUT, wait_ready, write},
+            threads::use_threads,
         },
     },
 };
@@ -52,8 +53,9 @@ pub(super) async fn load(node: &Node, replacement: Replacement) -> u64 {
     node.replace_database(replacement, &route(), &LoadProgress::default()).await.unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_backup_during_the_swap_is_whole() {
+    use_threads();
     let (cluster, node) = single().await;
     let files = [copy(&node).await, copy(&node).await, copy(&node).await];
     let loader = node.clone();
@@ -337,8 +339,9 @@ pub(super) fn script(node: &Node, sql: &str) -> Replacement {
     Replacement::Script(script, None, None)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_load_whose_last_response_is_lost_commits_once_or_fails() {
+    use_threads();
     for mishap in [Mishap::ResponseLost, Mishap::RequestLost, Mishap::Aborted] {
         let (mut cluster, leader) = single().await;
         let line = cluster.board.line(&address("b"));

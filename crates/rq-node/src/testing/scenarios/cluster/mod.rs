@@ -1,5 +1,4 @@
-//! Clusters in one process: formation, forwarding, replication and membership changes. Tests that need threads run in
-//! real time, and the others on the paused clock.
+//! Clusters in one process: formation, forwarding, replication and membership changes.
 
 mod backlog;
 mod copies;
@@ -24,10 +23,11 @@ use crate::{
         cluster::{Cluster, Member, address, count, insert, join, route, with_a_small_disk},
         node::{TEST_TIMEOUT, wait_ready, write},
         switchboard::Switchboard,
+        threads::use_threads,
     },
 };
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn three_nodes_form_and_each_takes_writes_and_linearizable_reads() {
     let cluster = Cluster::of_three().await;
     let create = write(&["CREATE TABLE t (n INTEGER PRIMARY KEY)"]);
@@ -49,7 +49,7 @@ async fn three_nodes_form_and_each_takes_writes_and_linearizable_reads() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_partitioned_leader_is_replaced_and_rejoins_as_a_follower() {
     let cluster = Cluster::of_three().await;
     let old = cluster.leader().await;
@@ -57,7 +57,7 @@ async fn a_partitioned_leader_is_replaced_and_rejoins_as_a_follower() {
     cluster.board.isolate(&address(&old.name), &cluster.addresses(), true);
     let others: Vec<&Member> =
         cluster.members.iter().filter(|member| member.name != old.name).collect();
-    let began = std::time::Instant::now();
+    let began = tokio::time::Instant::now();
     let mut acknowledged = 0;
     while acknowledged < 10 {
         assert!(began.elapsed() < TEST_TIMEOUT, "the others elect a leader");
@@ -180,8 +180,9 @@ async fn a_node_that_lost_its_disk_replaces_its_former_self() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_live_node_keeps_its_name_and_a_single_node_its_data() {
+    use_threads();
     let mut cluster = Cluster::of_three().await;
     let impostor = TempDir::new().unwrap();
     let options =
@@ -282,14 +283,15 @@ async fn no_node_reports_a_leader_that_lost_its_quorum() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_with_a_full_disk_steps_down_and_catches_up_when_space_is_freed() {
+    use_threads();
     let (cluster, world) = with_a_small_disk().await;
     let small = cluster.members[0].node.clone();
     assert!(small.is_leader());
     small.execute_here(write(&["CREATE TABLE t (n INTEGER PRIMARY KEY, x)"])).await.unwrap();
     world.fill_log(true);
-    let began = std::time::Instant::now();
+    let began = tokio::time::Instant::now();
     let mut key = 0;
     let mut acknowledged = Vec::new();
     while small.is_leader() || acknowledged.len() < 20 {
@@ -312,8 +314,9 @@ async fn a_leader_with_a_full_disk_steps_down_and_catches_up_when_space_is_freed
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn members_find_each_other_although_all_were_given_new_addresses() {
+    use_threads();
     for together in [false, true] {
         let cluster = Cluster::of_three().await;
         let leader = cluster.leader().await;
@@ -346,7 +349,7 @@ async fn members_find_each_other_although_all_were_given_new_addresses() {
         for member in &moved.members {
             wait_ready(&member.node).await;
         }
-        let began = std::time::Instant::now();
+        let began = tokio::time::Instant::now();
         while insert(&moved.members[1].node, 1).await.is_err() {
             // On a busy machine there may be another election.
             assert!(began.elapsed() < TEST_TIMEOUT, "it takes writes");

@@ -15,6 +15,7 @@ use crate::{
         simulator::{
             cluster::{Cluster, Member, address, count, insert, join, route},
             node::{TEST_TIMEOUT, reading, wait_ready, write},
+            threads::use_threads,
         },
     },
 };
@@ -165,8 +166,9 @@ impl ResultSink for BlockingSink {
     fn reset(&mut self) {}
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[tokio::test(start_paused = true)]
 async fn a_request_is_forwarded_if_leadership_is_lost_before_it_is_proposed() {
+    use_threads();
     let mut cluster = Cluster::new();
     let environment = cluster.environment("a");
     let one = |options: &mut crate::Options| options.readers_max = Some(1);
@@ -207,8 +209,9 @@ async fn a_request_is_forwarded_if_leadership_is_lost_before_it_is_proposed() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn freshness_is_measured_by_contact_and_strictly_by_what_is_missing() {
+    use_threads();
     let cluster = with_a_row().await;
     let lagging = follower(&cluster);
     let leader = cluster.leader().await;
@@ -287,8 +290,9 @@ async fn a_replica_serves_auto_reads_within_the_requested_freshness() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_read_with_min_index_sees_that_entry_on_any_node() {
+    use_threads();
     let cluster = with_a_row().await;
     let leader = cluster.leader().await;
     let lagging = follower(&cluster);

@@ -13,7 +13,7 @@ use crate::{
         statements::EncodedRequest,
     },
     serving::read::gather::ValueCollector,
-    testing::scenarios::cluster::*,
+    testing::{scenarios::cluster::*, simulator::threads::use_threads},
 };
 
 /// An address at which no node listens.
@@ -95,8 +95,9 @@ async fn a_leader_that_lost_its_quorum_is_no_contact_for_a_replica_that_still_he
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_forwarded_request_respects_its_clients_timeout() {
+    use_threads();
     let cluster = Cluster::of_three().await;
     let leader = cluster.leader().await;
     leader.node.execute_here(write(&["CREATE TABLE t (n INTEGER PRIMARY KEY)"])).await.unwrap();

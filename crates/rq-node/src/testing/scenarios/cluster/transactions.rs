@@ -12,6 +12,7 @@ use crate::{
     testing::simulator::{
         cluster::{Cluster, Member, address, count, insert, join, route, simulated_node},
         node::{done, simulated, wait_ready},
+        threads::use_threads,
     },
 };
 
@@ -275,8 +276,9 @@ async fn revalidation_ignores_facts_about_the_node_and_is_limited_in_total() {
     cluster.close().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_endless_statement_ends_when_it_is_abandoned_or_aborted() {
+    use_threads();
     let mut cluster = Cluster::new();
     let environment = cluster.environment("a");
     cluster.start_with("a", &Formation::Alone, environment, |it| it.budget.steps = 0).await;

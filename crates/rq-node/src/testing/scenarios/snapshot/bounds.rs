@@ -14,6 +14,7 @@ use crate::{
     replication::snapshot::{TransferError, TransferOptions, Transfers},
     testing::simulator::{
         seeded::Seeded,
+        threads::use_threads,
         transfers::{Disk, Fate, Party, TO, Wires, check, send_with, small, transfers},
         world::scratch_directory,
     },
@@ -153,8 +154,9 @@ async fn a_growing_wal_is_released_and_a_hopeless_transfer_fails() {
 }
 
 /// The bytes in flight, which bound the memory of sender and receiver, do not depend on the size of the database.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn bytes_in_flight_do_not_grow_with_the_database() {
+    use_threads();
     let party = || Party::on(Disk::real(), Execution::Threads, scratch_directory());
     let (source, target) = (party(), party());
     source.fill(6_000);

@@ -18,6 +18,7 @@ use crate::{
     replication::snapshot::{Refusal, SnapshotSource, TransferError},
     state_machine::apply::incoming_loads::IncomingLoads,
     testing::simulator::{
+        threads::use_threads,
         transfers::{Disk, Fate, Party, TO, Wires, check, send, small, transfers},
         world::scratch_directory,
     },
@@ -307,8 +308,9 @@ impl FaultHook for Slow {
 }
 
 /// With a single thread, a blocking disk operation would block everything.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn removing_an_abandoned_transfer_does_not_block_on_a_slow_disk() {
+    use_threads();
     let source = Party::new();
     source.fill(120);
     let (asked, asking) = mpsc::channel();

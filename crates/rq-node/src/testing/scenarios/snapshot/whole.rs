@@ -9,6 +9,7 @@ use crate::{
     replication::snapshot::{TransferOptions, Transfers},
     testing::simulator::{
         seeded::Seeded,
+        threads::use_threads,
         transfers::{Disk, Fate, Party, TO, Wires, check, send, send_with, small, transfers},
         world::scratch_directory,
     },
@@ -111,8 +112,9 @@ async fn compressed_pages_arrive_as_they_were_and_take_fewer_bytes() {
     assert!(bytes[1] < bytes[0] / 4 * 3 && bytes[2] < bytes[0] / 4 * 3, "{bytes:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn it_works_on_threads_while_sender_and_receiver_serve() {
+    use_threads();
     let party = || Party::on(Disk::real(), Execution::Threads, scratch_directory());
     let (source, target) = (Arc::new(party()), party());
     source.fill(2000);
