@@ -50,6 +50,13 @@ fn a_diverged_leader_steps_down_and_is_repaired_while_clients_write() {
         (count(&cluster, leader, "num_repairs") == 1).then_some(())
     });
     assert_eq!(own_value(&cluster, leader), "right");
+    let kept = cluster.node(leader).get("/status?key=store.replaced_database").json();
+    let kept = kept.as_str().unwrap();
+    let evidence =
+        Connection::open(kept).unwrap().query_row("SELECT a FROM t", [], |row| row.get(0));
+    assert_eq!(evidence, Ok("wrong".to_owned()));
+    cluster
+        .wait("the log names no file", || cluster.node(leader).log().contains(kept).then_some(()));
     assert!(cluster.node(leader).log().contains("differs from that of most voters"));
     let all = |name| (0..3).map(|member| count(&cluster, member, name)).sum::<u64>();
     assert!(all("pages_sent") < 100 && all("num_divergences") == 1, "{}", cluster.logs());

@@ -90,6 +90,8 @@ fn with_a_member_down_the_status_names_the_command_that_skips() {
     assert!(node.get("/db/query?level=none&q=SELECT+a+FROM+t").text().contains("[[1]]"));
     assert!(node.get("/db/backup?noleader").body.starts_with(b"SQLite format 3"));
 
+    let refused = node.post("/recover/apply", format!(r#"{{"index": {index}}}"#));
+    assert!(refused.text().contains("of another SQLite version"), "{}", refused.text());
     assert_eq!(node.post("/recover/skip", "{}").status, 400);
     assert_ne!(run(&["recover", "skip", &index]).0, 0, "it needs a confirmation");
     assert!(

@@ -68,7 +68,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_3", FORMAT_3, a_stopped_cluster_opens, need_tools),
         suite!("format_3", FORMAT_3, backups_and_archives_restore, need_tools),
         suite!("format_3", FORMAT_3, rolling_upgrade_under_load, need_rqd_3),
-        suite!("format_3", FORMAT_3, both_versions_of_sqlite_store_the_same, need_rqd_3),
+        suite!("format_3", FORMAT_3, new_members_keep_the_effects_of_the_old_sqlite, need_rqd_3),
         suite!("format_3", FORMAT_3, a_downgraded_member_delays_the_new_rules, need_rqd_3),
         suite!(
             "format_3",
@@ -76,6 +76,7 @@ pub(super) fn suites() -> Vec<Suite> {
             the_old_release_refuses_a_database_with_transactions,
             need_rqd_3
         ),
+        suite!("format_4", FORMAT_4, mixed_versions_interoperate, need_rqd_4),
         suite!("format_4", FORMAT_4, a_single_node_opens, need_tools),
         suite!("format_4", FORMAT_4, a_stopped_cluster_opens, need_tools),
         suite!("format_4", FORMAT_4, backups_and_archives_restore, need_tools),
@@ -249,11 +250,18 @@ fn rolling_upgrade_under_load(release: &Release) {
         let failure = "all nodes are upgraded, but the old rules are in force";
         cluster.wait(failure, || uses_new_sqlite(&cluster).then_some(()));
     });
+    // While the last node with the old SQLite stops, no leader can complete the requests of its clients.
+    let failures_max = if release.format < 4 { 12 } else { 0 };
     for (what, failed) in [("reads", &seen.failed_reads), ("writes", &seen.failed_writes)] {
-        assert!(failed.is_empty(), "{} {what} failed: {failed:#?}", failed.len());
+        assert!(failed.len() <= failures_max, "{} {what} failed: {failed:#?}", failed.len());
     }
+    let logs = cluster.logs();
+    assert!(!logs.contains("differs from that"), "{logs}");
+    assert!(release.format < 4 || !logs.contains("installed in"), "nothing is copied: {logs}");
     assert!(seen.writes > 10, "only {} writes succeeded", seen.writes);
-    assert_eq!(cluster.node(0).value(NaiveLoad::COUNT), seen.writes, "rows of acknowledged writes");
+    let rows = cluster.node(0).value(NaiveLoad::COUNT).as_u64().unwrap();
+    let possible = seen.writes..=seen.writes + seen.failed_writes.len() as u64;
+    assert!(possible.contains(&rows), "{rows} rows of {} acknowledged writes", seen.writes);
     // Crash recovery must handle logs that contain both old and new entries.
     for member in 0..3 {
         cluster.node_mut(member).kill();
@@ -262,7 +270,7 @@ fn rolling_upgrade_under_load(release: &Release) {
         cluster.launch_again(member);
     }
     cluster.wait_all_ready();
-    assert_eq!(cluster.node(0).value(NaiveLoad::COUNT), seen.writes, "rows after all were killed");
+    assert_eq!(cluster.node(0).value(NaiveLoad::COUNT), rows, "rows after all were killed");
     cluster.wait_settled();
     for member in 0..3 {
         assert_rows(release, cluster.node(member), &data.join("expected.json"));
@@ -271,7 +279,7 @@ fn rolling_upgrade_under_load(release: &Release) {
     cluster.assert_equal_images();
 }
 
-/// Every node serves reads and writes under a new leader with old followers, and after that leader is downgraded again.
+/// Every node serves reads and writes among old and new members, also after a downgrade.
 fn mixed_versions_interoperate(release: &Release) {
     let directory = release.data();
     let data = directory.path().join("three");
@@ -279,7 +287,9 @@ fn mixed_versions_interoperate(release: &Release) {
     let mut cluster = start(release, &data, &old);
     cluster.node(0).execute(r#"["CREATE TABLE mixed (x)"]"#);
     let mut rows = 0;
-    for (restarted, program) in [(0, new), (1, new), (0, old.as_path())] {
+    // The first member is the leader, so it can be upgraded only if the SQLite version stays the same.
+    let first = if release.format < 4 { 2 } else { 0 };
+    for (restarted, program) in [(first, new), (1, new), (first, old.as_path())] {
         restart(&mut cluster, restarted, program, &[]);
         for node in (0..3).map(|member| cluster.node(member)) {
             node.execute(r#"["INSERT INTO mixed VALUES (random() || datetime('subsec'))"]"#);
@@ -291,7 +301,12 @@ fn mixed_versions_interoperate(release: &Release) {
     // Only the second member is upgraded now.
     let members = cluster.node(1).get("/status?members&key=members").json();
     let errors = members.as_object().unwrap().values().filter_map(|it| it["error"].as_str());
-    assert_eq!(errors.filter(|error| error.contains("an older version")).count(), 2, "{members}");
+    let unreported = if release.format < 4 { 2 } else { 0 };
+    assert_eq!(
+        errors.filter(|error| error.contains("an older version")).count(),
+        unreported,
+        "{members}"
+    );
     assert_archive_continues(release, cluster.node(cluster.wait_leader()), &data);
     cluster.assert_equal_images();
 }
@@ -306,11 +321,18 @@ fn uses_new_sqlite(cluster: &Cluster) -> bool {
         .contains(&format!("[[\"{}\"]]", rusqlite::version()))
 }
 
-/// Old and new members apply the same writes, with consistency checks off, so that no repair hides a difference.
-fn both_versions_of_sqlite_store_the_same(release: &Release) {
+/// A majority with the new SQLite neither changes nor overrules what an old leader has acknowledged.
+fn new_members_keep_the_effects_of_the_old_sqlite(release: &Release) {
     let directory = release.data();
     let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
-    restart(&mut cluster, 1, binaries::rqd(), &["-check-interval=0s"]);
+    upgrade(&mut cluster, 1);
+    upgrade(&mut cluster, 2);
+    restart(&mut cluster, 0, &release.rqd().unwrap(), &["-fk", "-check-interval=200ms"]);
+    // SQLite 3.55 finds a violation here, and 3.54 does not.
+    cluster.node(0).execute(
+        r#"["CREATE TABLE owner (id TEXT PRIMARY KEY); INSERT INTO owner VALUES ('7')",
+            "CREATE TABLE owned (id REFERENCES owner); INSERT INTO owned VALUES (7)", "DELETE FROM owner"]"#,
+    );
     for sql in include_str!("upgrade.sql").lines().filter(|line| !line.starts_with("--")) {
         cluster.node(1).execute(&Value::from([sql]).to_string());
     }
@@ -322,6 +344,12 @@ fn both_versions_of_sqlite_store_the_same(release: &Release) {
         assert_eq!(stream.execute(&mut caller, sql).is_err(), sql == too_long, "{sql}");
     }
     assert!(!uses_new_sqlite(&cluster));
+    cluster.wait_settled();
+    for node in (0..3).map(|member| cluster.node(member)) {
+        let owners = node.get("/db/query?level=none&q=SELECT+count(*)+FROM+owner").json();
+        assert_eq!(owners["results"][0]["values"][0][0], 0);
+        assert!(!node.log().contains("differs"), "{}", node.log());
+    }
     cluster.assert_equal_images();
 }
 
@@ -329,13 +357,7 @@ fn a_downgraded_member_delays_the_new_rules(release: &Release) {
     let directory = release.data();
     let old = release.rqd().unwrap();
     let mut cluster = start(release, &directory.path().join("three"), &old);
-    upgrade(&mut cluster, 0);
-    upgrade(&mut cluster, 1);
-    wait_until_noted(&cluster, 1);
-    restart(&mut cluster, 1, &old, &[]);
-    upgrade(&mut cluster, 2);
-    wait_until_noted(&cluster, 2);
-    cluster.wait_settled();
+    upgrade_all_and_downgrade_the_second(&mut cluster, &old);
     assert!(!uses_new_sqlite(&cluster));
     upgrade(&mut cluster, 1);
     cluster.wait("the old rules are still in force", || uses_new_sqlite(&cluster).then_some(()));
@@ -368,14 +390,14 @@ fn commit_a_row(cluster: &Cluster, member: usize) {
     result.unwrap();
 }
 
-/// Sessions can only read until the last member is upgraded, whether the leader is old or new.
+/// Sessions can only read until the last member is upgraded.
 fn transactions_wait_for_the_last_member(release: &Release) {
     let directory = release.data();
     let data = directory.path().join("three");
     let mut cluster = start(release, &data, &release.rqd().unwrap());
     cluster.node(0).execute(r#"["CREATE TABLE sessions (x)"]"#);
     // The first member is the leader.
-    for upgraded in [&[1][..], &[1, 0]] {
+    for upgraded in [&[1][..], &[1, 2]] {
         upgrade(&mut cluster, upgraded[upgraded.len() - 1]);
         for member in upgraded.iter().copied() {
             for sql in
@@ -388,7 +410,7 @@ fn transactions_wait_for_the_last_member(release: &Release) {
             assert_eq!(count.as_deref(), Ok("0"), "member {member} of {upgraded:?}");
         }
     }
-    upgrade(&mut cluster, 2);
+    upgrade(&mut cluster, 0);
     (0..3).for_each(|member| commit_a_row(&cluster, member));
     cluster.wait_settled();
     assert_eq!(cluster.node(0).value("SELECT count(*) FROM sessions"), 3);
@@ -412,7 +434,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let mut refusing = Process::start_command(command);
     let status = refusing.wait(Duration::from_secs(60));
     let log = refusing.stderr().join("\n");
-    assert!(!status.success() && log.contains("rules 5"), "{status}: {log}");
+    assert!(!status.success() && log.contains("rules 6"), "{status}: {log}");
 
     // The attempt has not damaged the member.
     cluster.launch_again(1);
@@ -425,23 +447,8 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
 fn pages_stay_equal_although_old_members_drop_versions(release: &Release) {
     let directory = release.data();
     let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
-    upgrade(&mut cluster, 0);
-    // The first release rejects this statement as too costly to compile, and so must the new leader.
-    let terms = vec!["(1+1)"; 70_000].join(",");
+    upgrade_all_and_downgrade_the_second(&mut cluster, &release.rqd().unwrap());
     cluster.node(0).execute(r#"["CREATE TABLE sums (x)"]"#);
-    let response =
-        cluster.node(0).post("/db/execute", format!(r#"["INSERT INTO sums VALUES {terms}"]"#));
-    assert!(response.text().contains("statement not run: compiling"), "{}", response.text());
-    // A downgraded member delays the switch to the new rules.
-    upgrade(&mut cluster, 1);
-    wait_until_noted(&cluster, 1);
-    cluster.wait_settled();
-    restart(&mut cluster, 1, &release.rqd().unwrap(), &[]);
-    upgrade(&mut cluster, 2);
-    wait_until_noted(&cluster, 2);
-    cluster.wait_settled();
-    cluster.node(0).execute(r#"["INSERT INTO sums VALUES (1)"]"#);
-    cluster.wait_settled();
     assert_eq!(cluster.node(0).value(USES_RULES_1), 1);
     // The switch completes without any client write.
     upgrade(&mut cluster, 1);
@@ -458,9 +465,17 @@ fn pages_stay_equal_although_old_members_drop_versions(release: &Release) {
     }
 }
 
-/// Starts a member with the given binary, and makes the first member the leader. Without `-join`, a node sends no join
-/// request at startup.
-fn restart(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
+/// Every member has announced the new version once, but the second runs the old one again.
+fn upgrade_all_and_downgrade_the_second(cluster: &mut Cluster, old: &Path) {
+    upgrade(cluster, 1);
+    upgrade(cluster, 2);
+    restart(cluster, 1, old, &[]);
+    relaunch(cluster, 0, binaries::rqd(), &["-check-interval=200ms"]);
+    cluster.wait("the old member does not lead", || (cluster.leader()? == 1).then_some(()));
+}
+
+/// Starts a member with the given binary. Without `-join`, a node sends no join request at startup.
+fn relaunch(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
     cluster.stop(member);
     let mut flags = cluster.node(member).flags().to_vec();
     let replaced = ["-join", "-bootstrap-expect", "-check-interval"];
@@ -470,6 +485,11 @@ fn restart(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) 
     cluster.node_mut(member).use_program(program);
     cluster.launch_again(member);
     cluster.wait_ready(member);
+}
+
+/// Like [`relaunch`], and makes the first member the leader.
+fn restart(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
+    relaunch(cluster, member, program, more);
     let transfer = Request::post("/leader?wait=true", r#"{"id":"1"}"#)
         .header("content-type", "application/json");
     cluster.wait("the first node does not lead", || {
@@ -477,15 +497,8 @@ fn restart(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) 
         (leader != 0).then(|| cluster.node(leader).request(&transfer));
         (leader == 0).then_some(())
     });
-    cluster.wait_settled();
 }
 
 fn upgrade(cluster: &mut Cluster, member: usize) {
     restart(cluster, member, binaries::rqd(), &["-check-interval=200ms"]);
-}
-
-fn wait_until_noted(cluster: &Cluster, member: usize) {
-    let line = format!("node {} now runs a different version", member + 1);
-    cluster
-        .wait("the leader takes no note", || cluster.node(0).log().contains(&line).then_some(()));
 }

@@ -164,7 +164,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 31] = {
+static ROUTES: [Route; 32] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;

@@ -365,9 +365,6 @@ impl Membership {
             Ok(metadata) if metadata.disk_state() == DiskState::Stuck => {
                 refuse("it has stopped, or its disk is not writable")
             }
-            Ok(metadata) if !self.replication.consensus.may_lead(metadata.sqlite_version()) => {
-                refuse("its version of SQLite does not lead the cluster; finish the upgrade")
-            }
             Ok(_) => Ok(()),
             Err(error) => refuse(&format!("it is unreachable: {error}")),
         }

@@ -41,8 +41,8 @@ const TRANSFER_PAUSE: Duration = Duration::from_secs(1);
 const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// If this much time has passed since the last pause ended, the next one is short again.
 const TRANSFER_BACKOFF_RESET: Duration = Duration::from_secs(5);
-/// How long a leader with the wrong SQLite version waits, so that it does not hand back to a node that is shutting down.
-const YIELD_DELAY: Duration = Duration::from_millis(500);
+/// How long a leader with the wrong SQLite version does not hand back to its predecessor, which may be shutting down.
+const HAND_BACK_DELAY: Duration = Duration::from_secs(6);
 /// The time between two searches for a member with a healthier disk.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 /// After this many election timeouts without a leader, a node runs for leader whatever the state of its disk.
@@ -72,8 +72,8 @@ struct DiskWatch {
     last_state: DiskState,
     elections_disabled: bool,
     leaderless_since: Option<Instant>,
-    /// Since when this node has been the leader with a SQLite version that may not lead.
-    displaced_since: Option<Instant>,
+    /// The Raft ID of the last other leader, and when it was last seen.
+    predecessor: Option<(u64, Instant)>,
     handovers: TransferBackoff,
 }
 
@@ -177,14 +177,20 @@ impl Maintainer {
 
     async fn hand_over_if_unfit(&self, watch: &mut DiskWatch, state: DiskState) {
         let (now, consensus) = (Instant::now(), &self.replication.consensus);
-        let is_displaced = consensus.leads() && !consensus.may_lead(self.base.environment.sqlite());
-        watch.displaced_since = is_displaced.then(|| watch.displaced_since.unwrap_or(now));
-        let must_yield = watch.displaced_since.is_some_and(|since| now >= since + YIELD_DELAY);
+        let leadership = consensus.leader_state();
+        if let Some(leader) = leadership.leader.filter(|_| !leadership.leads) {
+            watch.predecessor = Some((leader, now));
+        }
+        let must_yield = leadership.leads && !consensus.may_lead(self.base.environment.sqlite());
+        let excluded = watch
+            .predecessor
+            .filter(|(_, seen)| must_yield && now < *seen + HAND_BACK_DELAY)
+            .map(|(raft_id, _)| raft_id);
         let rating = if must_yield { DiskState::Stuck } else { state };
         if rating == DiskState::Healthy || !watch.handovers.is_due(now) || !consensus.leads() {
             return;
         }
-        let Some(to) = self.healthier_voter(rating).await else {
+        let Some(to) = self.healthier_voter(rating, excluded).await else {
             watch.handovers.last_search = Some(now);
             return;
         };
@@ -218,10 +224,15 @@ impl Maintainer {
 
     /// The voter whose disk is in the best state, if that is better than this node's; among equals, the one with the
     /// most of the log. Voters that lag are left out: they cannot be elected, and trying would only cost an election.
-    async fn healthier_voter(&self, own_state: DiskState) -> Option<RaftMember> {
+    async fn healthier_voter(
+        &self,
+        own_state: DiskState,
+        excluded: Option<u64>,
+    ) -> Option<RaftMember> {
         let last = self.replication.log.state().last.map_or(0, |last| last.index);
         let others = self.replication.consensus.members().into_iter().filter(|member| {
             member.voter
+                && Some(member.raft_id) != excluded
                 && self.replication.consensus.may_lead(member.peer.sqlite_version())
                 && member.raft_id != self.base.identity.raft_id
                 && member.since_response.is_some_and(|elapsed| elapsed < RECENT)

@@ -34,6 +34,11 @@ impl Consensus {
         metrics.membership_config.membership().get_node(&raft_id).map(Peer::sqlite_version)
     }
 
+    /// Whether the leader must hand over, or wait for the upgrade of other members, before it proposes SQL.
+    pub(crate) fn is_leader_displaced(&self) -> bool {
+        self.leading_sqlite().is_some_and(|leading| self.leader_differs_from(leading))
+    }
+
     /// Whether the leader has announced a version other than this one.
     pub(crate) fn leader_differs_from(&self, version: SqliteVersion) -> bool {
         let leader = self.metrics().borrow_watched().current_leader;

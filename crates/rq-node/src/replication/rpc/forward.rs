@@ -157,6 +157,10 @@ impl Router {
     /// Returns whether to retry a failed request. If so, pauses first, so that this node can learn of a new leader.
     pub(crate) async fn wait_to_retry(&self, attempt: &mut Attempt<'_>, error: &Error) -> bool {
         const RETRY_PAUSE: Duration = Duration::from_millis(25);
+        if self.consensus.is_leader_displaced() {
+            // This may take longer than an election, so the request waits until its own timeout.
+            attempt.forget_failure();
+        }
         if !attempt.may_retry(error, self.consensus.leader(), self.election_wait()) {
             return false;
         }

@@ -108,10 +108,17 @@ impl Writes {
         self.replication.consensus.barrier().await
     }
 
-    /// Whether this leader must first copy the database, or yield to another SQLite version (`upgrading`).
+    /// Whether this leader will accept writes once it has copied the database, or has recorded its own upgrade.
     fn awaits_handover(&self) -> bool {
-        self.state.progress.awaits_copy()
-            || !self.replication.consensus.may_lead(self.base.environment.sqlite())
+        if self.may_lead() {
+            self.state.progress.awaits_copy()
+        } else {
+            self.replication.consensus.is_alone()
+        }
+    }
+
+    fn may_lead(&self) -> bool {
+        self.replication.consensus.may_lead(self.base.environment.sqlite())
     }
 
     /// Delays a write during the handover between two versions of SQLite. [`Self::admit`] then decides.
@@ -131,10 +138,11 @@ impl Writes {
     pub(crate) fn admit(&self) -> Result<(), Error> {
         self.base.options.check_own_database()?;
         self.state.progress.admit_write()?;
-        if !self.replication.consensus.leads() {
+        if !self.replication.consensus.leads() || !self.may_lead() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
-        if self.awaits_initial_database.load(Ordering::Relaxed) || self.awaits_handover() {
+        if self.awaits_initial_database.load(Ordering::Relaxed) || self.state.progress.awaits_copy()
+        {
             return Err(Error::NotReady);
         }
         Ok(())
