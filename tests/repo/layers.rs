@@ -449,6 +449,23 @@ fn the_map_shows_every_crate() {
 }
 
 #[test]
+fn each_invariant_names_code_that_enforces_it() {
+    let map = fs::read_to_string(workspace_root().join("crates/README.md")).unwrap();
+    let section = map.split("\n## ").find(|it| it.starts_with("Invariants")).unwrap();
+    let code: String = sources().iter().map(|path| fs::read_to_string(path).unwrap()).collect();
+    for invariant in section.split("\n- ").skip(1) {
+        let (_, means) = invariant.split_once("Enforced by").expect(invariant);
+        for name in means.split('`').skip(1).step_by(2) {
+            let is_file = workspace_root().join("crates").join(name).exists();
+            assert!(
+                is_file || name.split("::").all(|part| code.contains(part)),
+                "{name} does not exist"
+            );
+        }
+    }
+}
+
+#[test]
 fn crates_are_named_after_their_directories() {
     let mut folders = BTreeSet::new();
     for parent in ["crates", "crates/patches", "bins"] {

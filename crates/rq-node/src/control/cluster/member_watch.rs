@@ -151,6 +151,10 @@ impl Membership {
                 continue;
             }
             let deadline = Instant::now() + CHANGE_TIMEOUT;
+            debug_assert!(
+                !member.peer.replica && member.matched.is_some(),
+                "a node follows before it votes"
+            );
             match self.replication.consensus.promote(member.raft_id, deadline).await {
                 Ok(()) => tracing::info!(
                     component = "store",

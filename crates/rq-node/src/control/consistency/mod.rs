@@ -156,6 +156,10 @@ impl Checks {
             ),
             Verdict::Split => {}
             Verdict::Outvoted(by) => {
+                debug_assert!(
+                    voters.len() > 1 && voters[by].raft_id != self.base.identity.raft_id,
+                    "only a majority of other voters overrules a node"
+                );
                 if is_new {
                     self.base.metrics.divergences.add(1);
                     tracing::warn!(

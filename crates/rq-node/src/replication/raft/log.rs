@@ -366,6 +366,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
         let upto = entry_id(&upto);
         self.durability.ensure(upto).await.map_err(io::Error::other)?;
+        debug_assert!(
+            self.durability.durable().is_some_and(|durable| durable.index >= upto.index),
+            "only entries that are durable in the database are purged"
+        );
         let upto = Position { term: upto.term, index: upto.index };
         wait(|done| self.log.purge(upto, done)).await
     }

@@ -526,6 +526,12 @@ impl BatchLoop {
             return waiters.into_iter().for_each(|it| it.respond(Err(Error::LeaderNotFound)));
         }
         let payload = self.stamper.stamp(work, logged, rules, free);
+        debug_assert!(
+            payload.command().is_ok_and(|command| command
+                .sqlite()
+                .is_none_or(|it| it == self.stamper.environment().sqlite())),
+            "an entry names the SQLite under which it was proposed"
+        );
         if !has_capacity(&self.log, payload.bytes().len() as u64).await {
             for waiter in waiters {
                 waiter.respond(Err(self.progress.disk_full()));

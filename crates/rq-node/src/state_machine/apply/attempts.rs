@@ -66,6 +66,11 @@ impl Attempts {
         let mut state = lock(&self.state);
         for (position, tag) in tags.iter().enumerate() {
             if let Some(status) = state.status(tag) {
+                debug_assert_eq!(tag.term, id.term, "an attempt is appended only in its term");
+                debug_assert!(
+                    !matches!(status, AttemptStatus::Committed(..)),
+                    "a request is committed at most once"
+                );
                 let outcome = applied.requests.get(position).cloned();
                 *status = outcome
                     .map_or(AttemptStatus::Skipped, |it| AttemptStatus::Committed(it, id.index));
