@@ -80,7 +80,7 @@ fn start(workers: usize, change: impl FnOnce(&mut Options)) -> (TempDir, Runtime
     let mut options = options(directory.path());
     change(&mut options);
     let node = runtime.block_on(async {
-        let node = crate::Node::open_alone(options, crate::Environment::real()).await.unwrap();
+        let node = Node::open_alone(options, crate::Environment::real()).await.unwrap();
         wait_ready(&node).await;
         done(&node, &["CREATE TABLE t (x)", "INSERT INTO t VALUES (1)"]).await;
         node

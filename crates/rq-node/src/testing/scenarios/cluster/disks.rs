@@ -74,6 +74,7 @@ async fn insert_in_the_end(node: &Node, n: i64) {
     let began = tokio::time::Instant::now();
     while let Err(error) = insert(node, n).await {
         assert!(began.elapsed() < TEST_TIMEOUT, "writes resume: {error}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 

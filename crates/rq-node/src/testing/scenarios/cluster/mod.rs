@@ -300,6 +300,8 @@ async fn a_leader_with_a_full_disk_steps_down_and_catches_up_when_space_is_freed
         let node = &cluster.members[usize::try_from(key % 3).unwrap()].node;
         if node.execute(write(&[&insert]), &route()).await.is_ok() {
             acknowledged.push(key);
+        } else {
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
         key += 1;
     }
@@ -353,6 +355,7 @@ async fn members_find_each_other_although_all_were_given_new_addresses() {
         while insert(&moved.members[1].node, 1).await.is_err() {
             // On a busy machine there may be another election.
             assert!(began.elapsed() < TEST_TIMEOUT, "it takes writes");
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let stored = async {
             loop {

@@ -13,7 +13,7 @@ use crate::{
         statements::EncodedRequest,
     },
     serving::read::gather::ValueCollector,
-    testing::{scenarios::cluster::*, simulator::threads::use_threads},
+    testing::scenarios::cluster::*,
 };
 
 /// An address at which no node listens.
