@@ -139,8 +139,6 @@ pub(crate) struct Standing {
     pub(crate) ended_epoch: u64,
     /// The last [`Report::Alert`].
     pub(crate) alert: String,
-    /// The process group to kill if the main process dies.
-    pub(crate) command_group: Option<i32>,
 }
 
 impl Report {

@@ -24,7 +24,6 @@ use std::{
 
 use rq_mount_protocol::Leases;
 use rq_sqlite::Sums;
-use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, Lines},
     runtime::Runtime,
@@ -80,11 +79,7 @@ pub(crate) fn run() -> ExitCode {
     let Some((shared, orders)) = connect() else { return ExitCode::FAILURE };
     // The name would otherwise be "exe".
     rustix::thread::set_name(c"rq-mount-agent").ok();
-    let result = start(&shared, orders);
-    if result.is_ok() {
-        kill_orphaned_command(&shared);
-    }
-    result.map_or_else(
+    start(&shared, orders).map_or_else(
         |error| {
             shared.report(&Report::Fatal(error));
             ExitCode::FAILURE
@@ -99,7 +94,6 @@ fn start(shared: &Arc<Shared>, orders: BufReader<UnixStream>) -> Result<(), Erro
     let renewals = new_runtime()?;
     thread::Builder::new().name("rq-renewer".to_owned()).spawn(move || {
         renewals.block_on(renewer::run(&link, orders, first_sender));
-        kill_orphaned_command(&link.shared);
     })?;
     let runtime = new_runtime()?;
     let result = runtime.block_on(serve(Link::new(shared)?, first_leases));
@@ -109,14 +103,6 @@ fn start(shared: &Arc<Shared>, orders: BufReader<UnixStream>) -> Result<(), Erro
 
 fn new_runtime() -> io::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
-}
-
-/// Kills the command's process group when the main process is gone. The kernel kills only the command itself.
-fn kill_orphaned_command(shared: &Shared) {
-    let group = shared.state().standing.command_group.and_then(Pid::from_raw);
-    if let Some(group) = group {
-        kill_process_group(group, Signal::KILL).ok();
-    }
 }
 
 async fn serve(link: Arc<Link>, first_leases: oneshot::Receiver<Leases>) -> Result<(), Error> {

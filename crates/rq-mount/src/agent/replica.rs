@@ -401,8 +401,6 @@ impl Replica {
         if let Some(epoch) = epoch.filter(|_| epoch != self.ready_epoch) {
             self.link.shared.report(&Report::Ready { epoch, has_tables: self.copy.has_tables()? });
             self.ready_epoch = Some(epoch);
-            // The next standing names the process group of the command.
-            self.link.shared.renew_now.notify_one();
         }
         Ok(())
     }

@@ -56,7 +56,6 @@ impl FileServer {
             MountOption::FSName(procfs::SOURCE.to_owned()),
             MountOption::Subtype(procfs::SOURCE.to_owned()),
             MountOption::DefaultPermissions,
-            MountOption::NoAtime,
         ];
         let server =
             Self(Arc::new(Mutex::new(FileState::new(cache, page_size, settings, reports)?)));
