@@ -45,7 +45,7 @@ pub(super) fn a_frozen_host_is_replaced_and_commits_nothing_more() {
     let cluster = Cluster::start(3);
     let mut first = host(&cluster, "first", "8s");
     wait_for_writes(&first);
-    let mut second = host(&cluster, "second", "30s");
+    let mut second = host(&cluster, "second", "8s");
     wait_for_standby(&cluster, "second");
     first.signal_host(Signal::STOP);
     wait_for_writes(&second);

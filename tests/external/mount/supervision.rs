@@ -77,7 +77,7 @@ pub(super) fn every_descendant_can_commit_after_sigterm() {
     assert_eq!(mount.stop(), Some(143));
     assert_eq!(node.value("SELECT count(*) FROM stops"), 1);
 
-    let (_active, daemon) = with_daemon(&node, &["--exclusive", "--lease=20s"], COMMIT_AND_EXIT);
+    let (_active, daemon) = with_daemon(&node, &["--exclusive"], COMMIT_AND_EXIT);
     let mut standby = Mount::new(&hosts(&node), &["--exclusive", "--", "sleep", "1000"]);
     standby.launch().wait_for("Standby");
     wait_until("the standby takes over", || rqctl(&hosts(&node), &["handover"]).is_ok());

@@ -22,8 +22,7 @@ pub(super) fn the_stored_cache_catches_up() {
         .flags(["-node-id=1", &format!("-archive={}", data.join("archive").display())])
         .directory(&data.join("node-1"))
         .start();
-    let mut mount =
-        Mount::new(&hosts(&node), &["--exclusive", "--lease=30s", "--", "sleep", "1000"]);
+    let mut mount = Mount::new(&hosts(&node), &["--exclusive", "--", "sleep", "1000"]);
     fs::rename(data.join("mount-cache"), mount.path("cache")).unwrap();
     mount.launch().wait_for("Mounted");
     assert!(!mount.path("cache/rq-set-aside-1").exists());
@@ -74,7 +73,7 @@ pub(super) fn both_versions_work_throughout_a_rolling_upgrade() {
 }
 
 pub(super) fn the_command_moves_between_versions() {
-    let flags = ["--exclusive", "--lease=8s", "--", "sleep", "1000"];
+    let flags = ["--exclusive", "--", "sleep", "1000"];
     for rqd in [&FORMAT_4.rqd().unwrap(), binaries::rqd()] {
         let cluster = Cluster::builder(1).program(rqd.to_owned()).start();
         let hosts = cluster.http_addrs();
