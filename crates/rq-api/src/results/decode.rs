@@ -1,4 +1,4 @@
-//! Decodes a response of execute, query or request, for clients.
+//! A decoded response of execute, query or request, and the decoding of its values. `visitors` decodes the rest.
 
 use std::{fmt, time::Duration};
 
@@ -78,60 +78,6 @@ impl Received {
     /// The body is not such a response, or its parts are inconsistent.
     pub fn decode(body: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(body)
-    }
-}
-
-impl<'de> Deserialize<'de> for Received {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        struct Envelope {
-            results: Vec<StatementResult>,
-            error: Option<String>,
-            time: Option<f64>,
-            sequence_number: Option<i64>,
-            raft_index: Option<u64>,
-        }
-        let envelope = Envelope::deserialize(deserializer)?;
-        Ok(Self {
-            results: envelope.results,
-            error: envelope.error,
-            elapsed: envelope.time.and_then(|time| Duration::try_from_secs_f64(time).ok()),
-            sequence_number: envelope.sequence_number,
-            raft_index: envelope.raft_index,
-        })
-    }
-}
-
-impl<'de> Deserialize<'de> for StatementResult {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        struct Parts {
-            columns: Option<Vec<String>>,
-            #[serde(default)]
-            types: Vec<String>,
-            #[serde(default)]
-            values: Vec<Vec<Cell>>,
-            last_insert_id: Option<i64>,
-            #[serde(default)]
-            rows_affected: u64,
-            error: Option<String>,
-            code: Option<String>,
-        }
-        let parts = Parts::deserialize(deserializer)?;
-        if let Some(message) = parts.error {
-            return Ok(Self::Error { message, code: parts.code });
-        }
-        let Some(columns) = parts.columns else {
-            let (last_insert_id, rows_affected) = (parts.last_insert_id, parts.rows_affected);
-            return Ok(Self::Done { last_insert_id, rows_affected });
-        };
-        if parts.types.len() != columns.len() {
-            return Err(serde::de::Error::custom("a result has more or fewer types than columns"));
-        }
-        if parts.values.iter().any(|row| row.len() != columns.len()) {
-            return Err(serde::de::Error::custom("a row is longer or shorter than its columns"));
-        }
-        Ok(Self::Rows(Table { columns, types: parts.types, rows: parts.values }))
     }
 }
 
@@ -285,6 +231,13 @@ mod tests {
         };
         assert_eq!((message.as_str(), code.as_deref()), ("no", Some("sql_error")));
         assert!(empty.rows.is_empty() && empty.columns == ["b"]);
+    }
+
+    #[test]
+    fn keys_may_be_null_or_in_any_order() {
+        let result = r#"{"values":[[1]],"error":null,"types":["x"],"columns":["a"]}"#;
+        let Ok(StatementResult::Rows(table)) = serde_json::from_str(result) else { panic!() };
+        assert_eq!(table.rows, [[Cell::Integer(1)]]);
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod date;
 mod decode;
 mod encoder;
 mod source;
+mod visitors;
 
 pub mod stream;
 

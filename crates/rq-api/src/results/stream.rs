@@ -1,15 +1,14 @@
-//! Decodes responses like [`Received`](super::Received), but as they arrive: a result of any size takes only the memory
+//! Decodes responses like [`Received`], but as they arrive: a result of any size takes only the memory
 //! of one row.
 
-use std::{cell::RefCell, fmt, io::Read, ops::ControlFlow, time::Duration};
+use std::{cell::RefCell, io::Read, ops::ControlFlow, time::Duration};
 
-use serde::de::{
-    DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor,
-};
+use serde::Deserializer as _;
 
 use super::{
-    Cell,
+    Cell, Received, StatementResult,
     source::{Bytes, ResponseReader},
+    visitors::{BodyVisitor, Stream, check_row},
 };
 
 /// Receives the results of a response in order. Returning [`ControlFlow::Break`] stops the reading.
@@ -69,8 +68,10 @@ pub fn read(
     let source = ResponseReader::new(&mut body);
     let mut deserializer = serde_json::Deserializer::from_reader(Bytes(&source));
     let mut reader = Reader { source: &source, receiver, is_stopped: false };
-    match BodyVisitor(&mut reader).deserialize(&mut deserializer) {
-        Ok(tail) => deserializer.end().map(|()| Some(tail)),
+    match deserializer.deserialize_map(BodyVisitor(Some(&mut reader))) {
+        Ok(Received { error, elapsed, raft_index, .. }) => {
+            deserializer.end().map(|()| Some(Tail { error, elapsed, raft_index }))
+        }
         Err(_) if reader.is_stopped => Ok(None),
         Err(error) => Err(error),
     }
@@ -85,156 +86,40 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// Passes an event to the receiver.
-    fn give<E: serde::de::Error>(
+    fn give(
         &mut self,
         give: impl FnOnce(&mut dyn Receiver) -> ControlFlow<()>,
-    ) -> Result<(), E> {
+    ) -> Result<(), String> {
         self.is_stopped = give(self.receiver).is_break();
-        if self.is_stopped { Err(E::custom("no more is wanted")) } else { Ok(()) }
+        if self.is_stopped { Err("no more is wanted".to_owned()) } else { Ok(()) }
     }
 }
 
-fn duration(seconds: Option<f64>) -> Option<Duration> {
-    Duration::try_from_secs_f64(seconds?).ok()
-}
-
-struct BodyVisitor<'a, 'b>(&'a mut Reader<'b>);
-
-impl<'de> DeserializeSeed<'de> for BodyVisitor<'_, '_> {
-    type Value = Tail;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Tail, D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for BodyVisitor<'_, '_> {
-    type Value = Tail;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("an object with results")
+impl Stream for Reader<'_> {
+    fn columns(&mut self, names: Vec<String>, types: Vec<String>) -> Result<(), String> {
+        self.give(|receiver| receiver.columns(names, types))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Tail, A::Error> {
-        let mut tail = Tail::default();
-        let mut has_results = false;
-        while let Some(key) = map.next_key::<String>()? {
-            match key.as_str() {
-                "results" => {
-                    map.next_value_seed(Results(&mut *self.0))?;
-                    has_results = true;
-                }
-                "error" => tail.error = map.next_value()?,
-                "time" => tail.elapsed = duration(map.next_value()?),
-                "raft_index" => tail.raft_index = map.next_value()?,
-                _ => drop(map.next_value::<IgnoredAny>()?),
-            }
-        }
-        if has_results { Ok(tail) } else { Err(A::Error::missing_field("results")) }
-    }
-}
-
-struct Results<'a, 'b>(&'a mut Reader<'b>);
-
-impl<'de> DeserializeSeed<'de> for Results<'_, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_seq(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Results<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a list of results")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<(), A::Error> {
-        while sequence.next_element_seed(OneResult(&mut *self.0))?.is_some() {}
-        Ok(())
-    }
-}
-
-struct OneResult<'a, 'b>(&'a mut Reader<'b>);
-
-impl<'de> DeserializeSeed<'de> for OneResult<'_, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for OneResult<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("the result of a statement")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let mut names: Option<Vec<String>> = None;
-        let mut width = None;
-        let (mut error, mut code, mut elapsed) = (None, None, None);
-        let (mut last_insert_id, mut rows_affected) = (None, 0);
-        while let Some(key) = map.next_key::<String>()? {
-            match key.as_str() {
-                "columns" => names = Some(map.next_value()?),
-                // The types follow the names, and precede the rows.
-                "types" => {
-                    let types: Vec<String> = map.next_value()?;
-                    let names = names.take().unwrap_or_default();
-                    if types.len() != names.len() {
-                        let reason = "a result has more or fewer types than columns";
-                        return Err(A::Error::custom(reason));
-                    }
-                    width = Some(names.len());
-                    self.0.give(|receiver| receiver.columns(names, types))?;
-                }
-                "values" => {
-                    let width =
-                        width.ok_or_else(|| A::Error::custom("rows come before their columns"))?;
-                    map.next_value_seed(Rows { reader: &mut *self.0, width })?;
-                }
-                "last_insert_id" => last_insert_id = map.next_value()?,
-                "rows_affected" => rows_affected = map.next_value()?,
-                "error" => error = Some(map.next_value()?),
-                "code" => code = map.next_value()?,
-                "time" => elapsed = duration(map.next_value()?),
-                _ => drop(map.next_value::<IgnoredAny>()?),
-            }
-        }
-        let end = match (error, width) {
-            (Some(message), _) => ResultEnd::Error { message, code },
-            (None, Some(_)) => ResultEnd::Rows,
-            (None, None) => ResultEnd::Done { last_insert_id, rows_affected },
-        };
-        self.0.give(|receiver| receiver.end(end, elapsed))
-    }
-}
-
-struct Rows<'a, 'b> {
-    reader: &'a mut Reader<'b>,
-    width: usize,
-}
-
-impl<'de> DeserializeSeed<'de> for Rows<'_, '_> {
-    type Value = ();
-
-    /// Takes the rows from the source itself: `serde_json` has read it up to the colon before them.
-    fn deserialize<D: Deserializer<'de>>(self, _: D) -> Result<(), D::Error> {
-        let source = self.reader.source;
+    fn rows(&mut self, width: usize) -> Result<(), String> {
+        let source = self.source;
         let mut before = b'[';
-        while let Some(row) = source.borrow_mut().row(before).map_err(D::Error::custom)? {
-            if row.len() != self.width {
-                return Err(D::Error::custom("a row is longer or shorter than its columns"));
-            }
-            self.reader.give(|receiver| receiver.row(row))?;
+        while let Some(row) = source.borrow_mut().row(before).map_err(|error| error.to_string())? {
+            check_row(&row, width)?;
+            self.give(|receiver| receiver.row(row))?;
             before = b',';
         }
         Ok(())
+    }
+
+    fn end(&mut self, result: StatementResult, elapsed: Option<Duration>) -> Result<(), String> {
+        let end = match result {
+            StatementResult::Rows(_) => ResultEnd::Rows,
+            StatementResult::Done { last_insert_id, rows_affected } => {
+                ResultEnd::Done { last_insert_id, rows_affected }
+            }
+            StatementResult::Error { message, code } => ResultEnd::Error { message, code },
+        };
+        self.give(|receiver| receiver.end(end, elapsed))
     }
 }
 
