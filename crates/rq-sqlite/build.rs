@@ -2,6 +2,8 @@
 //!
 //! They influence results and pages: a change of them is a change of the rules by which entries are applied.
 
+#[path = "build/charges.rs"]
+mod charges;
 #[path = "build/patches.rs"]
 mod patches;
 
@@ -54,6 +56,8 @@ fn main() {
     build.compile("rq_sqlite3");
     println!("cargo::rerun-if-changed=src/sqlite.c");
     println!("cargo::rerun-if-changed=src/patches.h");
+    println!("cargo::rerun-if-changed=src/cost.h");
+    println!("cargo::rerun-if-changed=src/cost.c");
     println!("cargo::rerun-if-changed=src/pages.c");
     println!("cargo::rerun-if-changed=build.rs");
 }

@@ -2,6 +2,8 @@
 //!
 //! The build fails if a function or a text is not found, so no change is lost in an upgrade of SQLite.
 
+use crate::charges;
+
 /// Statements that are inserted at the start of a function.
 const PROLOGUES: &[(&str, &str)] = &[
     // Recursion. One unit of depth is a few hundred bytes of stack.
@@ -49,6 +51,13 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "p->rc = (rc==SQLITE_ERROR ? SQLITE_CORRUPT : rc);",
         "p->rc = rc!=SQLITE_ERROR ? rc : RQ_BEFORE(5) ? SQLITE_CORRUPT : SQLITE_CORRUPT_VTAB;",
     ),
+    // The hidden column of an FTS5 table is the number of its cursor, which counted all cursors of the connection.
+    (
+        "pCsr->iCsrId = ++pGlobal->iNextId;",
+        "if( !pCsr->pNext && !RQ_BEFORE(6) ) pGlobal->iNextId = 0; pCsr->iCsrId = ++pGlobal->iNextId;",
+    ),
+    // After an error of its tokenizer, an FTS5 table rejects every use and the commit.
+    ("pTab->bTokenizeError = 1;", "pTab->bTokenizeError = rq_needs_rollback = 1;"),
     // Reading the old row caches its size in the cursor, and then the row is overwritten in place. So the pages would
     // depend on whether a node records changes.
     (
@@ -156,15 +165,33 @@ const OLDER_RULES: &[(&str, &str)] = &[
 
 /// Applies all changes to the amalgamation. Line numbers are preserved.
 pub(crate) fn apply(mut source: String) -> String {
-    for (function, prologue) in PROLOGUES {
+    let locate = |&(function, prologue)| {
         let body = body_of(&source, function);
-        source.insert_str(body.unwrap_or_else(|| panic!("SQLite has no {function}()")), prologue);
+        (body.unwrap_or_else(|| panic!("SQLite has no {function}()")), prologue)
+    };
+    let mut prologues: Vec<_> = PROLOGUES.iter().chain(charges::PROLOGUES).map(locate).collect();
+    prologues.sort_unstable();
+    for (body, prologue) in prologues.into_iter().rev() {
+        source.insert_str(body, prologue);
     }
-    for (old, new) in CORRECTIONS.iter().chain(OLDER_RULES) {
-        assert_eq!(source.matches(old).count(), 1, "SQLite must contain {old} exactly once");
-        source = source.replace(old, new);
+    for (old, new) in CORRECTIONS.iter().chain(OLDER_RULES).chain(charges::REPLACEMENTS) {
+        let start = offset_of(&source, old);
+        source.replace_range(start..start + old.len(), new);
     }
-    source
+    for (text, statement) in charges::INSERTIONS {
+        source.insert_str(offset_of(&source, text), &format!("{statement} "));
+    }
+    // A PRAGMA takes effect as it is parsed, so it must not be compiled if a syntax error follows.
+    let pragma = "{sqlite3Pragma(";
+    assert_eq!(source.matches(pragma).count(), 5, "SQLite must have five forms of PRAGMA");
+    source.replace(pragma, "{if( yyLookahead==TK_SEMI || RQ_BEFORE(6) ) sqlite3Pragma(")
+}
+
+/// The offset of the only occurrence of `text`.
+fn offset_of(source: &str, text: &str) -> usize {
+    let offsets: Vec<_> = source.match_indices(text).collect();
+    assert_eq!(offsets.len(), 1, "SQLite must contain {text} exactly once");
+    offsets[0].0
 }
 
 /// The offset after the opening brace of a function's definition.

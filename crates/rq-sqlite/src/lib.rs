@@ -25,7 +25,7 @@
 //! 3. `Execution::run_string` takes each statement of a string from the cache, or compiles it (`statements`); the
 //!    authorizer allows or refuses it and records what it does (`facts`).
 //! 4. BEGIN and similar statements are mapped to savepoints (`transaction`). PRAGMAs with a lasting effect are executed
-//!    by our own code. Everything else runs under the request's budget (`budget`) and a memory limit (`memory`).
+//!    by our own code. Everything else runs under the request's budget (`budget`, `cost`) and a memory limit (`memory`).
 //! 5. If a statement ended the whole transaction or left partial changes, or a deferred foreign key is violated, the
 //!    `Plan` records it and the entry is run again from step 2 with that knowledge (`plan`).
 //! 6. A [`ChangeListener`] learns which rows were changed (`changes`).
@@ -88,6 +88,7 @@ mod checkpoint;
 mod compile_options;
 mod connection;
 mod copy;
+mod cost;
 mod database;
 mod entry;
 mod entry_context;
@@ -114,6 +115,7 @@ mod vfs;
 
 pub use apply::dry_run::{DryRunError, StepResult};
 pub use apply::pages::PageRejection;
+pub use apply::position::Position;
 pub use apply::rescue::Rescue;
 pub use apply::rows::ResultLimits;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};

@@ -28,6 +28,9 @@ typedef struct {
 
 static _Thread_local RqMeter rq_meter;
 
+/* Whether a virtual table has failed so that the transaction can only be rolled back. */
+static _Thread_local int rq_needs_rollback;
+
 #define RQ_BEFORE(RULES) (rq_meter.rules!=0 && rq_meter.rules<(RULES))
 #define RQ_MAY_ABORT(PARSE) (RQ_BEFORE(5) ? (void)0 : sqlite3MayAbort(PARSE))
 #define RQ_WORK(UNITS) (rq_meter.work += (UNITS))

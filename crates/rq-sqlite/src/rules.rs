@@ -10,7 +10,7 @@
 //! | 3 | the entry names the extensions that its statements may use; only stamped if there are any |
 //! | 4 | requests of sessions, and interactive transactions; only stamped on entries that hold them |
 //! | 5 | SQLite 3.55.0, page entries, allow-lists (`apply/allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
-//! | 6 | the entry names the SQLite version under which it was proposed |
+//! | 6 | the entry names the SQLite version under which it was proposed; the work within steps is charged (`cost`); each request flushes its full-text rows, and fails alone; a PRAGMA with a syntax error has no effect; FTS5 cursors and the connecting of virtual tables are independent of earlier requests |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;

@@ -1,7 +1,9 @@
 /* SQLite, and what the engine needs of it that its interface does not offer. */
 
 #include "patches.h"
+#include "cost.h"
 #include "sqlite3.c"
+#include "cost.c"
 #include "pages.c"
 
 /* Passes the module and the name of a virtual table that a statement scans to the authorizer. */
@@ -44,11 +46,27 @@ int rq_meter_has_stopped(void){
   return rq_meter.has_stopped;
 }
 
+/* Returns and clears rq_needs_rollback. */
+int rq_take_needs_rollback(void){
+  int needs_rollback = rq_needs_rollback;
+  rq_needs_rollback = 0;
+  return needs_rollback;
+}
+
+/* Runs the first phase of a commit on the virtual tables. The transaction stays open, as after a busy COMMIT. */
+int rq_sync_virtual_tables(sqlite3 *db){
+  Vdbe receiver = { .db = db };
+  int rc = sqlite3VtabSync(db, &receiver);
+  sqlite3ErrorWithMsg(db, rc, receiver.zErrMsg ? "%s" : 0, receiver.zErrMsg);
+  sqlite3DbFree(db, receiver.zErrMsg);
+  return rc;
+}
+
 /* Closes the temporary database, and forgets its header. No transaction may be open. Returns whether the connection
 ** differed from a new one; its schema is then unloaded. */
 int rq_reset_temporary(sqlite3 *db){
   Db *temp = &db->aDb[1];
-  if( temp->pBt==0 && temp->pSchema->schema_cookie==0 ) return 0;
+  if( temp->pBt==0 && temp->pSchema->schema_cookie==0 && temp->pSchema->file_format==0 ) return 0;
   if( temp->pBt ) sqlite3BtreeClose(temp->pBt);
   temp->pBt = 0;
   sqlite3ResetAllSchemasOfConnection(db);

@@ -5,7 +5,11 @@
 
 use std::time::Duration;
 
-use rq_sql::{Column, End, Outcome, ResultSink, Rows, SinkError, Value, ValueRef, token::tokens};
+use rq_sql::{
+    Column, End, Outcome, ResultSink, Rows, SinkError, Value, ValueRef,
+    classify::{begins_with, mentions},
+    token::tokens,
+};
 use twox_hash::XxHash3_128;
 
 use crate::{
@@ -69,6 +73,12 @@ impl Transcript {
 }
 
 impl TransactionStep {
+    /// Whether the statement may be a PRAGMA. Many take effect when they are compiled, even after EXPLAIN.
+    pub(crate) fn may_be_pragma(&self) -> bool {
+        let sql = &self.statement.sql;
+        begins_with(sql, &["pragma", "explain"]) && mentions(sql, "pragma")
+    }
+
     /// Whether the statement may name the rowid of a table that has no column for it.
     pub(crate) fn uses_rowids(&self) -> bool {
         let mut names = tokens(&self.statement.sql).filter_map(|token| token.name());

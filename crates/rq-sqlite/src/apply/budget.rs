@@ -2,8 +2,8 @@
 //!
 //! Both limits stop a statement at the same point on every node, because they count work and never time. SQLite's
 //! progress handler counts the steps. It is called every [`STEP_QUANTUM`] steps of a statement, but never within a
-//! step. A step that calls a function or sorts takes time in proportion to the size of its values, however few steps
-//! are left. A step budget therefore does not limit time.
+//! step. From rules 6 on, the work within steps is counted too (`cost`), and a statement is charged the larger of the
+//! two counts. So a statement on short values can take as many steps as under older rules.
 //!
 //! Compiling takes no VM steps. It is charged to a separate budget of the same size, by the number and length of the
 //! statements and by the compiler's work (`meter`), so that a script with very many statements also terminates.

@@ -28,7 +28,7 @@ use crate::{
     },
     error::{LocalError, SqliteError},
     read::readers::CancelFlag,
-    rules::{PLAIN_SQL, RULES_5},
+    rules::{PLAIN_SQL, RULES_5, RULES_6},
     transcript::{RecordedStep, Transcript},
     vfs::disk_full,
 };
@@ -350,7 +350,9 @@ fn replay(
         }
         let expected =
             if compares || access(sql) == Access::Write { record.expected_digest() } else { None };
-        if expected.is_none() && !record.has_effect {
+        // The entry omits a PRAGMA that failed on a snapshot, and before rules 6 it could take effect here.
+        let is_unsafe = execution.rules() < RULES_6 && record.step.may_be_pragma();
+        if (expected.is_none() || is_unsafe) && !record.has_effect {
             continue;
         }
         let before = execution.total_changes();

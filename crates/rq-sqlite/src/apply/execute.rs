@@ -155,12 +155,14 @@ impl<'a> Execution<'a> {
         self.begin_request()?;
         let results =
             if self.request.transaction { self.run_as_unit() } else { self.run_separately() }?;
+        self.check_committable()?;
         self.end_request()?;
         let disruptive = self.plan.has_aborting_statements(self.number);
         Ok(RequestOutcome { results, error: None, disruptive })
     }
 
     fn begin_request(&mut self) -> Result<(), Stop> {
+        self.session.position.begin_request(self.number);
         self.session.begin_request(self.number as u64, self.settings)?;
         if let Mode::Session(state) = self.request.mode {
             self.session.set_counters(state.counters);
@@ -260,6 +262,7 @@ impl<'a> Execution<'a> {
         loop {
             let rest = text.rest();
             self.statement_offset = statement.sql.len() - rest.len();
+            self.session.position.begin_statement(self.statement_offset);
             let parts = if is_old { compiling_1::parts(rest) } else { 0 };
             if let Err(error) =
                 self.charge_compilation(budget::STEPS_PER_COMPILATION.saturating_add(parts))
@@ -566,6 +569,7 @@ impl<'a> Execution<'a> {
                 refusal: observations.refusal,
                 steps_exceeded: observations.steps_exceeded,
                 steps_used: observations.steps_used,
+                needs_rollback: observations.needs_rollback,
                 disk_is_full: disk_full::refused_writes() != refused_writes,
                 has_changed: self.session.connection().total_changes() != changes_before,
                 origin,

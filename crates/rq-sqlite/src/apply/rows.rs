@@ -16,6 +16,9 @@ use crate::{
 /// The bytes that the results of a session's atomic request may have, in addition to twice the size of the request.
 const BINDING_BYTES: u64 = 64 << 10;
 
+/// The bytes of results that a request may have regardless of the other requests in its entry.
+const GUARANTEED_BYTES: u64 = 64 << 10;
+
 /// The largest results of one request, and of all requests of an entry together. When a limit is exceeded, the results
 /// of the following statements are replaced by an error that says so; the statements still run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -168,7 +171,7 @@ impl Collector {
         if self.bytes > bytes {
             return Some(format!("the request's results exceed {bytes} bytes"));
         }
-        (self.buffered_bytes + self.bytes - before > bytes).then(|| {
+        (self.bytes > GUARANTEED_BYTES && self.buffered_bytes + self.bytes - before > bytes).then(|| {
             format!(
                 "the results of the requests applied together with this one exceed {bytes} bytes"
             )

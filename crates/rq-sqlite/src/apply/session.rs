@@ -19,12 +19,13 @@ use crate::{
     apply::authorizer::Authorizer,
     apply::budget::{PageLimit, StepBudget},
     apply::changes::ChangeRecorder,
+    apply::position::Position,
     apply::statements::ClientStatements,
     connection::{VfsConnection, database_settings},
     entry::{Counters, Settings},
     entry_context::EntryContext,
     error::SqliteError,
-    functions,
+    functions::{self, ChargedPatterns},
     rules::{PLAIN_SQL, RULES_5},
     statement::prepared::PreparedStatement,
     vfs::disk_full,
@@ -38,6 +39,13 @@ pub(crate) struct WriterConnection {
     internal: InternalStatements,
     authorizer: Arc<Authorizer>,
     pub(crate) steps: Arc<StepBudget>,
+    /// The limit on the cost of the running statement, in steps, if its cost is counted.
+    cost_limit: Option<u64>,
+    /// The cost of the entry's statements so far, in units.
+    pub(crate) entry_cost: u64,
+    /// The `REGEXP` patterns of the request.
+    patterns: ChargedPatterns,
+    pub(crate) position: Arc<Position>,
     pages: PageLimit,
     /// The exact page limit while a client's statement runs, if one is set.
     request_page_limit: Option<u64>,
@@ -131,6 +139,10 @@ impl WriterConnection {
             internal: InternalStatements::new(&connection)?,
             authorizer,
             steps,
+            cost_limit: None,
+            entry_cost: 0,
+            patterns: ChargedPatterns::default(),
+            position: Arc::default(),
             pages: PageLimit::new(),
             request_page_limit: None,
             entry_context,
@@ -180,6 +192,7 @@ impl WriterConnection {
             self.rules >= RULES_5 && functions::reset_temporary(&self.connection);
         self.transaction_touched_schema = false;
         self.changes.clear();
+        self.entry_cost = 0;
         self.refused_writes = disk_full::refused_writes();
     }
 
@@ -230,6 +243,7 @@ impl WriterConnection {
         settings: Settings,
     ) -> Result<(), SqliteError> {
         self.request_page_limit = None;
+        self.patterns = ChargedPatterns::default();
         if self.schema_is_stale {
             self.reload_schema()?;
         }

@@ -16,6 +16,7 @@ use crate::{
     apply::dry_run::{DryRun, STALE_BASE, run_transaction},
     apply::execute::Execution,
     apply::plan::{Plan, Stop},
+    apply::position::Position,
     apply::rescue::Rescue,
     apply::rows::{Collector, ResultLimits},
     apply::session::WriterConnection,
@@ -200,6 +201,12 @@ impl Writer {
         self.applied
     }
 
+    /// What the last entry was charged for the work within its steps, which must be equal on all nodes.
+    #[cfg(feature = "testing")]
+    pub fn last_cost(&self) -> u64 {
+        self.session.entry_cost
+    }
+
     /// The entries that are recorded as skipped, including future ones. The caller applies them as empty batches.
     pub fn skips(&self) -> Skips {
         self.metadata.skips()
@@ -220,6 +227,11 @@ impl Writer {
         self.metadata
             .vacuum()
             .is_some_and(|it| it.index == index && self.schema_cookie() != Ok(it.cookie))
+    }
+
+    /// The position in the current entry, which other threads can read during [`Self::apply`].
+    pub fn position(&self) -> Arc<Position> {
+        Arc::clone(&self.session.position)
     }
 
     /// The connection, for work between entries.

@@ -17,10 +17,10 @@ use std::{
 use rusqlite::{Connection, ffi};
 
 pub(crate) use maths::install as install_maths;
-pub(crate) use regexp::install as install_regexp;
+pub(crate) use regexp::{ChargedPatterns, install as install_regexp};
 
 use crate::{
-    entry::Counters, entry_context::EntryContext, error::SqliteError, limits::LONGEST_VALUE,
+    cost, entry::Counters, entry_context::EntryContext, error::SqliteError, limits::LONGEST_VALUE,
 };
 
 /// Functions of SQLite that no statement on the writer may call, and why. The writer's authorizer
@@ -39,6 +39,9 @@ pub(crate) const DENIED_FUNCTIONS: &[(&str, &str)] = &[
     ("sqlite_source_id", "nodes may run different versions of SQLite"),
     ("sqlite_version", "nodes may run different versions of SQLite"),
 ];
+
+/// The [`cost`] of one random byte.
+const RANDOM_BYTE_UNITS: u64 = 12;
 
 unsafe extern "C" {
     fn rq_reset_temporary(database: *mut ffi::sqlite3) -> c_int;
@@ -223,6 +226,9 @@ unsafe extern "C" fn random_blob(
         return;
     }
     let length = length.unsigned_abs();
+    if !cost::charge(length * RANDOM_BYTE_UNITS) {
+        return;
+    }
     // SAFETY: `sqlite3_malloc64` accepts any size, and returns null if it cannot allocate.
     let memory = unsafe { ffi::sqlite3_malloc64(length) };
     if memory.is_null() {

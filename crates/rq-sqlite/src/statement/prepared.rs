@@ -427,7 +427,7 @@ unsafe fn copy_string(text: *const c_char) -> Option<String> {
 }
 
 /// The error a connection has just reported.
-fn error_of(database: *mut ffi::sqlite3, code: c_int) -> SqliteError {
+pub(crate) fn error_of(database: *mut ffi::sqlite3, code: c_int) -> SqliteError {
     // SAFETY: the handle is alive; it may be null, SQLite then reports "out of memory".
     let message = unsafe { ffi::sqlite3_errmsg(database) };
     // SAFETY: the message ends with a NUL byte and is valid until the next call on the connection.

@@ -1,10 +1,10 @@
 //! A grammar-based SQL fuzzer. Two writers with different histories apply the same entries, and must neither crash, nor
-//! report a local failure, nor differ in a page.
+//! report a local failure, nor differ in a page or a charge.
 //!
 //! `RQ_SEED` is the first seed, and `RQ_FUZZ_SEEDS` the number of seeds. A failure is reduced to the entries and
 //! statements that it needs.
 
-mod grammar;
+pub(crate) mod grammar;
 
 use std::{
     env,
@@ -154,6 +154,10 @@ fn apply(event: &Event, leader: &mut Engine, follower: &mut Engine) -> Result<()
     let item = Item { work, ..event.item.clone() };
     leader.try_apply(&item, true).map_err(|error| format!("leader: {error}"))?;
     follower.try_apply(&item, false).map_err(|error| format!("follower: {error}"))?;
+    let costs = [leader.parts().writer.last_cost(), follower.parts().writer.last_cost()];
+    if costs[0] != costs[1] && !matches!(item.work, Work::Maintenance(_)) {
+        return Err(format!("the costs differ: {costs:?}"));
+    }
     let image = |engine: &mut Engine| {
         engine.parts().checkpointer.image().map_err(|error| error.to_string())
     };

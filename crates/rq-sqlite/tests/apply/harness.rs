@@ -24,7 +24,7 @@ pub(crate) enum Work {
 
 /// The outcomes of statements, without their rows.
 #[derive(Debug, Default)]
-struct Ends(Vec<End>);
+pub(crate) struct Ends(Vec<End>);
 
 impl ResultSink for Ends {
     fn columns(&mut self, _: &[Column]) {}

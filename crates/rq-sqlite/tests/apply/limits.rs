@@ -62,16 +62,17 @@ fn bytes_are_counted_over_the_whole_request() {
 
 #[test]
 fn bytes_are_bounded_over_the_requests_of_an_entry_too() {
-    let mut engine = limited(u64::MAX, 1000);
-    let row = "INSERT INTO t VALUES (zeroblob(400)) RETURNING a";
-    let large = "SELECT zeroblob(2000)";
-    let requests = vec![unified(&[large]), unified(&[row]), unified(&[row]), unified(&[row])];
+    let mut engine = limited(u64::MAX, 200_000);
+    let row = "INSERT INTO t VALUES (zeroblob(100000)) RETURNING a";
+    let large = "SELECT zeroblob(400000)";
+    let requests = [large, row, row, row, "SELECT 1"].map(|sql| unified(&[sql])).into();
     let mut applied = engine.apply(&Item::requests(requests)).requests;
     let mut outcome = |request: usize| applied[request].results.remove(0).outcome;
     // Omitted results do not count against the other requests.
-    assert!(error(&outcome(0)).1.contains("the request's results exceed 1000 bytes"));
+    assert!(error(&outcome(0)).1.contains("the request's results exceed 200000 bytes"));
     assert!(matches!(outcome(1), Outcome::Rows(_)));
     assert!(matches!(outcome(2), Outcome::Rows(_)));
+    assert!(matches!(outcome(4), Outcome::Rows(_)), "a small result is always returned");
     let last = outcome(3);
     let (kind, message) = error(&last);
     assert_eq!(kind, ErrorKind::ResultTooLarge);

@@ -5,8 +5,10 @@
 
 mod changes;
 mod complex;
+mod cost;
 mod determinism;
 mod dump;
+mod failed_pragma;
 mod faults;
 mod fuzz;
 mod harness;
@@ -14,6 +16,7 @@ mod hazards;
 mod hostile;
 mod limits;
 mod memory;
+mod neighbours;
 mod pages;
 mod regexp;
 mod scripts;

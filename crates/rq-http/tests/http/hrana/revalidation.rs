@@ -146,3 +146,29 @@ fn a_session_has_its_own_total_changes_and_settings() {
     assert_eq!(stream.run("PRAGMA query_only"), "0");
     assert!(stream.one(execute("PRAGMA query_only = 1")).to_string().contains("BEGIN READONLY"));
 }
+
+#[test]
+fn a_pragma_with_a_syntax_error_has_no_effect_on_any_connection() {
+    let fixture = with_table(|_| {});
+    let [mut stream, mut other] = [(); 2].map(|()| Stream::new(&fixture));
+    stream.all(&[
+        "CREATE TABLE r (n)",
+        "CREATE TRIGGER g AFTER INSERT ON r WHEN new.n < 5 BEGIN INSERT INTO r VALUES (new.n + 1); END",
+    ]);
+    for begin in ["BEGIN", "BEGIN IMMEDIATE"] {
+        for form in ["PRAGMA {} = 1 oops", "PRAGMA {}(1))", "EXPLAIN PRAGMA {} = 1, 2"] {
+            stream.all(&["DELETE FROM r", begin]);
+            for name in ["recursive_triggers", "case_sensitive_like"] {
+                assert_eq!(stream.run(&form.replace("{}", name)), "SQLITE_ERROR");
+            }
+            assert_eq!(stream.run("SELECT 'a' LIKE 'A'"), "1", "{form}");
+            if begin == "BEGIN" {
+                other.all(&["REPLACE INTO t (v) VALUES ('causes a revalidation')"]);
+            }
+            for sql in ["INSERT INTO r VALUES (1)", "COMMIT"] {
+                stream.all(&[sql]);
+                assert_eq!(stream.run("SELECT count(*) FROM r"), "2", "{begin}; {form}; {sql}");
+            }
+        }
+    }
+}

@@ -8,19 +8,22 @@ use crate::{
     apply::budget,
     apply::plan::{AbortingStatement, Stop},
     apply::statements::CompileError,
+    apply::{transaction, virtual_tables},
     error::SqliteError,
-    rules::RULES_5,
+    rules::{RULES_5, RULES_6},
 };
 
 /// The meaning of `SQLITE_FULL` from a full-text index while the disk has space.
 const TOO_MANY_SEGMENTS: &str = "database or disk is full: a full-text index has too many segments; turn its 'automerge' on and 'rebuild' it";
 
 /// Details of a failed step.
+#[expect(clippy::struct_excessive_bools, reason = "the findings are independent of each other")]
 pub(super) struct StatementFailure {
     pub(super) error: SqliteError,
     pub(super) refusal: Option<String>,
     pub(super) steps_exceeded: bool,
     pub(super) steps_used: u64,
+    pub(super) needs_rollback: bool,
     pub(super) disk_is_full: bool,
     /// Whether rows were changed, and the changes may remain. (SQLite also counts changes by triggers that were rolled
     /// back.)
@@ -48,7 +51,7 @@ impl Execution<'_> {
         let budget = self.settings.budget;
         let (primary, code) = (error.primary(), error.code);
         self.error_code = code;
-        let ends_transaction = !self.session.is_in_transaction();
+        let ends_transaction = failure.needs_rollback || !self.session.is_in_transaction();
         let result = match (primary, refusal) {
             (ffi::SQLITE_FULL, _) if disk_is_full => return Err(error.into()),
             (ffi::SQLITE_FULL, _) if budget.pages > 0 && !self.plan.exact_pages => {
@@ -117,6 +120,23 @@ impl Execution<'_> {
             }
             flushed => Ok(flushed?),
         }
+    }
+
+    /// Ensures that the request leaves nothing that could fail a later request or the commit.
+    pub(super) fn check_committable(&mut self) -> Result<(), Stop> {
+        if self.session.rules() < RULES_6 {
+            return Ok(());
+        }
+        // Otherwise a later request would write the buffered rows, at the expense of its own budget.
+        self.session.flush_if_used()?;
+        if self.plan.flushes {
+            virtual_tables::sync(self.session.connection())?;
+            if self.session.has_deferred_violations() {
+                let message = transaction::foreign_key_violation().message;
+                return Err(SqliteError { code: ffi::SQLITE_CONSTRAINT_FOREIGNKEY, message }.into());
+            }
+        }
+        Ok(())
     }
 
     /// Schedules another attempt of the entry, with `error` in place of a statement that SQLite completed.

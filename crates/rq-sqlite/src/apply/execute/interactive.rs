@@ -55,6 +55,11 @@ impl Execution<'_> {
         }
     }
 
+    /// The apply rules under which statements run.
+    pub(crate) fn rules(&self) -> u32 {
+        self.session.rules()
+    }
+
     /// Saves the state that [`Self::resume`] needs.
     pub(crate) fn suspend(self) -> SuspendedExecution {
         let Self {

@@ -16,6 +16,7 @@ use crate::{apply::plan::Stop, entry::Mode, rules::RULES_5, statement::text::Sql
 impl Execution<'_> {
     /// Runs a statement string with the safeguards of its session. A session's string holds one statement.
     pub(super) fn run_guarded(&mut self, statement: &Statement) -> Result<StatementResult, Stop> {
+        self.session.position.begin_string();
         let state = match self.request.mode {
             Mode::Session(state) if self.session.rules() >= RULES_5 => state,
             _ => return self.run_string(statement),

@@ -8,12 +8,17 @@ use std::sync::{
 use super::WriterConnection;
 use crate::{
     apply::authorizer::{Observations, Phase},
+    apply::budget::STEP_QUANTUM,
     apply::facts::{Pragma, Schema, StatementFacts},
     apply::statements::{ClientStatement, CompileError},
+    apply::virtual_tables,
+    cost,
     error::SqliteError,
+    functions::ChargedPatterns,
     hooks,
     memory::{self, Charge},
     prng::DeterministicRandom,
+    rules::RULES_6,
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
 };
@@ -29,6 +34,8 @@ pub(crate) struct RunObservations {
     pub(crate) steps_exceeded: bool,
     /// How many steps the statement used, if it was limited.
     pub(crate) steps_used: u64,
+    /// Whether the statement has left a virtual table unusable for the rest of the transaction.
+    pub(crate) needs_rollback: bool,
 }
 
 /// Records the inserts of an upsert: whether there was one, and the last rowid.
@@ -95,6 +102,15 @@ impl WriterConnection {
         prepared.reset_steps();
         self.authorizer.begin(Phase::Run);
         self.steps.arm(steps);
+        // Another connection of this thread may have set the flag.
+        virtual_tables::take_needs_rollback();
+        if steps > 0 && self.rules >= RULES_6 {
+            // The limit is rounded up like that of the steps.
+            let limit = steps.div_ceil(STEP_QUANTUM).saturating_mul(STEP_QUANTUM);
+            self.cost_limit = Some(limit);
+            cost::start(limit);
+            std::mem::take(&mut self.patterns).enter();
+        }
         Ok(())
     }
 
@@ -119,14 +135,29 @@ impl WriterConnection {
         prepared: &PreparedStatement,
     ) -> Result<RunObservations, SqliteError> {
         memory::trim_heap();
+        let mut steps_exceeded = self.steps.disarm();
+        let mut steps_used = self.steps.steps_used(prepared.steps());
+        if let Some(limit) = self.cost_limit.take() {
+            let units = cost::finish();
+            self.entry_cost = self.entry_cost.saturating_add(units);
+            let cost = units.div_ceil(cost::UNITS_PER_STEP);
+            steps_exceeded |= cost > limit;
+            steps_used = steps_used.max(cost);
+            self.patterns = ChargedPatterns::leave();
+        }
         self.changes.end_statement();
-        let steps_exceeded = self.steps.disarm();
-        let steps_used = self.steps.steps_used(prepared.steps());
+        let needs_rollback = virtual_tables::take_needs_rollback() && self.rules >= RULES_6;
         let Observations { facts, refusal } = self.authorizer.end();
         if self.request_page_limit.is_some() {
             self.pages.lift(&self.connection)?;
         }
-        Ok(RunObservations { schema: facts.schema, refusal, steps_exceeded, steps_used })
+        Ok(RunObservations {
+            schema: facts.schema,
+            refusal,
+            steps_exceeded,
+            steps_used,
+            needs_rollback,
+        })
     }
 
     /// Records what is inserted into `table`, until [`unwatch_inserts`](Self::unwatch_inserts).

@@ -57,6 +57,15 @@ impl WriterConnection {
         Ok(())
     }
 
+    /// Like [`Self::flush`], but does nothing if the entry cannot have used a virtual table.
+    pub(crate) fn flush_if_used(&mut self) -> Result<(), SqliteError> {
+        if self.virtual_tables_are_warm || self.schema_is_stale {
+            self.open_unit()?;
+            self.keep_unit()?;
+        }
+        Ok(())
+    }
+
     /// Runs an internal savepoint statement. That makes full-text tables write their buffers, which must not show in
     /// `last_insert_rowid()` or `changes()`.
     fn run_savepoint(

@@ -6,7 +6,7 @@ use super::WriterConnection;
 use crate::{
     connection::{database_settings, name_at},
     error::{LocalKind, SqliteError},
-    rules::PLAIN_SQL,
+    rules::{PLAIN_SQL, RULES_6},
     statement::pragma::DatabaseSettings,
     statement::prepared::PreparedStatement,
 };
@@ -65,6 +65,10 @@ impl WriterConnection {
             // Full-text tables buffer rows in memory until a savepoint or the commit. The reload gives later statements
             // new table objects, and two objects for one table must not buffer rows at the same time.
             self.flush()?;
+        }
+        if self.rules >= RULES_6 {
+            // Whether a virtual table can be connected must not depend on the setting of the previous request.
+            self.set_foreign_keys(false)?;
         }
         self.statements.clear();
         self.connection.execute_batch("PRAGMA writable_schema=RESET")?;

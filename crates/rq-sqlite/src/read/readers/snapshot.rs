@@ -13,7 +13,6 @@ use std::{
 use rq_sql::{
     ResultSink,
     access::{Access, access},
-    classify::begins_with,
 };
 
 use super::{
@@ -199,7 +198,7 @@ impl Snapshot {
     ) -> Result<bool, QueryError> {
         for recorded in transcript.steps() {
             let expected = recorded.expected_digest().filter(|_| compares);
-            if expected.is_none() && !begins_with(&recorded.step.statement.sql, &["pragma"]) {
+            if expected.is_none() && !(recorded.has_effect && recorded.step.may_be_pragma()) {
                 continue;
             }
             if compares && recorded.is_unrepeatable() {

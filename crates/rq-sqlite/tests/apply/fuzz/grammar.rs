@@ -13,10 +13,10 @@ use crate::{
 const DEPTH_MAX: usize = 7;
 
 /// The alternatives of each rule.
-pub(super) struct Grammar(HashMap<&'static str, Vec<String>>);
+pub(crate) struct Grammar(HashMap<&'static str, Vec<String>>);
 
 impl Grammar {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut rules: HashMap<_, Vec<String>> = HashMap::new();
         let mut name = "";
         for line in
@@ -45,7 +45,7 @@ impl Grammar {
         Self(rules)
     }
 
-    pub(super) fn alternatives(&self, rule: &str) -> Vec<&str> {
+    pub(crate) fn alternatives(&self, rule: &str) -> Vec<&str> {
         self.0
             .get(rule)
             .unwrap_or_else(|| panic!("no rule {rule}"))
@@ -54,7 +54,7 @@ impl Grammar {
             .collect()
     }
 
-    pub(super) fn statement(&self, dice: &mut Rng) -> String {
+    pub(crate) fn statement(&self, dice: &mut Rng) -> String {
         let mut sql = String::new();
         self.expand("statement", 0, dice, &mut sql);
         sql
