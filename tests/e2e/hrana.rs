@@ -162,3 +162,51 @@ fn a_forwarded_response_counts_against_the_memory_for_responses() {
     drop(unread);
     wait("the memory is not released", || in_use() == 0);
 }
+
+#[test]
+fn a_write_after_a_cursor_that_ended_its_transaction_is_never_reported_as_aborted() {
+    let mut nodes = three(&[STEADY, "-limit-lock-idle=0", "-limit-lock-hold=0"]);
+    let [mut stream, mut holder, mut open] = [(); 3].map(|()| Stream::new(""));
+    holder.all(&nodes[0], &["CREATE TABLE t (a)", "BEGIN IMMEDIATE"]);
+    open.all(&nodes[2], &["BEGIN"]);
+    // The baton of a large cursor is sent before its COMMIT runs.
+    let steps =
+        ["BEGIN", "SELECT zeroblob(100000)", "COMMIT"].map(|sql| json!({ "stmt": { "sql": sql } }));
+    let text = nodes[2]
+        .request(&stream.request("/v3/cursor", json!({ "batch": { "steps": steps } })))
+        .text();
+    stream.baton =
+        serde_json::from_str::<Value>(text.lines().next().unwrap()).unwrap()["baton"].take();
+
+    let insert = "INSERT INTO t VALUES (1)";
+    let mut client = nodes[1].connect();
+    let body = json!({ "requests": [{ "type": "execute", "stmt": { "sql": insert } }] });
+    client.send(&stream.request("/v2/pipeline", body)).unwrap();
+    wait("the write does not reach the leader", || {
+        nodes.iter().any(|node| node.get("/db/transactions").json()["waiting_writes"] == 1)
+    });
+    nodes[2].process().signal(Signal::STOP);
+    holder.all(&nodes[0], &["ROLLBACK"]);
+    assert_eq!(client.receive().unwrap().json()["results"][0]["error"]["code"], "OUTCOME_UNKNOWN");
+    // A write that is certainly in a transaction cannot have been committed.
+    assert_eq!(open.run(&nodes[1], insert), "SQLITE_ABORT");
+
+    nodes[2].kill();
+    assert_eq!(stream.run(&nodes[1], insert), "OUTCOME_UNKNOWN", "the request may be a repetition");
+}
+
+#[test]
+fn compiled_patterns_take_no_memory_for_each_transaction() {
+    let node = Node::start();
+    let tests: Vec<_> =
+        (1..=8).map(|least| format!(r"('ann' REGEXP '^\w{{{least},32}}$')")).collect();
+    let open = || {
+        let mut stream = Stream::new("");
+        stream.all(&node, &["BEGIN"]);
+        assert_eq!(stream.run(&node, &format!("SELECT {}", tests.join(" + "))), "3");
+    };
+    open();
+    let before = node.resident_bytes();
+    (0..24).for_each(|_| open());
+    assert!(node.resident_bytes() < before + (100 << 20));
+}

@@ -226,3 +226,22 @@ fn a_program_that_pins_the_wal_is_named_until_it_releases_it() {
     reader.execute_batch("COMMIT").unwrap();
     wait("it is still named", || !is_named());
 }
+
+#[test]
+fn status_names_the_client_and_the_statement_of_a_slow_write() {
+    let mut node = Node::builder().flags(["-limit-write-steps=0"]).start();
+    let endless = "WITH RECURSIVE n (i) AS (SELECT 'secret' UNION ALL SELECT i FROM n) \
+                   INSERT INTO t SELECT count(*) FROM n";
+    let body = format!(r#"["CREATE TABLE t (a)", "SELECT 1; {endless}; SELECT 2"]"#);
+    let mut client = node.connect();
+    client.send(&Request::post("/db/execute", body)).unwrap();
+    let impairments = || node.get("/status?key=store.impairments").text();
+    crate::members::wait("the write is not reported", || {
+        impairments().contains("has been running")
+    });
+    drop(client);
+    let report = impairments();
+    node.kill();
+    assert!(report.contains("from a client at 127."), "{report}");
+    assert!(report.contains(&format!("({})", endless.replace("'secret'", "?"))), "{report}");
+}

@@ -9,15 +9,13 @@
 use std::{collections::BTreeMap, ops::Not};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use rq_node::{Counters, Node, NotCommitted, Session, SessionState, TransactionOutcome};
+use rq_node::{Counters, Node, Session, SessionState, StoredOutcome, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 
-use crate::{Rejection, streams::HranaStream};
+use crate::{Rejection, proof::InTransaction, request::Work, streams::HranaStream};
 
 /// The maximum length of a baton. Real ones have about 100 bytes.
 const BATON_BYTES_MAX: usize = 16 << 10;
-/// The length at which the reason for an abort is cut.
-const REASON_CHARACTERS: usize = 400;
 
 /// A decoded baton.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,12 +38,9 @@ pub(crate) struct Baton {
     total_changes: Option<i64>,
     #[serde(rename = "s", default, skip_serializing_if = "BTreeMap::is_empty")]
     settings: BTreeMap<String, String>,
-    /// Why the stream's transaction is over, until the client ends it too.
-    #[serde(rename = "a", skip_serializing_if = "Option::is_none")]
-    end_reason: Option<String>,
-    /// Whether the stream's ended transaction is known not to be committed.
-    #[serde(rename = "b", default, skip_serializing_if = "Not::not")]
-    is_rolled_back: bool,
+    /// How the stream's transaction has ended, until the client ends it too.
+    #[serde(flatten)]
+    outcome: StoredOutcome,
     /// Whether one of the stream's stored SQL texts may commit a transaction.
     #[serde(rename = "x", default, skip_serializing_if = "Not::not")]
     pub(crate) stores_commit: bool,
@@ -70,24 +65,20 @@ pub(crate) struct Owner {
     pub(crate) issued_ms: u64,
     /// Whether a transaction may be open, so that losing the stream must abort it.
     #[serde(rename = "t")]
-    pub(crate) in_transaction: bool,
+    pub(crate) may_be_in_transaction: bool,
+    /// Present if the stream is certainly in a transaction. A cursor's baton is issued before that is known.
+    #[serde(rename = "c", skip_serializing_if = "Option::is_none")]
+    pub(crate) in_transaction: Option<InTransaction>,
 }
 
 impl Baton {
     /// The baton of a stream, without an owner.
     pub(crate) fn of(stream: &HranaStream, number: u64) -> Self {
         let session = &stream.session;
-
-        let reason = match session.outcome() {
-            Some(TransactionOutcome::NotCommitted(proof)) => Some(proof.reason()),
-            Some(TransactionOutcome::Unknown(reason)) => Some(reason.as_str()),
-            Some(TransactionOutcome::Committed) | None => None,
-        };
         Self {
             number,
             settings: session.settings().clone(),
-            is_rolled_back: matches!(session.outcome(), Some(TransactionOutcome::NotCommitted(_))),
-            end_reason: reason.map(|it| it.chars().take(REASON_CHARACTERS).collect()),
+            outcome: StoredOutcome::of(session.outcome()),
             stores_commit: stream.stores_commit,
             ..Self::initial(session.state())
         }
@@ -107,19 +98,28 @@ impl Baton {
     }
 
     /// Whether the owner may have a transaction open.
-    pub(crate) fn in_transaction(&self) -> bool {
-        self.owner.as_ref().is_some_and(|owner| owner.in_transaction)
+    fn may_be_in_transaction(&self) -> bool {
+        self.owner.as_ref().is_some_and(|owner| owner.may_be_in_transaction)
+    }
+
+    /// Whether `work` may have committed something if it was sent with this baton before, and would now be ignored.
+    pub(crate) fn may_have_committed(&self, work: &Work) -> bool {
+        match &self.owner {
+            _ if work.begins_with_rollback() => false,
+            Some(Owner { in_transaction: None, .. }) => work.may_commit(false),
+            _ => self.expects_commit() && work.may_commit_open_transaction(self.stores_commit),
+        }
     }
 
     /// Whether the client has yet to end a transaction, which may be open or over.
     pub(crate) fn expects_commit(&self) -> bool {
-        self.in_transaction() || self.end_reason.is_some()
+        self.may_be_in_transaction() || self.outcome.is_some()
     }
 
     /// Removes the owner from the baton. The outcome of the stream's transaction is unknown, because this baton may
     /// have carried a COMMIT.
     pub(crate) fn orphan(&mut self, reason: &str) {
-        if self.in_transaction() {
+        if self.may_be_in_transaction() {
             self.lose_transaction(reason);
         }
         self.owner = None;
@@ -127,8 +127,7 @@ impl Baton {
 
     /// Records that the stream's transaction is over, with an unknown outcome.
     pub(crate) fn lose_transaction(&mut self, reason: &str) {
-        self.end_reason = Some(reason.to_owned());
-        self.is_rolled_back = false;
+        self.outcome = StoredOutcome::of(Some(&TransactionOutcome::Unknown(reason.to_owned())));
     }
 
     /// Rebuilds the session.
@@ -146,13 +145,8 @@ impl Baton {
             counters,
         };
         let mut session = Session::new(node.clone(), state);
-        match self.end_reason {
-            Some(reason) if self.is_rolled_back => {
-                session
-                    .set_outcome(TransactionOutcome::NotCommitted(NotCommitted::restore(reason)));
-            }
-            Some(reason) => session.set_outcome(TransactionOutcome::Unknown(reason)),
-            None => {}
+        if let Some(outcome) = self.outcome.restore() {
+            session.set_outcome(outcome);
         }
         if self.settings.iter().all(|(name, value)| session.restore_setting(name, value)) {
             return Ok(session);
@@ -186,7 +180,14 @@ mod tests {
 
     fn owned() -> Baton {
         let (node, secret) = ("n1".to_owned(), u128::MAX);
-        let owner = Owner { node, process: 7, secret, issued_ms: 9, in_transaction: true };
+        let owner = Owner {
+            node,
+            process: 7,
+            secret,
+            issued_ms: 9,
+            may_be_in_transaction: true,
+            in_transaction: None,
+        };
         Baton { last_insert_rowid: -5, owner: Some(owner), foreign_keys: true, ..Baton::default() }
     }
 

@@ -28,6 +28,7 @@ mod forward;
 mod legacy;
 mod memory;
 mod pipeline;
+mod proof;
 mod request;
 mod runner;
 mod service;

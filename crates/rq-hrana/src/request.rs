@@ -136,14 +136,16 @@ impl Work {
         })
     }
 
+    /// Whether the first thing that the work does is ROLLBACK.
+    pub(crate) fn begins_with_rollback(&self) -> bool {
+        let Self::Pipeline(requests) = self else { return false };
+        matches!(requests.first(), Some(StreamRequest::Execute(stmt)) if stmt.sql.intent() == Some(Intent::Rollback))
+    }
+
     /// Whether the work may commit the transaction that is open at its start. `stores_commit` says whether a text that
     /// the stream has stored could do so.
     pub(crate) fn may_commit_open_transaction(&self, mut stores_commit: bool) -> bool {
         if let Self::Pipeline(requests) = self {
-            if matches!(requests.first(), Some(StreamRequest::Execute(stmt)) if stmt.sql.intent() == Some(Intent::Rollback))
-            {
-                return false;
-            }
             stores_commit |= requests.iter().any(
                 |request| matches!(request, StreamRequest::StoreSql(_, sql) if has_commit(sql)),
             );

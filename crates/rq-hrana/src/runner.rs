@@ -196,7 +196,7 @@ impl Runner<'_> {
         let HranaStream { session, memory, .. } = &mut *self.stream;
         let is_recorded = match statement.intent() {
             Intent::Commit | Intent::Rollback => false,
-            Intent::Savepoint(_) => true,
+            Intent::Savepoint(_) => session.outcome().is_none(),
             _ => !session.is_autocommit() && session.outcome().is_none(),
         };
         if !is_recorded || memory.grow(statement.memory_bytes(), self.context.caller.may_write) {

@@ -21,6 +21,7 @@ use crate::{
     forward, legacy,
     memory::{StreamMemory, charge},
     pipeline,
+    proof::NotDone,
     request::Work,
     runner::Context,
     streams::{Streams, lost},
@@ -34,6 +35,9 @@ const FORWARD_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The size up to which a forwarded response needs no free memory.
 const SMALL_RESPONSE_BYTES: usize = 32 << 10;
+
+const UNREADABLE: &str =
+    "the response is malformed, or exceeds the free memory (-limit-all-results-bytes)";
 
 /// The outcome of a request that was forwarded to the owner of its stream.
 enum ForwardOutcome {
@@ -132,6 +136,7 @@ impl Hrana {
         let (baton, work) = decode(call.form, &call.body, &self.limits)?;
         let mut baton = baton.unwrap_or_else(|| Baton::initial(call.initial_state));
         let mut context = self.context(&call);
+        let may_have_committed = baton.may_have_committed(&work);
         let node = &self.streams.node;
         if let Some(owner) = baton.owner.as_ref().filter(|owner| owner.node != node.id()) {
             let owner = owner.node.clone();
@@ -140,11 +145,12 @@ impl Hrana {
                 ForwardOutcome::Rejection(rejection) => return Err(rejection),
                 ForwardOutcome::NoResponse(error) => {
                     context.halt_error =
-                        self.continue_without_owner(&mut baton, &work, &owner, &error);
+                        self.continue_without_owner(&mut baton, &work, &owner, &error).err();
                 }
             }
         }
-        self.run(baton, work, context, &self.limits, Some(&self.cursor_threads)).await
+        self.run(baton, work, may_have_committed, context, &self.limits, Some(&self.cursor_threads))
+            .await
     }
 
     fn context(&self, call: &HranaRequest) -> Context {
@@ -168,15 +174,23 @@ impl Hrana {
             (budget.limit().saturating_sub(budget.taken()) / 2).max(SMALL_RESPONSE_BYTES);
         let request = forward::encode_request(call, bytes_max);
         let credentials = call.caller.route.credentials.clone();
-        match self.streams.node.call_session_host(owner, request, credentials, timeout).await {
-Ok(response) => match charge(response, budget).as_ref().and_then(forward::decode_response) {
-Some(Ok(body)) => ForwardOutcome::Response(body),
-Some(Err(rejection)) => ForwardOutcome::Rejection(rejection),
-None => ForwardOutcome::NoResponse(Error::OutcomeUnknown("the response is malformed, or exceeds the free memory (-limit-all-results-bytes)".to_owned())),
-},
-Err(error @ Error::Unauthorized(_)) => ForwardOutcome::Rejection(Rejection::new(401, "UNAUTHORIZED", error.to_string())),
-Err(error) => ForwardOutcome::NoResponse(error),
-}
+        let response =
+            match self.streams.node.call_session_host(owner, request, credentials, timeout).await {
+                Ok(response) => response,
+                Err(error @ Error::Unauthorized(_)) => {
+                    return ForwardOutcome::Rejection(Rejection::new(
+                        401,
+                        "UNAUTHORIZED",
+                        error.to_string(),
+                    ));
+                }
+                Err(error) => return ForwardOutcome::NoResponse(error),
+            };
+        match charge(response, budget).as_ref().and_then(forward::decode_response) {
+            Some(Ok(body)) => ForwardOutcome::Response(body),
+            Some(Err(rejection)) => ForwardOutcome::Rejection(rejection),
+            None => ForwardOutcome::NoResponse(Error::OutcomeUnknown(UNREADABLE.to_owned())),
+        }
     }
 
     /// Continues a stream without its owner. Returns the error of all statements, if the owner may have run them.
@@ -186,14 +200,13 @@ Err(error) => ForwardOutcome::NoResponse(error),
         work: &Work,
         owner: &str,
         error: &Error,
-    ) -> Option<HranaError> {
+    ) -> Result<NotDone, HranaError> {
         self.streams.counters.lost.add(1);
         let reason = lost(owner, &format!("is unavailable ({error})"));
-        let is_unknown =
-            matches!(error, Error::OutcomeUnknown(_)) && work.may_commit(baton.in_transaction());
+        let start = baton.owner.as_ref().and_then(|owner| owner.in_transaction);
         baton.orphan(&reason);
-        if !is_unknown {
-            return None;
+        if let Some(proof) = NotDone::of(error, work, start) {
+            return Ok(proof);
         }
         if work.any_statement(|intent| intent.is_some_and(|intent| intent.may_begin())) {
             baton.lose_transaction(&reason);
@@ -202,23 +215,23 @@ Err(error) => ForwardOutcome::NoResponse(error),
             "outcome unknown: node {owner}, which had the session, did not respond; check whether the request has \
              taken effect before running it again"
         );
-        Some(HranaError::new(OUTCOME_UNKNOWN, message))
+        Err(HranaError::new(OUTCOME_UNKNOWN, message))
     }
 
     async fn run(
         &self,
         baton: Baton,
         work: Work,
+        may_have_committed: bool,
         mut context: Context,
         limits: &Limits,
         cursor_threads: Option<&Arc<Semaphore>>,
     ) -> Result<Body, Rejection> {
         let user = context.caller.route.credentials.as_ref().map(Credentials::username);
-        let may_commit =
-            baton.expects_commit() && work.may_commit_open_transaction(baton.stores_commit);
+        let may_commit = may_have_committed && baton.expects_commit();
         let lease = self.streams.lease(baton, user, may_commit).await?;
         // The request may be the repetition of one that committed, so none of its statements may report an abort.
-        if may_commit
+        if may_have_committed
             && let Some(outcome @ TransactionOutcome::Unknown(_)) = lease.stream.session.outcome()
             && let Err(error) = outcome.commit_result()
         {
@@ -264,7 +277,8 @@ Err(error) => ForwardOutcome::NoResponse(error),
         let context = self.context(&call);
         let result_bytes_max = self.limits.result_bytes_max.min(bytes_max);
         let limits = Limits { result_bytes_max, ..self.limits.clone() };
-        match self.run(baton, work, context, &limits, None).await? {
+        let may_have_committed = baton.may_have_committed(&work);
+        match self.run(baton, work, may_have_committed, context, &limits, None).await? {
             Body::Whole(bytes) => Ok(vec![bytes]),
             Body::Streamed(mut chunks) => {
                 let mut parts = Vec::new();

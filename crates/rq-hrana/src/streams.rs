@@ -25,6 +25,7 @@ use crate::{
     backlog::Backlog,
     baton::{Baton, Owner},
     memory::{Reservation, StreamMemory, allowance},
+    proof::InTransaction,
 };
 
 /// The bytes that a stored text takes in addition to its length.
@@ -110,7 +111,8 @@ pub(crate) struct EarlyBaton {
     user: Option<String>,
     /// The stream, if it must be kept.
     stream: Option<Arc<AsyncMutex<HranaStream>>>,
-    in_transaction: bool,
+    may_be_in_transaction: bool,
+    in_transaction: Option<InTransaction>,
 }
 
 impl Streams {
@@ -239,7 +241,7 @@ impl Streams {
         may_commit: bool,
     ) -> Lease {
         Lease {
-            may_commit,
+            may_commit: may_commit && !stream.session.is_autocommit(),
             was_in_transaction: !stream.session.is_autocommit(),
             stream,
             streams: Arc::clone(self),
@@ -282,7 +284,7 @@ impl Lease {
         if self.was_in_table && !is_kept {
             lock(&self.streams.entries).remove(&self.number);
         }
-        self.baton(is_kept, is_open).issue(Weak::new())
+        self.baton(is_kept, is_open, InTransaction::of(session, false)).issue(Weak::new())
     }
 
     /// Ends the request and the stream.
@@ -311,15 +313,22 @@ impl Lease {
     ) -> EarlyBaton {
         let is_kept =
             self.was_in_table || may_begin || (may_change && !self.streams.is_full(may_write));
-        self.baton(is_kept, may_begin || self.was_in_transaction)
+        let in_transaction = InTransaction::of(&self.stream.session, may_change);
+        self.baton(is_kept, may_begin || self.was_in_transaction, in_transaction)
     }
 
-    fn baton(&self, is_kept: bool, in_transaction: bool) -> EarlyBaton {
+    fn baton(
+        &self,
+        is_kept: bool,
+        may_be_in_transaction: bool,
+        in_transaction: Option<InTransaction>,
+    ) -> EarlyBaton {
         EarlyBaton {
             baton: Baton::of(&self.stream, self.number),
             streams: Arc::clone(&self.streams),
             user: self.user.clone(),
             stream: is_kept.then(|| Arc::clone(OwnedMutexGuard::mutex(&self.stream))),
+            may_be_in_transaction,
             in_transaction,
         }
     }
@@ -332,7 +341,7 @@ impl Drop for Lease {
             let session = &mut self.stream.session;
             session.abort(reason.to_owned());
             // The transaction that was just aborted need not be the one that the client knows.
-            if self.may_commit || (self.was_in_transaction && session.is_autocommit()) {
+            if self.may_commit || self.was_in_transaction == session.is_autocommit() {
                 session.set_outcome(TransactionOutcome::Unknown(reason.to_owned()));
             }
         }
@@ -343,14 +352,21 @@ impl Drop for Lease {
 impl EarlyBaton {
     /// Issues the baton, which makes the previous one invalid. `cursor` is the backlog of a request that continues.
     pub(crate) fn issue(self, cursor: Weak<Backlog>) -> String {
-        let Self { mut baton, streams, user, stream, in_transaction } = self;
+        let Self { mut baton, streams, user, stream, may_be_in_transaction, in_transaction } = self;
         if let Some(stream) = stream {
             let secret = u128::from_le_bytes(random());
             let last_use = Instant::now();
             let issued_ms = (last_use - streams.started).as_millis().try_into().unwrap_or(u64::MAX);
             let node = streams.node.id().to_owned();
             let process = streams.process;
-            baton.owner = Some(Owner { node, process, secret, issued_ms, in_transaction });
+            baton.owner = Some(Owner {
+                node,
+                process,
+                secret,
+                issued_ms,
+                may_be_in_transaction,
+                in_transaction,
+            });
             let entry = Entry { secret, user, last_use, stream, cursor };
             lock(&streams.entries).insert(baton.number, entry);
         }

@@ -76,6 +76,7 @@ pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
 pub use base::environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use base::error::{EffectKnown, Error, OpenError};
+pub use base::observe::clients::with_client_address;
 pub use base::observe::histogram::{Histogram, Times};
 pub use base::observe::metrics::{Counter, TransactionCounters};
 pub use base::observe::shapes::StatementCounts;
@@ -107,7 +108,7 @@ pub use serving::read::running::RunningRead;
 pub use serving::transaction::coordinator::{Begin, Caller};
 pub use serving::transaction::error::{SessionError, StatementError};
 pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, TransactionState};
-pub use serving::transaction::outcome::{NotCommitted, TransactionOutcome};
+pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};
 pub use serving::transaction::result::StatementOutput;
 pub use state_machine::backup::{
     Backup, Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,

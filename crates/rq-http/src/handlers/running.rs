@@ -33,7 +33,7 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
             sql: read.sql,
         };
         let slow = |impairment| match impairment {
-            Impairment::SlowEntry { index, seconds } => Some(RunningWrite { index, seconds }),
+            Impairment::SlowEntry { index, seconds, .. } => Some(RunningWrite { index, seconds }),
             _ => None,
         };
         let running = Running {

@@ -437,8 +437,12 @@ fn impairment(impairment: &Impairment) -> String {
         Impairment::ApplyStalled { index, reason } => {
             format!("entry {index}{NOT_APPLIED}{reason}")
         }
-        Impairment::SlowEntry { index, seconds } => {
-            format!("entry {index} has been running for {seconds} s{WRITES_WAIT}")
+        Impairment::SlowEntry { index, seconds, statement, client } => {
+            let statement = statement.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            let client = client.as_ref().map(|it| format!(" from {it}")).unwrap_or_default();
+            format!(
+                "entry {index}{client} has been running for {seconds} s{statement}{WRITES_WAIT}"
+            )
         }
         Impairment::LogGrows { bytes, max } => format!(
             "the Raft log is {} (limit: {}) and cannot be purged while no entries are applied: it grows until \

@@ -85,7 +85,9 @@ impl Acceptor {
             return;
         }
         if let Some(tracked) = self.monitor.admit(limit) {
-            drop(tokio::spawn(connection::serve(socket, Arc::clone(&self.service), tracked)));
+            let address = socket.peer_addr().ok();
+            let serve = connection::serve(socket, Arc::clone(&self.service), tracked);
+            drop(tokio::spawn(rq_node::with_client_address(address, serve)));
             return;
         }
         self.service.metrics.connections_refused.increment();

@@ -3,6 +3,7 @@
 pub(crate) mod apply;
 pub(crate) mod backup;
 pub(crate) mod cdc;
+pub(crate) mod current_entry;
 pub(crate) mod engine;
 pub(crate) mod parking;
 pub(crate) mod progress;

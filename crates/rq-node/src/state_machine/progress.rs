@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::EntryId;
+use rq_sqlite::{EntryId, Position};
 use rq_sync::lock;
 #[cfg(not(test))]
 use tokio::sync::watch;
@@ -23,7 +23,7 @@ use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
     base::{command::Command, disk_state::DiskState},
-    state_machine::parking::fence::Fence,
+    state_machine::{current_entry::CurrentEntry, parking::fence::Fence},
 };
 
 /// Commits reported within this interval are treated as simultaneous.
@@ -104,17 +104,7 @@ impl UnappliedCommits {
 }
 
 /// An entry that takes longer than this is reported.
-const SLOW_ENTRY: Duration = Duration::from_secs(10);
-
-/// The entry that is being applied.
-#[derive(Clone, Debug)]
-pub(crate) struct CurrentEntry {
-    /// The entry's index.
-    pub(crate) index: u64,
-    /// The entry's command, if it has one.
-    pub(crate) command: Option<Arc<Command>>,
-    since: Instant,
-}
+const SLOW_ENTRY: Duration = Duration::from_secs(5);
 
 /// Marks an entry as being applied until this is dropped.
 pub(crate) struct ApplyGuard<'a>(&'a Progress);
@@ -317,9 +307,10 @@ impl Progress {
         &self,
         index: u64,
         command: Option<&Arc<Command>>,
+        position: Arc<Position>,
     ) -> ApplyGuard<'_> {
         let (command, since) = (command.cloned(), Instant::now());
-        *lock(&self.applying) = Some(CurrentEntry { index, command, since });
+        *lock(&self.applying) = Some(CurrentEntry { index, command, position, since });
         ApplyGuard(self)
     }
 
@@ -566,9 +557,10 @@ impl Progress {
             impairments.push(Impairment::ApplyStalled { index: *index, reason: reason.clone() });
         }
         if health.apply_stalled.is_none()
-            && let Some((CurrentEntry { index, .. }, time)) = self.slow_entry()
+            && let Some((entry, time)) = self.slow_entry()
         {
-            impairments.push(Impairment::SlowEntry { index, seconds: time.as_secs() });
+            let (index, seconds, statement) = (entry.index, time.as_secs(), entry.statement());
+            impairments.push(Impairment::SlowEntry { index, seconds, statement, client: None });
         }
         if let Some(index) = health.divergence_index {
             impairments.push(Impairment::Diverged { index, is_outvoted: self.is_outvoted() });
@@ -603,11 +595,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_entry_is_reported_until_it_is_applied() {
         let progress = Progress::new(Some(entry(10)), 0);
-        let applying = progress.begin_applying(11, None);
-        tokio::time::advance(Duration::from_secs(9)).await;
+        let applying = progress.begin_applying(11, None, Arc::default());
+        tokio::time::advance(Duration::from_secs(4)).await;
         assert_eq!(progress.impairments(), []);
-        tokio::time::advance(Duration::from_secs(3)).await;
-        assert_eq!(progress.impairments(), [Impairment::SlowEntry { index: 11, seconds: 12 }]);
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(
+            progress.impairments(),
+            [Impairment::SlowEntry { index: 11, seconds: 5, statement: None, client: None }]
+        );
         drop(applying);
         assert_eq!(progress.impairments(), []);
     }

@@ -185,6 +185,20 @@ fn a_commit_in_an_interrupted_request_is_not_reported_as_aborted() {
 }
 
 #[test]
+fn a_write_before_an_interrupted_transaction_is_not_reported_as_aborted() {
+    let fixture = with_table(|_| {});
+    let mut stream = Stream::new(&fixture);
+    stream.pipeline(&[store(1, "SELECT 1")]);
+    let mut client = fixture.connect();
+    let requests = ["INSERT INTO t VALUES (1, 'a')", "BEGIN", ENDLESS].map(execute);
+    client.send(stream.request("/v3/pipeline", "requests", &json!(requests)));
+    eventually("the read runs", || fixture.get("/db/running").text().contains("RECURSIVE"));
+    drop(client);
+    assert_eq!(stream.pipeline(&requests)[0]["error"]["code"], "OUTCOME_UNKNOWN");
+    assert_eq!(Stream::new(&fixture).run("SELECT v FROM t"), "a");
+}
+
+#[test]
 fn transcripts_and_stored_texts_share_the_budget_for_responses() {
     let fixture = with_table(|options| options.limits.results_bytes_max = 1 << 20);
     let in_use = |key: &str| -> usize {

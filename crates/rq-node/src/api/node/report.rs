@@ -12,7 +12,7 @@ use crate::{
     api::node::{Inner, Node},
     base::{
         disk_state::DiskState,
-        observe::{histogram::Times, metrics::WriteTimes},
+        observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
     replication::{raft::consensus::View, rpc::message::Metadata},
     serving::read::gather::ValueCollector,
@@ -87,9 +87,25 @@ impl Node {
 }
 
 impl Inner {
+    /// The client of this node whose write is taking long to apply.
+    fn slow_client(&self) -> Option<Client> {
+        let (entry, _) = self.state.progress.slow_entry()?;
+        let Some(id) = entry.transaction() else {
+            return self.state.engine.applier.attempts().clients.find(entry.tag()?);
+        };
+        let open =
+            self.serving.transactions.list().transactions.into_iter().find(|it| it.id == id)?;
+        Some(Client { user: open.user, address: None })
+    }
+
     /// The node's current impairments.
     fn impairments(&self) -> Vec<Impairment> {
         let mut impairments = self.state.progress.impairments();
+        for impairment in &mut impairments {
+            if let Impairment::SlowEntry { client, .. } = impairment {
+                *client = self.slow_client().map(|client| client.to_string());
+            }
+        }
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {
             Impairment::LogGrows { bytes, max: self.base.options.snapshots.log_bytes_max }
         }));

@@ -17,6 +17,7 @@
 
 use std::time::Duration;
 
+use rq_security::Credentials;
 use rq_sqlite::SESSIONS;
 use tokio::time::sleep;
 
@@ -60,6 +61,7 @@ impl Inner {
         let attempts = self.state.engine.applier.attempts();
         let watched =
             attempts.watch(self.control.membership.process, self.replication.consensus.term());
+        attempts.clients.record(watched.tag, route.credentials.as_ref().map(Credentials::username));
         let served_by = match leader {
             Leader::Local => None,
             Leader::Remote(leader) => Some(&leader.raft_addr),

@@ -1,5 +1,6 @@
 //! What a node reports about itself: its status, counters, latency histograms and statement statistics.
 
+pub(crate) mod clients;
 pub(crate) mod histogram;
 pub(crate) mod metrics;
 pub(crate) mod shapes;

@@ -141,7 +141,7 @@ impl ShapeIndex {
 }
 
 /// Replaces each value, and each list of values, by `?`.
-fn without_values(sql: &str) -> String {
+pub(crate) fn without_values(sql: &str) -> String {
     let mut shape = String::with_capacity(sql.len());
     let mut is_value = false;
     let mut are_values = false;
@@ -161,7 +161,12 @@ fn without_values(sql: &str) -> String {
                     shape.push(' ');
                 }
             }
-            TokenKind::Number | TokenKind::String | TokenKind::Blob | TokenKind::Variable => {
+            // A literal that was cut off is an illegal token.
+            TokenKind::Illegal
+            | TokenKind::Number
+            | TokenKind::String
+            | TokenKind::Blob
+            | TokenKind::Variable => {
                 push_value(&mut shape);
             }
             _ => shape.push_str(token.text),

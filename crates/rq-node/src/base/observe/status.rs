@@ -53,6 +53,10 @@ pub enum Impairment {
         index: u64,
         /// How long the entry has been running, in seconds.
         seconds: u64,
+        /// The running statement, without its values.
+        statement: Option<String>,
+        /// Who sent the statement. Only the node that received the statement knows that.
+        client: Option<String>,
     },
     /// The log exceeds its limit and cannot be purged, because no entries are being applied (another impairment says
     /// why). It grows until the disk is full.

@@ -35,7 +35,7 @@ use crate::{
     state_machine::{
         apply::unlogged::UnloggedMarker,
         engine::Engine,
-        progress::{CurrentEntry, Progress},
+        {current_entry::CurrentEntry, progress::Progress},
     },
 };
 

@@ -4,10 +4,15 @@
 //! file constructs [`NotCommitted`], from one of three sources:
 //! - the coordinator has no COMMIT outstanding ([`CommitState`]);
 //! - the only entry that could hold the commit has been applied, and does not;
-//! - an earlier proof was stored with the session.
+//! - an earlier proof was stored with the session ([`StoredOutcome`]).
+
+use serde::{Deserialize, Serialize};
 
 use super::error::{SessionError, StatementError};
 use crate::{Error, state_machine::apply::commits::Commits};
+
+/// The length at which a stored reason is cut.
+const REASON_CHARACTERS: usize = 400;
 
 /// How a transaction has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +29,15 @@ pub enum TransactionOutcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotCommitted {
     reason: String,
+}
+
+/// A [`TransactionOutcome`], or none, in the form that clients keep between requests. The keys never change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredOutcome {
+    #[serde(rename = "a", skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    #[serde(rename = "b", default, skip_serializing_if = "std::ops::Not::not")]
+    is_rolled_back: bool,
 }
 
 /// What a coordinator knows about its COMMIT calls.
@@ -47,15 +61,30 @@ impl CommitState {
     }
 }
 
-impl NotCommitted {
-    /// Why the transaction was aborted.
-    pub fn reason(&self) -> &str {
-        &self.reason
+impl StoredOutcome {
+    /// Stores the outcome of a session's transaction, if the transaction is over and not known to be committed.
+    pub fn of(outcome: Option<&TransactionOutcome>) -> Self {
+        let (reason, is_rolled_back) = match outcome {
+            Some(TransactionOutcome::NotCommitted(NotCommitted { reason })) => (reason, true),
+            Some(TransactionOutcome::Unknown(reason)) => (reason, false),
+            Some(TransactionOutcome::Committed) | None => return Self::default(),
+        };
+        Self { reason: Some(reason.chars().take(REASON_CHARACTERS).collect()), is_rolled_back }
     }
 
-    /// Restores a proof whose [`Self::reason`] was stored with its session.
-    pub fn restore(reason: String) -> Self {
-        Self { reason }
+    /// Whether an outcome is stored.
+    pub fn is_some(&self) -> bool {
+        self.reason.is_some()
+    }
+
+    /// The outcome that was stored.
+    pub fn restore(self) -> Option<TransactionOutcome> {
+        let reason = self.reason?;
+        Some(if self.is_rolled_back {
+            TransactionOutcome::NotCommitted(NotCommitted { reason })
+        } else {
+            TransactionOutcome::Unknown(reason)
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use rq_sqlite::{Applied, EntryId, RequestOutcome};
 use rq_sync::lock;
 use tokio::sync::Notify;
 
-use crate::base::command::tag::Tag;
+use crate::base::{command::tag::Tag, observe::clients::RecentClients};
 
 /// Tracks this node's tagged write attempts, to find their outcomes in the applied entries.
 #[derive(Debug, Default)]
@@ -17,6 +17,7 @@ pub(crate) struct Attempts {
     state: Mutex<State>,
     /// Notified when an entry of a later term is applied. Nothing else wakes a client from the applier's thread.
     term_began: Notify,
+    pub(crate) clients: RecentClients,
 }
 
 #[derive(Debug, Default)]

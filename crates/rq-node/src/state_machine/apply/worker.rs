@@ -309,7 +309,7 @@ impl Worker {
             Content::Command(command) => Some(command),
             Content::Blank | Content::Membership(_) => None,
         };
-        let _applying = self.progress.begin_applying(id.index, command);
+        let _applying = self.progress.begin_applying(id.index, command, writer.position());
         let mut stall = StallGuard::new(&self.progress, id.index);
         loop {
             self.parking.begin_attempt(id.index);
