@@ -236,9 +236,7 @@ fn status_names_the_client_and_the_statement_of_a_slow_write() {
     let mut client = node.connect();
     client.send(&Request::post("/db/execute", body)).unwrap();
     let impairments = || node.get("/status?key=store.impairments").text();
-    crate::members::wait("the write is not reported", || {
-        impairments().contains("has been running")
-    });
+    wait("the write is not reported", || impairments().contains("has been running"));
     drop(client);
     let report = impairments();
     node.kill();

@@ -317,7 +317,8 @@ impl Node {
         };
         if inner.replication.consensus.is_alone() {
             // No second attempt is possible, so the request need not be copied.
-            return inner.run_here(request, ROUND_TIMEOUT).await;
+            let tag = inner.can_tag(&request).then(|| inner.tag_for_status(route));
+            return inner.attempt_here(request, tag, ROUND_TIMEOUT).await;
         }
         inner.run_on_leader(&request, route).await
     }

@@ -47,6 +47,15 @@ impl Inner {
             && !parts::is_split(&request.statements, request.transaction)
     }
 
+    /// A tag that is not watched, and only lets status name the client of a write.
+    pub(super) fn tag_for_status(&self, route: &Route) -> Tag {
+        let attempts = self.state.engine.applier.attempts();
+        let tag =
+            attempts.new_tag(self.control.membership.process, self.replication.consensus.term());
+        attempts.clients.record(tag, route.credentials.as_ref().map(Credentials::username));
+        tag
+    }
+
     /// Makes one tagged attempt; see the module documentation.
     ///
     /// # Errors

@@ -47,11 +47,15 @@ pub(crate) struct AttemptWatch<'a> {
 }
 
 impl Attempts {
+    /// Creates a fresh tag without watching for it.
+    pub(crate) fn new_tag(&self, origin: u64, term: u64) -> Tag {
+        lock(&self.state).new_tag(origin, term)
+    }
+
     /// Creates a fresh tag and watches for it. Call this before the write is sent.
     pub(crate) fn watch(&self, origin: u64, term: u64) -> AttemptWatch<'_> {
         let mut state = lock(&self.state);
-        state.last_sequence += 1;
-        let tag = Tag { origin, sequence: state.last_sequence, term };
+        let tag = state.new_tag(origin, term);
         state.watched.insert(tag.sequence, (tag, AttemptStatus::Absent));
         AttemptWatch { attempts: self, tag }
     }
@@ -101,6 +105,11 @@ impl Attempts {
 }
 
 impl State {
+    fn new_tag(&mut self, origin: u64, term: u64) -> Tag {
+        self.last_sequence += 1;
+        Tag { origin, sequence: self.last_sequence, term }
+    }
+
     fn status(&mut self, tag: &Tag) -> Option<&mut AttemptStatus> {
         let (watched, status) = self.watched.get_mut(&tag.sequence)?;
         (watched == tag).then_some(status)
