@@ -27,10 +27,12 @@ pub(crate) fn isolated(name: &str, test: fn()) {
 pub(crate) fn in_new_machine() -> Command {
     let setup =
         r#"ip link set lo up && mkdir -p /run/netns && mount -t tmpfs none /run/netns && "$@""#;
+    let is_extended =
+        ["RQ_TEST_SWEEP", "RQ_TEST_SECONDS"].iter().any(|it| env::var_os(it).is_some());
     let mut command = Command::new("timeout");
     command.args([
         "--signal=KILL",
-        "900",
+        if is_extended { "7200" } else { "900" },
         "unshare",
         "--net",
         "--pid",

@@ -108,6 +108,7 @@ pub(crate) fn rule_suites() -> Vec<Suite> {
         suite!(safety::a_forked_child_writes),
         suite!(safety::ignored_attributes_are_logged),
         suite!(waits::a_waiting_checkpoint_stops_no_reader, libraries::need),
+        suite!(waits::a_waiting_commit_does_not_block_the_agents_checkpoint, libraries::need),
         suite!(waits::threads_of_one_process_never_block_the_agent),
         suite!(waits::a_writer_whose_busy_handler_sleeps_gets_its_turn),
         suite!(waits::a_frozen_node_behind_a_load_balancer_is_a_pause),

@@ -77,13 +77,16 @@ static int rq_begin_past_barrier(Btree *tree, Wal *wal){
   return rc;
 }
 
-/* Begins a write transaction on a database in WAL mode, without reading its schema. */
+/* Begins a write transaction on a database in WAL mode, without reading its schema. Only for a mount's copy: the connection
+** never syncs afterwards. A sync of the WAL needs the kernel's lock on its inode, which an application holds while its
+** commit waits for the agent. */
 int rq_begin_pages(sqlite3 *db){
   Btree *tree = db->aDb[0].pBt;
   Pager *pager = tree->pBt->pPager;
   volatile u32 *index = 0;
   int was_open = 0;
   int rc = pager_wait_on_lock(pager, SHARED_LOCK);
+  sqlite3PagerSetFlags(pager, PAGER_SYNCHRONOUS_OFF|PAGER_CACHESPILL);
   if( rc==SQLITE_OK ) rc = sqlite3PagerOpenWal(pager, &was_open);
   if( rc==SQLITE_OK ) rc = walIndexPage(pager->pWal, 0, &index);
   if( rc==SQLITE_OK && index!=0 && walIndexHdr(pager->pWal)[1].unused ) rc = rq_begin_past_barrier(tree, pager->pWal);

@@ -12,7 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_tests::{Mount, Node, Random};
+use rq_tests::{Mount, Node, Random, signal_process};
+use rustix::process::Signal;
 
 use super::{
     connect, hosts,
@@ -45,6 +46,29 @@ pub(super) fn a_waiting_checkpoint_stops_no_reader() {
     drop(reader);
     assert_eq!(checkpointer.value(), "0", "the checkpoint is not busy");
     assert_eq!(mount.path("mnt/app.db-wal").metadata().unwrap().len(), 0);
+}
+
+/// A commit waits for the agent in a write, for which the kernel has locked the WAL's inode.
+pub(super) fn a_waiting_commit_does_not_block_the_agents_checkpoint() {
+    let node = Node::start();
+    node.execute(CREATE);
+    let mount = Mount::start(&hosts(&node), &[]);
+    let agent = mount.agent();
+    let [mut writer, mut checkpointer] =
+        [(); 2].map(|()| Application::start(Version::System, &mount.database()));
+    checkpointer.run(COUNT);
+    writer.run(&format!("{INSERT}; BEGIN IMMEDIATE; {INSERT}"));
+    signal_process(agent, Signal::STOP);
+    for (application, sql) in
+        [(&mut checkpointer, "PRAGMA wal_checkpoint"), (&mut writer, "COMMIT")]
+    {
+        application.send(sql);
+        thread::sleep(Duration::from_millis(200));
+    }
+    signal_process(agent, Signal::CONT);
+    writer.value();
+    checkpointer.value();
+    assert_eq!(node.value(COUNT), 2);
 }
 
 /// Two writing and four reading threads beside an HTTP writer. `RQ_TEST_SECONDS` makes this a measurement for an idle

@@ -116,6 +116,12 @@ impl Rules {
     /// Reports the applications whose grace period is over.
     pub(super) fn check_database_users(&mut self) {
         let now = self.now;
+        // A new connection cannot set the owner of the WAL, and go on to the index, while a commit waits in its write.
+        if self.is_committing() {
+            for user in self.database_users.values_mut() {
+                user.without_index_since = user.without_index_since.map(|_| now);
+            }
+        }
         let is_due = |since: &mut Option<BootTime>| since.take_if(|it| now > *it + GRACE).is_some();
         if self.database_users.values_mut().any(|user| is_due(&mut user.refused_at)) {
             self.warn(Warning::ExclusiveLock);

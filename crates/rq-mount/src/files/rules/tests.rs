@@ -8,7 +8,7 @@ use super::{
     locks::{
         CHECKPOINTER, FILE_READERS,
         LockKind::{self, Exclusive, Shared, Unlock},
-        WAL_READERS, WRITER,
+        WAL_READERS, WRITER, mask,
     },
 };
 use crate::channel::Decision;
@@ -192,4 +192,46 @@ fn the_two_limits_of_waiting_are_logged() {
     mount.wait(6);
     mount.assert_effect(Effect::Warn(Warning::SlowCommit));
     mount.assert_effect(Effect::Warn(Warning::Stalled));
+}
+
+#[test]
+fn a_connection_that_opens_during_a_slow_commit_is_not_reported() {
+    let mut mount = Fixture::writing();
+    ticket(mount.commit(APPLICATION));
+    let lock = Request::LockDatabase { owner: 1, kind: Shared, lacks_companions: false };
+    assert_eq!(mount.request(OTHER, lock), Verdict::Grant);
+    mount.wait(10);
+    assert!(
+        !mount.0.effects.iter().any(|it| matches!(it, Effect::Warn(Warning::MissingCompanions(_))))
+    );
+}
+
+/// Any program can lock any range, in any phase of a transaction.
+#[test]
+fn no_pair_of_lock_requests_breaks_an_assertion() {
+    let ranges =
+        [(0, 0), (120, 120), (121, 121), (120, 121), (123, 123), (124, 127), (0, u64::MAX)];
+    let requests =
+        ranges.map(|(start, end)| [Shared, Exclusive, Unlock].map(|kind| (mask(start, end), kind)));
+    let requests = requests.as_flattened();
+    let mut beginning = Fixture::new();
+    ticket(beginning.lock(APPLICATION, WRITER, Exclusive));
+    let mut committing = Fixture::writing();
+    ticket(committing.commit(APPLICATION));
+    for start in [Fixture::new(), beginning, Fixture::writing(), committing] {
+        for pair in
+            requests.iter().flat_map(|first| requests.iter().map(|second| [*first, *second]))
+        {
+            let mut mount = Fixture(start.0.clone());
+            let verdicts = pair.map(|(bytes, kind)| mount.lock(APPLICATION, bytes, kind));
+            mount.observe(Event::Agent(Decision::Checkpointed {
+                ticket: mount.0.last_ticket,
+                is_complete: true,
+            }));
+            mount.observe(Event::Agent(Decision::Begin { transaction: 1, is_granted: true }));
+            mount.hold(APPLICATION, u16::MAX, Unlock);
+            assert!(mount.0.transaction.is_none(), "{pair:?}: {verdicts:?}");
+            mount.hold(AGENT, WRITER, Exclusive);
+        }
+    }
 }
