@@ -93,8 +93,11 @@ pub(super) fn the_command_has_the_terminal_and_gets_sigwinch() {
     mount.process().signal(Signal::WINCH);
     assert_eq!(mount.wait(), Some(9));
 
-    let mut mount =
-        Mount::new(&hosts(&node), &["--", "sh", "-c", "test -t 0 && read -r x && exit $x"]);
+    // No shell controls this terminal, so the signal of Ctrl-Z must have no effect, also once the watchdog has left the group.
+    let script = r#"group() { cut -d ' ' -f 5 "/proc/$1/stat"; }
+        while [ "$(group $PPID)" = "$(group $$)" ]; do sleep 0.05; done
+        kill -TSTP $$ && test -t 0 && read -r x && exit $x"#;
+    let mut mount = Mount::new(&hosts(&node), &["--", "sh", "-c", script]);
     let typing =
         r#"echo 7 | python3 -c 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)' "$@""#;
     mount.launcher.splice(..0, ["sh", "-c", typing, "sh"].map(str::to_owned));

@@ -17,7 +17,7 @@ use std::{
 
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
-    set_parent_process_death_signal, setpgid, test_kill_process, wait,
+    set_parent_process_death_signal, setpgid, setsid, test_kill_process, wait,
 };
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
@@ -119,7 +119,13 @@ fn spawn(arguments: &[OsString], input: OwnedFd, is_interactive: bool) -> io::Re
     }
     let id = command.spawn()?.id();
     // A signal that suspends or kills the supervisor's group must not reach the watchdog.
-    setpgid(None, None)?;
+    if is_interactive {
+        // The kernel ignores Ctrl-Z where no shell could resume the command, as under `ssh -t`. A parent in another
+        // group of the same session would count as such a shell.
+        setsid()?;
+    } else {
+        setpgid(None, None)?;
+    }
     Ok(id)
 }
 
