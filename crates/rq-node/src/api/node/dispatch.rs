@@ -243,7 +243,7 @@ impl Node {
             request.timeout = request.timeout.into_iter().chain(time_left).min();
         }
         let (results, served) =
-            inner.attempt_here(request, tag, ROUND_TIMEOUT).await?.collect().await?;
+            inner.run_here(request, tag, ROUND_TIMEOUT).await?.collect().await?;
         Ok(RpcResponse::Results(Results::new(results, served.level, served.index)))
     }
 

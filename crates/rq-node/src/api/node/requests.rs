@@ -159,16 +159,8 @@ impl Inner {
 
     /// Runs a request on this node and never forwards it. If it fails because this node is not the leader, nothing was
     /// done. See [`Reads::establish`] for `wait_timeout`.
+    /// If the request writes, `tag` goes into the log with it.
     pub(crate) async fn run_here(
-        &self,
-        request: Request,
-        wait_timeout: Duration,
-    ) -> Result<AcceptedRequest<'_>, Error> {
-        self.attempt_here(request, None, wait_timeout).await
-    }
-
-    /// Like [`Self::run_here`]. If the request writes, `tag` goes into the log with it.
-    pub(super) async fn attempt_here(
         &self,
         request: Request,
         tag: Option<Tag>,
@@ -236,7 +228,7 @@ impl Inner {
         attempt: &Attempt<'_>,
     ) -> Result<AcceptedRequest<'_>, Error> {
         match leader {
-            Leader::Local => self.attempt_here(request.clone(), tag, route.timeout).await,
+            Leader::Local => self.run_here(request.clone(), tag, route.timeout).await,
             Leader::Remote(leader) => self.forward(request, tag, leader, attempt).await,
         }
     }
@@ -318,7 +310,7 @@ impl Node {
         if inner.replication.consensus.is_alone() {
             // No second attempt is possible, so the request need not be copied.
             let tag = inner.can_tag(&request).then(|| inner.tag_for_status(route));
-            return inner.attempt_here(request, tag, ROUND_TIMEOUT).await;
+            return inner.run_here(request, tag, ROUND_TIMEOUT).await;
         }
         inner.run_on_leader(&request, route).await
     }

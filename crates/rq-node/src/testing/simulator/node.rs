@@ -257,7 +257,7 @@ impl Node {
     }
 
     pub(crate) async fn execute_here(&self, write: Request) -> Result<Written, Error> {
-        written(self.inner().run_here(write, ROUND_TIMEOUT).await?).await
+        written(self.inner().run_here(write, None, ROUND_TIMEOUT).await?).await
     }
 
     pub(crate) async fn query<S>(
@@ -280,7 +280,7 @@ impl Node {
     where
         S: ResultSink + Send + 'static,
     {
-        read_into(self.inner().run_here(read, ROUND_TIMEOUT).await?, sink).await
+        read_into(self.inner().run_here(read, None, ROUND_TIMEOUT).await?, sink).await
     }
 
     pub(crate) async fn request(
