@@ -59,7 +59,7 @@ pub(crate) fn options(directory: &Path) -> Options {
         listen_before_founding: Duration::ZERO,
         foreign_keys: false,
         readers_max: None,
-        budget: Budget { steps: 5_000_000, pages: 10_000, memory: 0 },
+        budget: Budget { steps: 30_000_000, pages: 10_000, memory: 0 },
         limits: limits(),
         snapshots: Snapshots {
             entries: 1 << 40,
