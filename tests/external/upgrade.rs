@@ -77,6 +77,12 @@ pub(super) fn suites() -> Vec<Suite> {
             need_rqd_3
         ),
         suite!("format_4", FORMAT_4, mixed_versions_interoperate, need_rqd_4),
+        suite!(
+            "format_4",
+            FORMAT_4,
+            the_old_release_refuses_a_database_with_transactions,
+            need_rqd_4
+        ),
         suite!("format_4", FORMAT_4, a_single_node_opens, need_tools),
         suite!("format_4", FORMAT_4, a_stopped_cluster_opens, need_tools),
         suite!("format_4", FORMAT_4, backups_and_archives_restore, need_tools),
@@ -328,6 +334,21 @@ fn new_members_keep_the_effects_of_the_old_sqlite(release: &Release) {
     upgrade(&mut cluster, 1);
     upgrade(&mut cluster, 2);
     restart(&mut cluster, 0, &release.rqd().unwrap(), &["-fk", "-check-interval=200ms"]);
+    for (command, expected) in
+        [("status", "node 1 must not fail"), ("node drain 1 --yes", "without draining")]
+    {
+        cluster.wait(expected, || {
+            let mut rqctl = Command::new(binaries::rqctl());
+            let output = rqctl
+                .args(["--host", cluster.http_addr(1)])
+                .args(command.split(' '))
+                .output()
+                .unwrap();
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+                .contains(expected)
+                .then_some(())
+        });
+    }
     // SQLite 3.55 finds a violation here, and 3.54 does not.
     cluster.node(0).execute(
         r#"["CREATE TABLE owner (id TEXT PRIMARY KEY); INSERT INTO owner VALUES ('7')",
@@ -425,7 +446,10 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let mut cluster = start(release, &directory.path().join("three"), binaries::rqd());
     cluster.node(0).execute(r#"["CREATE TABLE sessions (x)"]"#);
     commit_a_row(&cluster, 0);
-    cluster.wait("the old rules still apply", || uses_new_sqlite(&cluster).then_some(()));
+    cluster.wait("the old rules still apply", || {
+        let metadata = fs::read_to_string(cluster.directory(1).join("raft/database.json")).ok()?;
+        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":6"#)).then_some(())
+    });
     cluster.wait_settled();
     cluster.stop(1);
     let mut command = Command::new(old);

@@ -176,6 +176,20 @@ impl Cluster {
         Some(leader.applied_index.saturating_sub(member.applied_index))
     }
 
+    /// The only voter that can accept writes during an upgrade from 0.2.0 or earlier, because of its SQLite version.
+    pub fn last_old_voter(&self) -> Option<&str> {
+        let voters = self.members.iter().filter(|member| member.node.is_voter);
+        let versions = voters
+            .filter_map(|it| Some((it.node.id.as_str(), it.state.as_ref().ok()?.version.as_str())));
+        let (old, new): (Vec<_>, Vec<_>) = versions.partition(|(_, version)| {
+            ["rq 0.1.", "rq 0.2."].iter().any(|old| version.starts_with(old))
+        });
+        // Version 0.3.0 accepts writes beside older members.
+        let others_wait =
+            !new.is_empty() && new.iter().all(|(_, version)| !version.starts_with("rq 0.3."));
+        (old.len() == 1 && others_wait).then(|| old[0].0)
+    }
+
     /// The voters without `-auto-backup`, if other voters have it.
     pub fn without_backups(&self) -> Vec<&str> {
         let voters = self.members.iter().filter(|member| member.node.is_voter);

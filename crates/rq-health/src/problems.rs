@@ -31,6 +31,10 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         let check = if is_rtt { Check::Latency } else { Check::Clocks };
         Problem::new(&it.problem, &it.advice).rated(check, Severity::Warning)
     }));
+    problems.extend(cluster.last_old_voter().map(|id| {
+        let what = format!("requests wait while node {id} is down, because it is the last voter with the old SQLite");
+        Problem::new(what, "upgrade that node now, without draining it: rqctl runbook upgrade").rated(Check::Versions, Severity::Warning)
+    }));
     problems.extend(warnings(cluster));
     problems.extend(mounts::problems(cluster));
     problems.extend(different_users(cluster));

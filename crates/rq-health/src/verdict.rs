@@ -46,6 +46,9 @@ impl Verdict {
             None => format!("the quorum is {}", votes.needed()),
             Some(0) if votes.voters == 1 => "a single node".to_owned(),
             Some(0) => "cannot tolerate another failure".to_owned(),
+            Some(_) if let Some(id) = cluster.last_old_voter() => {
+                format!("node {id} must not fail")
+            }
             Some(spare) => format!("{spare} more may fail"),
         };
         let status = leader.state.as_ref().ok();

@@ -33,6 +33,13 @@ pub(super) async fn drain(
     if let Some(reason) = missing_quorum(&cluster, name) {
         return Err(Failure::new(Exit::Refused, reason));
     }
+    if cluster.last_old_voter() == Some(name) {
+        let reason = format!(
+            "node {name} is the last voter with the old SQLite, so no other node can take over. Upgrade it without \
+             draining it; requests wait while it restarts"
+        );
+        return Err(Failure::new(Exit::Refused, reason));
+    }
     if member.is_leader() {
         let change = format!(
             "This transfers leadership away from node {name}, so that it can be stopped; writes pause briefly"

@@ -98,11 +98,12 @@ impl Checks {
         let _guard = self.repair_lock.lock().await;
         let (pause, received) = self.fetch(from.raft_id, &from.peer, 0).await?;
         let evidence = self.link_database();
-        self.install(pause, received).await?;
+        let index = self.install(pause, received).await?;
         let kept = match self.keep_replaced(evidence) {
             Ok(path) => format!("the replaced database is kept as {}", path.display()),
             Err(reason) => format!("the replaced database was not kept: {reason}"),
         };
+        self.wait_until_resumed(index).await?;
         self.state.progress.set_divergence(None);
         self.base.metrics.repairs.add(1);
         tracing::info!(
@@ -122,7 +123,7 @@ impl Checks {
     ) -> Result<(), String> {
         let _guard = self.repair_lock.lock().await;
         let (pause, received) = self.fetch(raft_id, peer, index).await?;
-        self.install(pause, received).await
+        self.wait_until_resumed(self.install(pause, received).await?).await
     }
 
     /// Pauses the applier, and receives a database that holds `index` and all entries that are applied here.
@@ -169,12 +170,12 @@ impl Checks {
         }
     }
 
-    /// Installs a received database, and waits until the applier has reached its last entry.
+    /// Installs a received database, and returns the index of its last entry.
     async fn install(
         &self,
         pause: Pause<'_>,
         (arrival, done): ReceivedDatabase,
-    ) -> Result<(), String> {
+    ) -> Result<u64, String> {
         let index = arrival.state.applied.unwrap_or_default().index;
         until(
             || self.replication.consensus.view().commit_index >= index,
@@ -184,6 +185,11 @@ impl Checks {
         pause.replace(arrival).await?;
         let _sender_may_be_gone = done.send(());
         lock(&self.checksums).clear();
+        Ok(index)
+    }
+
+    /// Waits until the applier has passed the entries that an installed database holds.
+    async fn wait_until_resumed(&self, index: u64) -> Result<(), String> {
         while self.state.progress.wait_applied(index, POLL_INTERVAL).await.is_err() {
             if self.state.progress.is_stopping() || self.state.progress.stop_reason().is_some() {
                 return Err("this node has stopped".to_owned());

@@ -98,9 +98,10 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
     let (consensus, own) = (&node.replication.consensus, node.base.environment.sqlite());
     let is_urgent = consensus.leads() || consensus.leading_sqlite() == Some(own);
     let last = lock(&node.copies).last;
-    if !is_urgent
-        && last.is_some_and(|(at, took)| at.elapsed() < COPY_PAUSE_MIN.max(took * PAUSE_FACTOR))
-    {
+    let due = last.map(|(at, took)| at + COPY_PAUSE_MIN.max(took * PAUSE_FACTOR));
+    if let Some(due) = due.filter(|due| !is_urgent && *due > Instant::now()) {
+        let seconds = (due - Instant::now()).as_secs() + 1;
+        lock(&node.copies).status = format!("the next copy starts within {seconds} s");
         return;
     }
     // Read before the poll, so that the reports cover every entry up to this one.
@@ -128,7 +129,7 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
     } else {
         format!(
             "no reachable node has applied that entry, so start node {}. To continue without that node, although \
-             acknowledged writes may get another effect: rqctl recover apply {index}",
+             acknowledged writes may get another effect: rqctl recover apply {index}, then rqctl node remove",
             missing.join(" and node ")
         )
     };
@@ -186,7 +187,7 @@ fn source(others: &[Polled], index: u64) -> Option<&Polled> {
 
 async fn copy(node: &Checks, source: &Polled, index: u64) {
     let (name, began) = (&source.peer.name, Instant::now());
-    lock(&node.copies).status = format!("node {name} sends the copies");
+    lock(&node.copies).status = format!("node {name} is sending one");
     match node.catch_up_from(source.raft_id, &source.peer, index).await {
         Ok(()) => lock(&node.copies).last = Some((Instant::now(), began.elapsed())),
         Err(error) => {

@@ -95,6 +95,7 @@ async fn reads(node: &Node, level: Level) {
             Ok(found) => return assert_eq!(found, 1, "{level:?}"),
             Err(error) => assert!(began.elapsed() < TEST_TIMEOUT, "{level:?}: {error}"),
         }
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
@@ -105,6 +106,7 @@ async fn refuses(node: &Node) {
             Err(Error::DiskFull { .. }) => return,
             other => assert!(began.elapsed() < TEST_TIMEOUT, "{other:?}"),
         }
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 

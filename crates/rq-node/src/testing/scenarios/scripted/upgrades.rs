@@ -87,8 +87,7 @@ impl Story {
         seconds(15).await;
         let awaited = self.waits_for(1);
         assert!(
-            awaited.contains("start node a")
-                && awaited.ends_with(&format!("recover apply {index}")),
+            awaited.contains("start node a") && awaited.contains(&format!("recover apply {index}")),
             "{awaited}"
         );
         assert_eq!(self.history.last_resorts(), 0, "the reports of a majority are not enough");
