@@ -23,6 +23,7 @@ pub(crate) const PROLOGUES: &[(&str, &str)] = &[
     ("sqlite3MemRealValueRC", "RQ_CHARGE(pMem->n, 8);"),
     ("memIntValue", "RQ_CHARGE(pMem->n, RQ_SCAN_BYTE);"),
     // Functions.
+    ("isDate", "RQ_CHARGE(argc, 384);"),
     ("patternCompare", "RQ_CHARGE(1, 64);"),
     ("strContainsChar", "RQ_CHARGE(nStr, RQ_SCAN_BYTE);"),
     ("jsonConvertTextToBlob", "RQ_CHARGE(pParse->nJson, RQ_SCAN_BYTE);"),
@@ -87,7 +88,7 @@ pub(crate) const INSERTIONS: &[(&str, &str)] = &[
     ("nRem = pSrc->info.nPayload;", "RQ_CHARGE(pSrc->info.nPayload, RQ_LOAD + RQ_STORE);"),
     // Pages that count(*) visits, and that are skipped to reach a column. The pre-update hook fills the cache of
     // overflow pages of a write cursor, so only other cursors are charged.
-    ("if( pPage->leaf || !pPage->intKey ){", "RQ_CHARGE(pPage->pBt->pageSize, RQ_COPY);"),
+    ("if( pPage->leaf || !pPage->intKey ){", "RQ_CHARGE(pPage->pBt->pageSize / 8, RQ_COPY);"),
     (
         "rc = getOverflowPage(pBt, nextPage, 0, &nextPage);",
         "if( !(pCur->curFlags & BTCF_WriteFlag) ) RQ_CHARGE(pBt->pageSize, RQ_COPY);",

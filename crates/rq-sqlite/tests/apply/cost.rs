@@ -98,6 +98,7 @@ fn rebuilding_or_indexing_a_table_takes_less_than_a_step_for_each_byte() {
             "CREATE INDEX x ON t (body ->> 0)",
             "UPDATE t SET body = replace(lower(body), 'one', 'six')",
             "ALTER TABLE t DROP i",
+            "DELETE FROM t WHERE body REGEXP '[a-z0-9._]{1,64}@[a-z0-9.-]{1,255}'",
             "INSERT INTO text5 SELECT body FROM t",
         ] {
             assert!(fits(&mut engine, sql, 1_000_000), "{sql}, with rows of {width} bytes");

@@ -22,6 +22,8 @@ const COMPILE_UNITS: u64 = 48;
 /// The cost of a call, and the least cost of searching one byte.
 const CALL_UNITS: u64 = 512;
 const SEARCH_UNITS: u64 = 12;
+/// Most patterns run as an automaton, whose speed does not depend on the number of states.
+const CHARGED_STATES_MAX: u64 = 24;
 
 thread_local! {
     /// The patterns of the request whose statement this thread is running under a budget.
@@ -78,7 +80,7 @@ impl Estimate {
         Self {
             hash: XxHash3_128::oneshot(pattern),
             compiled_bytes: bytes.min(ESTIMATE_BYTES_MAX),
-            units_per_byte: SEARCH_UNITS + states,
+            units_per_byte: SEARCH_UNITS + states.min(CHARGED_STATES_MAX),
             text_bytes_max: properties.maximum_len().filter(|_| is_anchored).unwrap_or(usize::MAX),
         }
     }
