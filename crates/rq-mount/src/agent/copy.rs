@@ -250,7 +250,7 @@ impl LocalCopy {
     }
 
     /// Checkpoints if the WAL has at least `frames` frames that the database file lacks. Returns how many it still lacks.
-    pub(super) fn checkpoint(&mut self, frames: u32) -> Result<u32, Error> {
+    pub(super) fn checkpoint(&mut self, frames: u32, may_truncate: bool) -> Result<u32, Error> {
         let backlog =
             |header: IndexHeader| header.frames.saturating_sub(header.checkpointed_frames);
         let header = self.header()?;
@@ -258,7 +258,8 @@ impl LocalCopy {
         if backlog(header) < frames || header.has_barrier {
             return Ok(backlog(header));
         }
-        self.database.checkpoint(self.pages.wal.metadata()?.len() > WAL_BYTES_KEPT)?;
+        self.database
+            .checkpoint(may_truncate && self.pages.wal.metadata()?.len() > WAL_BYTES_KEPT)?;
         self.header().map(backlog)
     }
 

@@ -166,7 +166,7 @@ impl Replica {
             FileEvent::Commit(frame) => self.commit(frame).await,
             FileEvent::End => self.end_write()?,
             FileEvent::Checkpoint(ticket) => {
-                let backlog = self.copy.checkpoint(1);
+                let backlog = self.copy.checkpoint(1, false);
                 let is_complete = matches!(backlog, Ok(0));
                 self.files.decide(Decision::Checkpointed { ticket, is_complete }).await;
                 self.pinned_frames = backlog?;
@@ -394,7 +394,7 @@ impl Replica {
             self.checkpoint()?;
         } else if self.idle_at.is_some() {
             let due = self.pinned_frames + CHECKPOINT_FRAMES;
-            let backlog = self.copy.checkpoint(due)?;
+            let backlog = self.copy.checkpoint(due, true)?;
             self.pinned_frames =
                 if backlog >= due { backlog } else { self.pinned_frames.min(backlog) };
         }
@@ -411,7 +411,7 @@ impl Replica {
             self.cache.store_position(position, self.copy.sums.total());
         }
         self.idle_at = Some(Instant::now() + READ_LEASE);
-        self.pinned_frames = self.copy.checkpoint(0)?;
+        self.pinned_frames = self.copy.checkpoint(0, true)?;
         self.idle_at = self.idle_at.filter(|_| self.pinned_frames > 0);
         Ok(())
     }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{channel::FileEvent, clock::BootTime};
 
-/// How long a system call waits for the agent's checkpoint.
+/// How long a system call waits while the agent copies no page.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What is known about checkpoints, and who waits for one.
@@ -153,6 +153,13 @@ impl Rules {
             self.effects.push(Effect::Resume(waiter.ticket, verdict));
         }
         self.request_checkpoint();
+    }
+
+    /// A large checkpoint takes as long as it would on a plain file.
+    pub(super) fn note_checkpoint_progress(&mut self) {
+        for waiter in &mut self.checkpoints.waiters {
+            waiter.deadline = self.now + TIMEOUT;
+        }
     }
 
     /// Ends some waits without a checkpoint.

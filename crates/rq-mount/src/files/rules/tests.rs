@@ -206,6 +206,21 @@ fn a_connection_that_opens_during_a_slow_commit_is_not_reported() {
     );
 }
 
+#[test]
+fn a_checkpoint_that_makes_progress_is_awaited() {
+    let mut mount = Fixture::new();
+    let wait = ticket(mount.lock(OTHER, CHECKPOINTER, Exclusive));
+    for _ in 0..10 {
+        mount.wait(3);
+        assert_eq!(
+            mount.request(AGENT, Request::WriteDatabase { is_mapped: false }),
+            Verdict::Grant
+        );
+    }
+    mount.observe(Event::Agent(Decision::Checkpointed { ticket: wait, is_complete: true }));
+    mount.assert_effect(Effect::Resume(wait, Verdict::Grant));
+}
+
 /// Any program can lock any range, in any phase of a transaction.
 #[test]
 fn no_pair_of_lock_requests_breaks_an_assertion() {

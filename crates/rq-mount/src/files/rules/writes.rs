@@ -27,6 +27,7 @@ impl Rules {
     /// The kernel writes a mapped page back through any handle, and the agent writes no mapped pages.
     pub(super) fn write_database(&mut self, handle: Handle, is_mapped: bool) -> Verdict {
         if handle.is_agent && !is_mapped {
+            self.note_checkpoint_progress();
             return Verdict::Grant;
         }
         if (is_mapped || FileKind::Database.is_cached(handle.access))
