@@ -134,7 +134,7 @@ impl AtomicFile {
             match temporary.persist(&self.path) {
                 Ok(()) => return sync_directory_of(&self.path),
                 Err(failure) if failure.error.kind() == io::ErrorKind::ResourceBusy => {
-                    temporary = failure.path
+                    temporary = failure.path;
                 }
                 Err(failure) => return Err(failure.error),
             }

@@ -28,7 +28,7 @@ use crate::{
         command::{step::ReplacementStep, tag::Tag},
         observe::metrics::Metrics,
     },
-    control::cluster::membership::JoinPermission,
+    control::{ControlLayer, cluster::membership::JoinPermission},
     replication::{
         raft::{Peer, handler::RaftHandler},
         rpc::{
@@ -41,6 +41,7 @@ use crate::{
         snapshot::Receiver,
     },
     serving::{
+        ServingLayer,
         read::ROUND_TIMEOUT,
         transaction::protocol::{LeaderCall, Reply},
     },
@@ -254,6 +255,9 @@ impl Node {
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
+        let ServingLayer { writes, loads, mounts, transactions, .. } = &*inner.serving;
+        let ControlLayer { membership, checks, .. } = &*inner.control;
+        let decode = |step| ReplacementStep::try_from(step).map_err(|it| malformed_request(&it));
         let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
         match operation {
             RpcRequest::Metadata(()) => {
@@ -267,18 +271,14 @@ impl Node {
                 let kind = if unified { RequestKind::Unified } else { RequestKind::Execute };
                 run(kind, request, Some(tag)).await
             }
-            RpcRequest::Revoke(tag) => {
-                inner.serving.writes.revoke(tag).await.map(RpcResponse::Index)
-            }
+            RpcRequest::Revoke(tag) => writes.revoke(tag).await.map(RpcResponse::Index),
             RpcRequest::Transaction(bytes) => inner.serve_transaction(bytes, credentials).await,
             RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
-            RpcRequest::Mount(call) => {
-                inner.serving.mounts.serve(call).await.map(RpcResponse::Mount)
-            }
+            RpcRequest::Mount(call) => mounts.serve(call).await.map(RpcResponse::Mount),
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
-                inner.serving.transactions.release_here(id).await;
+                transactions.release_here(id).await;
                 Ok(RpcResponse::Done(()))
             }
             RpcRequest::Barrier(()) => {
@@ -287,52 +287,35 @@ impl Node {
             RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
             RpcRequest::Join(newcomer) => {
                 let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
-                inner.control.membership.join(newcomer, may).await
+                membership.join(newcomer, may).await
             }
-            RpcRequest::Notify(newcomer) => inner.control.membership.notified(newcomer).await,
+            RpcRequest::Notify(newcomer) => membership.notified(newcomer).await,
             RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id }) => {
-                let agreed = inner
-                    .control
-                    .membership
+                membership
                     .accept_bootstrap(founder, &cluster, (&name, raft_id))
-                    .await;
-                agreed.map(RpcResponse::Done)
-            }
-            RpcRequest::Load(LoadStep { step, unless_changed }) => {
-                let step =
-                    ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
-                inner.serving.loads.step_here(step, unless_changed).await.map(RpcResponse::Index)
-            }
-            RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
-                let step =
-                    ReplacementStep::try_from(step).map_err(|reason| malformed_request(&reason))?;
-                inner
-                    .serving
-                    .loads
-                    .take_direct(step, UnloggedMarker { begun, holders })
                     .await
                     .map(RpcResponse::Done)
+            }
+            RpcRequest::Load(LoadStep { step, unless_changed }) => {
+                loads.step_here(decode(step)?, unless_changed).await.map(RpcResponse::Index)
+            }
+            RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
+                let marker = UnloggedMarker { begun, holders };
+                loads.take_direct(decode(step)?, marker).await.map(RpcResponse::Done)
             }
             RpcRequest::Archived(index) => {
                 Ok(RpcResponse::Index(inner.base.archived.wait(index).await))
             }
             RpcRequest::Changes(wanted) => inner.read_changes(wanted).await,
             RpcRequest::Repair(Repair { raft_id, index }) => {
-                Box::pin(inner.control.checks.send_for_repair(raft_id, index))
-                    .await
-                    .map(RpcResponse::Done)
+                Box::pin(checks.send_for_repair(raft_id, index)).await.map(RpcResponse::Done)
             }
-            RpcRequest::Remove(name) => {
-                inner.control.membership.remove_here(&name).await.map(RpcResponse::Done)
+            RpcRequest::Remove(name) => membership.remove_here(&name).await.map(RpcResponse::Done),
+            RpcRequest::StepDown(StepDown { target }) => {
+                membership.step_down_here(target.as_deref()).await.map(RpcResponse::Done)
             }
-            RpcRequest::StepDown(StepDown { target }) => inner
-                .control
-                .membership
-                .step_down_here(target.as_deref())
-                .await
-                .map(RpcResponse::Done),
             RpcRequest::SetVote(SetVote { name, votes }) => {
-                inner.control.membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
+                membership.set_vote_here(&name, votes).await.map(RpcResponse::Done)
             }
         }
     }

@@ -31,7 +31,7 @@ pub(crate) async fn observe(membership: Weak<Membership>) {
     loop {
         match membership.upgrade() {
             Some(membership) if !membership.replication.consensus.has_ended() => {
-                observed.update(&membership)
+                observed.update(&membership);
             }
             Some(membership) => return report_raft_stopped(&membership),
             None => return,
