@@ -25,7 +25,10 @@ use crate::{
     api::node::Inner,
     base::{
         call_kind::{RAFT, SERVICE},
-        command::{step::ReplacementStep, tag::Tag},
+        command::{
+            step::{ReplacementStep, StepMessage},
+            tag::Tag,
+        },
         observe::metrics::Metrics,
     },
     control::{ControlLayer, cluster::membership::JoinPermission},
@@ -92,6 +95,10 @@ impl Handler for Service {
             _ => Box::pin(std::future::ready(Bytes::new())),
         }
     }
+}
+
+fn load_step(message: StepMessage) -> Result<ReplacementStep, Error> {
+    ReplacementStep::try_from(message).map_err(|reason| malformed_request(&reason))
 }
 
 fn malformed_request(reason: &str) -> Error {
@@ -257,7 +264,7 @@ impl Node {
         let inner = self.open_inner()?;
         let ServingLayer { writes, loads, mounts, transactions, .. } = &*inner.serving;
         let ControlLayer { membership, checks, .. } = &*inner.control;
-        let decode = |step| ReplacementStep::try_from(step).map_err(|it| malformed_request(&it));
+
         let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
         match operation {
             RpcRequest::Metadata(()) => {
@@ -297,11 +304,11 @@ impl Node {
                     .map(RpcResponse::Done)
             }
             RpcRequest::Load(LoadStep { step, unless_changed }) => {
-                loads.step_here(decode(step)?, unless_changed).await.map(RpcResponse::Index)
+                loads.step_here(load_step(step)?, unless_changed).await.map(RpcResponse::Index)
             }
             RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
                 let marker = UnloggedMarker { begun, holders };
-                loads.take_direct(decode(step)?, marker).await.map(RpcResponse::Done)
+                loads.take_direct(load_step(step)?, marker).await.map(RpcResponse::Done)
             }
             RpcRequest::Archived(index) => {
                 Ok(RpcResponse::Index(inner.base.archived.wait(index).await))

@@ -2,7 +2,7 @@
 //!
 //! # Read leases
 //! A mount reads its local copy without the network, but only while it has a lease. Each rule below prevents a stale
-//! read; `testing/schedules/scenarios/mounts.rs` has the schedule for each.
+//! read; `testing/scenarios/scripted/mounts.rs` has the schedule for each.
 //!
 //! 1. A mount is registered in the log before its first lease, so every node knows whom to wait for.
 //! 2. A node acknowledges a write once every registered mount has confirmed it, or one lease after applying it
