@@ -36,6 +36,8 @@ use crate::{
 
 /// The minimum time between two copies, unless requests depend on this node.
 const COPY_PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The maximum, so that one slow copy does not leave the node stale for long.
+const COPY_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// How long a node that has found a source waits for the reports of more recent ones.
 const BETTER_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -98,7 +100,8 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
     let (consensus, own) = (&node.replication.consensus, node.base.environment.sqlite());
     let is_urgent = consensus.leads() || consensus.leading_sqlite() == Some(own);
     let last = lock(&node.copies).last;
-    let due = last.map(|(at, took)| at + COPY_PAUSE_MIN.max(took * PAUSE_FACTOR));
+    let due =
+        last.map(|(at, took)| at + (took * PAUSE_FACTOR).clamp(COPY_PAUSE_MIN, COPY_PAUSE_MAX));
     if let Some(due) = due.filter(|due| !is_urgent && *due > Instant::now()) {
         let seconds = (due - Instant::now()).as_secs() + 1;
         lock(&node.copies).status = format!("the next copy starts within {seconds} s");

@@ -203,7 +203,8 @@ impl Parking {
         }
     }
 
-    /// Lets this process run the entries up to `index`, even if they were proposed under another SQLite.
+    /// Lets this process run the entries up to `index`, even if they were proposed under another SQLite, until the
+    /// applier parks again.
     pub(crate) fn permit_any_sqlite(&self, index: u64) {
         lock(&self.state).any_sqlite_up_to = index;
     }
@@ -234,7 +235,13 @@ impl Parking {
     }
 
     pub(crate) fn set_parked(&self, parked: Option<ParkedEntry>) {
-        lock(&self.state).parked = parked;
+        let mut state = lock(&self.state);
+        if parked.is_some() {
+            // A node with the other SQLite may join during the wait.
+            state.any_sqlite_up_to = 0;
+        }
+        state.parked = parked;
+        drop(state);
         self.has_parked.notify_one();
     }
 

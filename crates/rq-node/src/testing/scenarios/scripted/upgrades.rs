@@ -202,3 +202,16 @@ fn a_downgrade_and_a_joining_node_keep_the_effects_of_both_versions() {
         story.join().await;
     });
 }
+
+#[test]
+fn the_last_resort_is_decided_again_after_a_wait() {
+    check(3, Release::Current, &[NEW], &async |story| {
+        let index = story.acknowledge_alone(Fate::PowerCut).await;
+        let engine = &story.life(1).node.inner().state.engine;
+        engine.parking.permit_any_sqlite(index);
+        engine.parking.set_parked(engine.parking.parked());
+        engine.applier.resume();
+        assert_eq!(story.history.last_resorts(), 0);
+        story.install(0, Release::Next).await;
+    });
+}

@@ -55,6 +55,7 @@ impl Story {
     /// Skips an entry for which a decider cannot promise, because it has rebooted or is gone. Stops a removed node
     /// if the command advises that.
     async fn act_as_operator(&mut self) {
+        self.upgrade_late_members().await;
         let mut advice = String::new();
         for Life { node, host, .. } in self.machines.iter().filter_map(Machine::running) {
             if let Some(parked) = node.inner().state.engine.parking.parked() {
@@ -81,6 +82,30 @@ impl Story {
         };
         if let Some(position) = self.machines.iter().position(is_in_the_way) {
             self.stop(position, true).await;
+        }
+    }
+
+    /// Finishes the upgrade if the only node with an entry's SQLite joined after that entry, and so may not run it.
+    async fn upgrade_late_members(&mut self) {
+        let waits: Vec<_> = self
+            .machines
+            .iter()
+            .map(|machine| machine.running()?.node.inner().state.engine.parking.parked())
+            .collect();
+        let Some(late) = waits
+            .iter()
+            .position(|it| it.as_ref().is_some_and(|it| it.obstacle == Obstacle::NotDecider))
+        else {
+            return;
+        };
+        let copying = waits.iter().position(|it| {
+            it.as_ref().is_some_and(|it| matches!(it.obstacle, Obstacle::OtherSqlite(_)))
+        });
+        let release = copying.map(|copying| self.machines[copying].release);
+        if let Some(release) = release.filter(|it| *it != self.machines[late].release) {
+            self.stop(late, true).await;
+            self.machines[late].release = release;
+            self.start_only(late).await;
         }
     }
 
