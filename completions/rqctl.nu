@@ -3136,6 +3136,52 @@ module completions {
     index: string             # Index of the entry, as `rqctl status` shows it
   ]
 
+  def "nu-complete rqctl recover apply tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl recover apply output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl recover apply progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl recover apply log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Run the log entry of another SQLite version at which the running nodes have stopped
+  export extern "rqctl recover apply" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl recover apply tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl recover apply output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl recover apply progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl recover apply log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    index: string             # Index of the entry, as `rqctl status` shows it
+  ]
+
   def "nu-complete rqctl recover repair tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -3244,6 +3290,10 @@ module completions {
 
   # Skip the log entry at which the running nodes have stopped
   export extern "rqctl recover help skip" [
+  ]
+
+  # Run the log entry of another SQLite version at which the running nodes have stopped
+  export extern "rqctl recover help apply" [
   ]
 
   # Give all members the database of one node, if no database has a majority
@@ -4975,6 +5025,10 @@ module completions {
 
   # Skip the log entry at which the running nodes have stopped
   export extern "rqctl help recover skip" [
+  ]
+
+  # Run the log entry of another SQLite version at which the running nodes have stopped
+  export extern "rqctl help recover apply" [
   ]
 
   # Give all members the database of one node, if no database has a majority
