@@ -163,6 +163,10 @@ impl Machine {
         self.disks.stop();
         drop(tokio::time::timeout(TEST_TIMEOUT, node.shutdown()).await);
         forming.abort();
+        if node.inner().state.progress.stopped().is_some_and(|it| it.contains("failed to store")) {
+            // A sync that the kill interrupts counts as failed, and loses data as a power cut does.
+            rq_sync::lock(&self.disks.world.effects).cut_power();
+        }
         // Every component of the node holds a reference to the options.
         let rest = Arc::downgrade(&node.inner().base.options);
         drop(node);
