@@ -37,8 +37,7 @@ pub(crate) const PLAIN_SQL: u32 = 2;
 mod tests {
     #[test]
     fn the_newest_rules_belong_to_this_sqlite() {
-        // Another SQLite version needs new rules, and `sqlite_version()` must keep returning the old version for
-        // entries with older rules (`build/patches.rs`).
+        // CONTRIBUTING.md has the checklist for another version, which needs no new rules.
         assert_eq!(rusqlite::version(), "3.55.0");
     }
 }
