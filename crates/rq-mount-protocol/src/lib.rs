@@ -5,6 +5,7 @@
 //!
 //! Field numbers are never reused. The module `mount` of `rq-node` describes the rules.
 
+pub mod directory;
 mod stream;
 
 use std::time::Duration;
