@@ -6,6 +6,7 @@
 //! Field numbers are never reused. The module `mount` of `rq-node` describes the rules.
 
 pub mod directory;
+pub mod patterns;
 mod stream;
 
 use std::time::Duration;
