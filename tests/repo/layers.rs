@@ -86,6 +86,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("rq-mount-protocol", &[]),
+    ("rq-directory", &["rq-client", "rq-mount-protocol"]),
     ("rq-mount", &["rq-client", "rq-mount-protocol", "rq-sqlite"]),
     ("rq-terminal", &["rq-client", "rq-api", "rq-text"]),
     (
@@ -157,7 +158,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("object_store", &["rq-blob"]),
     ("age", &["rq-blob"]),
     ("clap", &["rqd", "rqctl", "rqsh", "rq-admin", "rq-terminal", "rq-tests", "xtask"]),
-    ("fuser", &["rq-mount"]),
+    ("fuser", &["rq-directory", "rq-mount"]),
     ("rustyline", &["rqsh"]),
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),

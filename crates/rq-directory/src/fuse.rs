@@ -1,0 +1,429 @@
+//! Decodes the kernel's requests, and encodes the responses. Operations that are missing here fail with `ENOSYS`, after
+//! which the kernel handles them itself (locks, `copy_file_range`, `lseek`) or reports them as unsupported.
+
+use std::{
+    ffi::OsStr,
+    io,
+    os::unix::ffi::OsStrExt as _,
+    path::Path,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use fuser::{
+    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
+    INodeNo, InitFlags, KernelConfig, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr,
+    ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs,
+    ReplyWrite, Request, TimeOrNow, WriteFlags,
+};
+use rq_mount_protocol::directory::NAME_BYTES_MAX;
+
+use crate::{
+    rules::{AttributeChange, NewFile, Node, RenameMode},
+    server::{Server, State, nanoseconds, now},
+};
+
+/// How long the kernel may cache attributes and names, also absent ones.
+const TTL: Duration = Duration::from_secs(365 * 24 * 3600);
+/// The kernel splits larger writes, so that no request overfills a batch by much.
+const WRITE_BYTES_MAX: u32 = 128 << 10;
+const BLOCK_BYTES: u32 = 4096;
+/// A handle says only whether the file was opened for writing.
+const WRITABLE: FileHandle = FileHandle(1);
+
+/// The function that sends a result. The replies of `fuser` have no common trait for errors.
+macro_rules! respond {
+    ($reply:ident, $value:pat => $success:expr) => {
+        move |result| match result {
+            Ok($value) => $success,
+            Err(errno) => $reply.error(Errno::from_i32(errno)),
+        }
+    };
+}
+
+pub(crate) struct Dispatcher {
+    server: Arc<Server>,
+    /// Whether the kernel can open directories without a request. SQLite opens one in each rollback transaction.
+    skips_opendir: bool,
+}
+
+impl Dispatcher {
+    pub(crate) fn new(server: Arc<Server>) -> Self {
+        Self { server, skips_opendir: false }
+    }
+
+    fn serve_empty(
+        &self,
+        request: &Request,
+        reply: ReplyEmpty,
+        operation: impl FnOnce(&mut State) -> Result<(), i32>,
+    ) {
+        self.server.serve(request.pid(), operation, respond!(reply, () => reply.ok()));
+    }
+
+    fn serve_entry(
+        &self,
+        request: &Request,
+        reply: ReplyEntry,
+        operation: impl FnOnce(&mut State) -> Result<FileAttr, i32>,
+    ) {
+        let respond = respond!(reply, found => reply.entry(&TTL, &found, Generation(0)));
+        self.server.serve(request.pid(), operation, respond);
+    }
+
+    fn serve_new(&self, request: &Request, reply: ReplyEntry, at: (u32, &[u8]), file: NewFile<'_>) {
+        self.serve_entry(request, reply, |state| state.rules.create(at, file).map(attributes));
+    }
+}
+
+impl Filesystem for Dispatcher {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        self.skips_opendir = config.capabilities().contains(InitFlags::FUSE_NO_OPENDIR_SUPPORT);
+        let optional = InitFlags::FUSE_PARALLEL_DIROPS | InitFlags::FUSE_CACHE_SYMLINKS;
+        config.add_capabilities(optional & config.capabilities()).unwrap_or_default();
+        let unsupported = |_| io::Error::other("cannot limit the size of FUSE requests");
+        config.set_max_write(WRITE_BYTES_MAX).map(drop).map_err(unsupported)
+    }
+
+    fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        self.serve_entry(request, reply, |state| {
+            // Unlike an error, inode 0 lets the kernel cache the absence.
+            Ok(attributes(state.rules.lookup(place(parent, name))?.unwrap_or(&Node::default())))
+        });
+    }
+
+    fn forget(&self, _: &Request, ino: INodeNo, count: u64) {
+        self.server.serve(0, |state| state.forget(id(ino), count), drop);
+    }
+
+    fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        let get = |state: &mut State| state.rules.tree().get(id(ino)).map(attributes);
+        self.server.serve(0, get, respond!(reply, found => reply.attr(&TTL, &found)));
+    }
+
+    fn setattr(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        mode: Option<u32>,
+        uid: Option<u32>,
+        gid: Option<u32>,
+        size: Option<u64>,
+        atime: Option<TimeOrNow>,
+        mtime: Option<TimeOrNow>,
+        _ctime: Option<SystemTime>,
+        _: Option<FileHandle>,
+        _crtime: Option<SystemTime>,
+        _chgtime: Option<SystemTime>,
+        _bkuptime: Option<SystemTime>,
+        _: Option<BsdFileFlags>,
+        _kill_suid_gid: bool,
+        reply: ReplyAttr,
+    ) {
+        let now = now();
+        let [atime, mtime] = [atime, mtime].map(|time| match time? {
+            TimeOrNow::SpecificTime(time) => Some(nanoseconds(time)),
+            TimeOrNow::Now => Some(now),
+        });
+        let change = AttributeChange { mode, uid, gid, size, atime, mtime };
+        let set = |state: &mut State| state.set_attributes(id(ino), change).map(attributes);
+        self.server.serve(request.pid(), set, respond!(reply, new => reply.attr(&TTL, &new)));
+    }
+
+    fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
+        let get = |state: &mut State| Ok(state.rules.tree().get(id(ino))?.inode.target.clone());
+        self.server.serve(0, get, respond!(reply, target => reply.data(&target)));
+    }
+
+    fn mknod(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _umask: u32,
+        _device: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        self.serve_new(request, reply, place(parent, name), new_file(mode, owner));
+    }
+
+    fn mkdir(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _umask: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        self.serve_new(request, reply, place(parent, name), new_file(mode | libc::S_IFDIR, owner));
+    }
+
+    fn symlink(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        let target = target.as_os_str().as_bytes();
+        let link = NewFile { target, ..new_file(libc::S_IFLNK | 0o777, owner) };
+        self.serve_new(request, reply, place(parent, name), link);
+    }
+
+    fn create(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _umask: u32,
+        flags: i32,
+        _kill_suid_gid: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let (handle, caching) = handle(flags);
+        let create = |state: &mut State| {
+            let file = new_file(mode | libc::S_IFREG, owner);
+            let new = attributes(state.rules.create(place(parent, name), file)?);
+            state.rules.open(id(new.ino), handle == WRITABLE).map(|()| new)
+        };
+        let respond =
+            respond!(reply, new => reply.created(&TTL, &new, Generation(0), handle, caching));
+        self.server.serve(request.pid(), create, respond);
+    }
+
+    fn link(&self, request: &Request, ino: INodeNo, to: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        let link = |state: &mut State| state.rules.link(id(ino), place(to, name)).map(attributes);
+        self.serve_entry(request, reply, link);
+    }
+
+    fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.serve_empty(request, reply, |state| state.rules.unlink(place(parent, name)));
+    }
+
+    fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.unlink(request, parent, name, reply);
+    }
+
+    fn rename(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        new_parent: INodeNo,
+        new_name: &OsStr,
+        flags: RenameFlags,
+        _: Option<Owner>,
+        reply: ReplyEmpty,
+    ) {
+        let mode = match flags.bits() {
+            0 => RenameMode::Replace,
+            libc::RENAME_NOREPLACE => RenameMode::Keep,
+            libc::RENAME_EXCHANGE => RenameMode::Exchange,
+            _ => return reply.error(Errno::EINVAL),
+        };
+        let (from, to) = (place(parent, name), place(new_parent, new_name));
+        self.serve_empty(request, reply, |state| state.rules.rename(from, to, mode));
+    }
+
+    fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
+        let (handle, caching) = handle(flags.0);
+        let open = |state: &mut State| state.rules.open(id(ino), handle == WRITABLE);
+        self.server.serve(0, open, respond!(reply, () => reply.opened(handle, caching)));
+    }
+
+    fn read(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        size: u32,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyData,
+    ) {
+        let range = offset..offset.saturating_add(size.into());
+        self.server.read(id(ino), range, respond!(reply, data => reply.data(&data)));
+    }
+
+    fn write(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        data: &[u8],
+        origin: WriteFlags,
+        flags: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyWrite,
+    ) {
+        if origin.contains(WriteFlags::FUSE_WRITE_CACHE) {
+            self.server.warn_of_mapping(id(ino));
+        }
+        // The kernel sends a sync of its own after a synchronous write, but not after every direct one.
+        let is_synced = flags.0 & libc::O_DSYNC != 0 && flags.0 & libc::O_DIRECT != 0;
+        let write = |state: &mut State| {
+            state.write(id(ino), offset, data)?;
+            if is_synced { state.rules.sync(id(ino)) } else { Ok(()) }
+        };
+        let length = u32::try_from(data.len()).unwrap_or(WRITE_BYTES_MAX);
+        self.server.serve(request.pid(), write, respond!(reply, () => reply.written(length)));
+    }
+
+    fn flush(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        fh: FileHandle,
+        _: LockOwner,
+        reply: ReplyEmpty,
+    ) {
+        let is_own = |writer| fh == WRITABLE && may_share_process(request.pid(), writer);
+        self.serve_empty(request, reply, |state| state.rules.close(id(ino), is_own));
+    }
+
+    fn release(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        fh: FileHandle,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        self.serve_empty(request, reply, |state| state.rules.release(id(ino), fh == WRITABLE));
+    }
+
+    fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.serve_empty(request, reply, |state| state.rules.sync(id(ino)));
+    }
+
+    fn fsyncdir(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.serve_empty(request, reply, |state| state.rules.sync(id(ino)));
+    }
+
+    fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        if self.skips_opendir {
+            reply.error(Errno::ENOSYS);
+        } else {
+            reply.opened(FileHandle(0), FopenFlags::empty());
+        }
+    }
+
+    fn readdir(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        mut reply: ReplyDirectory,
+    ) {
+        // After an error, dropping the reply responds with `EIO`.
+        let list = |state: &mut State| {
+            for (position, name, node) in state.rules.tree().list(id(ino), offset)? {
+                let ino = INodeNo(node.inode.id.into());
+                if reply.add(ino, position, file_type(node), OsStr::from_bytes(name)) {
+                    break;
+                }
+            }
+            Ok(reply)
+        };
+        self.server.serve(0, list, |result| result.map_or((), ReplyDirectory::ok));
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        let count = |state: &mut State| {
+            let usage = state.rules.usage();
+            let blocks = (usage.used_bytes + usage.free_bytes) / u64::from(BLOCK_BYTES);
+            let free = usage.free_bytes / u64::from(BLOCK_BYTES);
+            Ok((blocks, free, usage.used_files + usage.free_files, usage.free_files))
+        };
+        let name_max = u32::try_from(NAME_BYTES_MAX).unwrap_or_default();
+        let respond = respond!(reply, (blocks, free, files, free_files) => {
+            reply.statfs(blocks, free, free, files, free_files, BLOCK_BYTES, name_max, BLOCK_BYTES);
+        });
+        self.server.serve(0, count, respond);
+    }
+}
+
+/// The inode number; 0, which no inode has, if the kernel's number is out of range.
+fn id(ino: INodeNo) -> u32 {
+    u32::try_from(ino.0).unwrap_or(0)
+}
+
+fn place(parent: INodeNo, name: &OsStr) -> (u32, &[u8]) {
+    (id(parent), name.as_bytes())
+}
+
+fn new_file(mode: u32, Owner { uid, gid }: Owner) -> NewFile<'static> {
+    NewFile { mode, uid, gid, target: &[] }
+}
+
+fn handle(flags: i32) -> (FileHandle, FopenFlags) {
+    if flags & libc::O_ACCMODE == libc::O_RDONLY {
+        (FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE | FopenFlags::FOPEN_NOFLUSH)
+    } else {
+        (WRITABLE, FopenFlags::FOPEN_KEEP_CACHE)
+    }
+}
+
+/// False only if two threads are known to belong to different processes. A thread may have exited or be invisible, and
+/// `/proc` may belong to another namespace.
+fn may_share_process(first: u32, second: u32) -> bool {
+    let has = |process, thread| Path::new(&format!("/proc/{process}/task/{thread}")).exists();
+    let is_own = |link: std::path::PathBuf| link == Path::new(&std::process::id().to_string());
+    first == second
+        || has(first, second)
+        || !(has(first, first) && has(second, second))
+        || !std::fs::read_link("/proc/self").is_ok_and(is_own)
+}
+
+fn file_type(node: &Node) -> FileType {
+    match node.kind() {
+        libc::S_IFDIR => FileType::Directory,
+        libc::S_IFLNK => FileType::Symlink,
+        libc::S_IFIFO => FileType::NamedPipe,
+        libc::S_IFSOCK => FileType::Socket,
+        _ => FileType::RegularFile,
+    }
+}
+
+fn attributes(node: &Node) -> FileAttr {
+    let time = |nanoseconds: i64| {
+        let (epoch, distance) =
+            (SystemTime::UNIX_EPOCH, Duration::from_nanos(nanoseconds.unsigned_abs()));
+        if nanoseconds < 0 { epoch - distance } else { epoch + distance }
+    };
+    let inode = &node.inode;
+    FileAttr {
+        ino: INodeNo(inode.id.into()),
+        size: inode.size,
+        blocks: inode.size.div_ceil(512),
+        atime: time(node.atime),
+        mtime: time(inode.mtime),
+        ctime: time(inode.ctime),
+        crtime: time(inode.ctime),
+        kind: file_type(node),
+        perm: (inode.mode & 0o7777) as u16,
+        nlink: if node.is_directory() {
+            2 * inode.links + node.subdirectories
+        } else {
+            inode.links
+        },
+        uid: inode.uid,
+        gid: inode.gid,
+        rdev: 0,
+        blksize: BLOCK_BYTES,
+        flags: 0,
+    }
+}

@@ -1,0 +1,151 @@
+//! Starts and ends an epoch, and reports its state to the supervisor.
+
+use std::{io, sync::Arc, thread, time::Duration};
+
+use fuser::{MountOption, Session, SessionACL, SessionUnmounter};
+use rq_mount_protocol::directory::{Space, Version};
+use rq_sync::lock;
+use tokio::{runtime, sync::oneshot};
+
+use crate::{
+    Config, Error,
+    fuse::Dispatcher,
+    link::Link,
+    server::{Server, State},
+};
+
+/// The source and the subtype in the mount table.
+const SOURCE: &str = "rq";
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a request that failed with `ENOSPC` is reported.
+const FULL_REPORT_TIME: Duration = Duration::from_secs(10);
+
+/// A mounted directory. Dropping this aborts and lazily unmounts the file system. If the FUSE connection was aborted
+/// from outside, the caller must remove the stale mount.
+pub struct Mounted {
+    server: Arc<Server>,
+    unmounter: SessionUnmounter,
+    /// The network thread runs until this is dropped.
+    _network: oneshot::Sender<()>,
+}
+
+impl Mounted {
+    /// Takes the directory over, loads its metadata and mounts it. Waits while the cluster is unavailable.
+    ///
+    /// # Errors
+    /// The grant has ended, or the mount failed.
+    pub async fn start(config: Config) -> Result<Self, Error> {
+        let thread_error = |error| Error::Local(format!("cannot start a thread: {error}"));
+        let runtime = runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(thread_error)?;
+        let started = runtime.spawn(Server::start(Link::new(config)));
+        let (network, stopped) = oneshot::channel();
+        spawn("rq-network", move || runtime.block_on(stopped).unwrap_or_default())
+            .map_err(thread_error)?;
+        let server = started.await.map_err(|error| thread_error(error.into()))??;
+
+        let mut session = mount(&server).map_err(|error| {
+            server.abort();
+            Error::Mount(error.to_string().trim().to_owned())
+        })?;
+        let unmounter = session.unmount_callable();
+        let mounted = Self { server: Arc::clone(&server), unmounter, _network: network };
+        let dispatch = move || {
+            let path = server.link.config.path.display();
+            server.fail(Error::Local(match session.run() {
+                Ok(()) => format!("{path} was unmounted, or its FUSE connection was aborted"),
+                Err(error) => format!("the file system at {path} failed: {error}"),
+            }));
+        };
+        spawn("rq-files", dispatch).map_err(thread_error)?;
+        Ok(mounted)
+    }
+
+    /// Updates the size limit and the nodes' free space.
+    pub fn set_space(&self, space: Space) {
+        self.server.set_space(space);
+    }
+
+    /// Whether requests are being processed. Waiting for the cluster counts as that.
+    pub fn is_responsive(&self) -> bool {
+        lock(&self.server.status).heartbeat.elapsed() < HEARTBEAT_TIMEOUT
+    }
+
+    /// Why the epoch has ended. Requests that need the cluster then block until [`Self::abort`].
+    pub fn failure(&self) -> Option<Error> {
+        self.server.failure.borrow().clone()
+    }
+
+    /// Waits until [`Self::failure`] has a result.
+    pub async fn failed(&self) -> Error {
+        let mut failures = self.server.failure.subscribe();
+        let failure = failures.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        failure.expect("the server keeps the sender")
+    }
+
+    /// What currently hinders the application.
+    pub fn trouble(&self) -> Option<String> {
+        let last_full = lock(&self.server.status).last_full;
+        self.server.link.trouble().or_else(|| {
+            last_full.filter(|time| time.elapsed() < FULL_REPORT_TIME)?;
+            Some("writes fail for lack of space; delete files, run rqctl app resize, or free disk space".to_owned())
+        })
+    }
+
+    /// The last state that the cluster has acknowledged.
+    pub fn version(&self) -> Version {
+        lock(&self.server.status).version
+    }
+
+    /// Waits until a quorum has all accepted changes.
+    ///
+    /// # Errors
+    /// The epoch has ended first.
+    pub async fn flush(&self) -> Result<(), Error> {
+        let (sender, flushed) = oneshot::channel();
+        let barrier = |state: &mut State| {
+            state.rules.barrier();
+            Ok(())
+        };
+        self.server.serve(0, barrier, |result| sender.send(result).unwrap_or_default());
+        tokio::select! {
+            biased;
+            Ok(Ok(())) = flushed => Ok(()),
+            error = self.failed() => Err(error),
+        }
+    }
+
+    /// Fails all waiting and later requests with `EIO`, and sends no further batch. A process cannot exit while it
+    /// waits in a barrier, so call this after killing the application.
+    pub fn abort(&self) {
+        self.server.abort();
+        self.server.fail(Error::Local("the file system was stopped".to_owned()));
+    }
+}
+
+impl Drop for Mounted {
+    fn drop(&mut self) {
+        self.abort();
+        // After a failure, the supervisor finds the mount point still covered.
+        drop(self.unmounter.unmount());
+    }
+}
+
+fn mount(server: &Arc<Server>) -> io::Result<Session<Dispatcher>> {
+    let Config { path, allow_other, .. } = &server.link.config;
+    let mut options = fuser::Config::default();
+    options.acl = if *allow_other { SessionACL::All } else { SessionACL::Owner };
+    options.mount_options = vec![
+        MountOption::FSName(SOURCE.to_owned()),
+        MountOption::Subtype(SOURCE.to_owned()),
+        MountOption::DefaultPermissions,
+        MountOption::NoSuid,
+        MountOption::NoDev,
+        MountOption::NoAtime,
+    ];
+    Session::new(Dispatcher::new(Arc::clone(server)), path, &options)
+}
+
+fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    thread::Builder::new().name(name.to_owned()).spawn(run).map(drop)
+}

@@ -1,0 +1,266 @@
+//! The metadata of all files, which is always in memory.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    ops::{Index, IndexMut},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use rq_mount_protocol::directory::{Entry, Inode, Metadata, RECORD_BYTES, ROOT};
+
+use super::{Errno, barriers::Companion};
+
+/// Inodes from this number on stay on the host.
+const FIRST_LOCAL: u32 = 1 << 31;
+/// The position of `..` in a listing. It follows `.`, and precedes all entries.
+const PARENT_POSITION: u64 = 2;
+
+pub(crate) fn is_local(id: u32) -> bool {
+    id >= FIRST_LOCAL
+}
+
+/// An inode, and what only this host knows about the inode.
+#[derive(Default)]
+pub(crate) struct Node {
+    pub(crate) inode: Inode,
+    /// The time of the last access. Only `utimensat` changes it, and it is not replicated.
+    pub(crate) atime: i64,
+    pub(crate) subdirectories: u32,
+    /// With `name`, the first entry of the inode, or the target of its last rename.
+    pub(super) parent: u32,
+    pub(super) name: Arc<[u8]>,
+    /// How many references the kernel has.
+    pub(super) lookups: u64,
+    pub(super) read_handles: u32,
+    pub(super) write_handles: u32,
+    /// Whether the cluster has the inode, once all sealed batches are applied.
+    pub(super) is_stored: bool,
+    /// The batch for which a sync of the inode waits.
+    pub(super) pending: u64,
+    /// What SQLite would use the file for, judging by any name that the file has had.
+    pub(super) companion: Option<Companion>,
+    /// Whether SQLite's header was seen, when the start of the file was last read or written.
+    pub(super) is_database: bool,
+    /// For a WAL, the size of the database after the last commit in this epoch.
+    pub(super) committed_size: u64,
+    /// The range that has lately been read in sequence.
+    pub(super) scanned: std::ops::Range<u64>,
+}
+
+impl Node {
+    /// The file type, as in `st_mode`.
+    pub(crate) fn kind(&self) -> u32 {
+        self.inode.mode & libc::S_IFMT
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        self.kind() == libc::S_IFDIR
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Tree {
+    nodes: HashMap<u32, Box<Node>>,
+    /// The inode and the position of each entry, by parent and name.
+    names: HashMap<(u32, Arc<[u8]>), (u32, u64)>,
+    /// The inode and the name of each entry, by parent and position. Positions are never reused, so a listing can
+    /// continue while its directory changes.
+    positions: BTreeMap<(u32, u64), (u32, Arc<[u8]>)>,
+    attachments: u64,
+    /// The numbers of replicated and of local inodes.
+    numbers: [Numbers; 2],
+    /// What counts towards the size limit.
+    used: u64,
+}
+
+#[derive(Default)]
+struct Numbers {
+    freed: Vec<u32>,
+    /// How many numbers have been searched for a free one.
+    searched: u32,
+}
+
+impl Tree {
+    /// Adds stored metadata, in which inodes precede their entries.
+    pub(crate) fn load(&mut self, metadata: Metadata) -> Result<(), String> {
+        for inode in metadata.inodes {
+            if inode.id == 0 || self.nodes.contains_key(&inode.id) {
+                return Err(format!("the inode number {} is not unique", inode.id));
+            }
+            // The copy releases the buffer of the response.
+            let target = Bytes::copy_from_slice(&inode.target);
+            let links = (inode.id == ROOT).into();
+            self.insert(Inode { links, target, ..inode }).is_stored = true;
+        }
+        for Entry { parent, name, inode } in metadata.entries {
+            let is_valid = self.get(parent).is_ok_and(Node::is_directory)
+                && self.get(inode).is_ok_and(|it| !it.is_directory() || it.inode.links == 0)
+                && self.child(parent, &name).is_none();
+            if !is_valid {
+                return Err(format!("the entry {} is invalid", name.escape_ascii()));
+            }
+            self.attach(parent, &name, inode);
+        }
+        match self.get(ROOT) {
+            Ok(root) if root.is_directory() => Ok(()),
+            _ => Err("the root is missing".to_owned()),
+        }
+    }
+
+    /// The metadata of the local files, for [`Self::load`].
+    pub(crate) fn local_metadata(&self) -> Metadata {
+        let inodes = self.nodes.values().map(|node| &node.inode);
+        let entries = self.positions.iter().filter(|(_, (id, _))| is_local(*id));
+        let entries = entries.map(|(&(parent, _), (id, name))| Entry {
+            parent,
+            name: Bytes::copy_from_slice(name),
+            inode: *id,
+        });
+        Metadata {
+            inodes: inodes.filter(|it| is_local(it.id) && it.links > 0).cloned().collect(),
+            entries: entries.collect(),
+            ..Metadata::default()
+        }
+    }
+
+    pub(crate) fn get(&self, id: u32) -> Result<&Node, Errno> {
+        self.nodes.get(&id).map(AsRef::as_ref).ok_or(libc::ESTALE)
+    }
+
+    pub(super) fn get_mut(&mut self, id: u32) -> Result<&mut Node, Errno> {
+        self.nodes.get_mut(&id).map(AsMut::as_mut).ok_or(libc::ESTALE)
+    }
+
+    pub(super) fn child(&self, parent: u32, name: &[u8]) -> Option<u32> {
+        self.names.get(&(parent, name.into())).map(|(id, _)| *id)
+    }
+
+    /// The position of an inode in the listing of its parent; `None` if that entry has been removed.
+    pub(super) fn position(&self, node: &Node) -> Option<u64> {
+        let (id, position) = self.names.get(&(node.parent, Arc::clone(&node.name)))?;
+        (*id == node.inode.id).then_some(*position)
+    }
+
+    /// The entries after a position, each with its own position.
+    pub(super) fn children(
+        &self,
+        id: u32,
+        after: u64,
+    ) -> impl Iterator<Item = (u64, &[u8], &Node)> {
+        let entries = self.positions.range((id, after.saturating_add(1))..=(id, u64::MAX));
+        entries.map(|((_, position), (id, name))| (*position, &**name, &self[*id]))
+    }
+
+    /// Like [`Self::children`], with `.` and `..`.
+    pub(crate) fn list(
+        &self,
+        id: u32,
+        after: u64,
+    ) -> Result<impl Iterator<Item = (u64, &[u8], &Node)>, Errno> {
+        let node = self.get(id)?;
+        let parent = self.get(node.parent).unwrap_or(node);
+        let dots = [(1, &b"."[..], node), (PARENT_POSITION, b"..", parent)];
+        Ok(dots.into_iter().filter(move |it| it.0 > after).chain(self.children(id, after)))
+    }
+
+    /// The path from the root to a name in a directory that has not been removed.
+    pub(super) fn path(&self, mut parent: u32, name: &[u8]) -> Vec<u8> {
+        let mut names = vec![name];
+        while parent != ROOT {
+            names.push(&self[parent].name);
+            parent = self[parent].parent;
+        }
+        names.reverse();
+        names.join(&b'/')
+    }
+
+    pub(super) fn used(&self) -> u64 {
+        self.used
+    }
+
+    /// What counts towards the limit on the number of files.
+    pub(super) fn count(&self) -> u64 {
+        self.nodes.len().max(self.names.len()) as u64
+    }
+
+    pub(super) fn allocate(&mut self, is_local: bool) -> u32 {
+        let numbers = &mut self.numbers[usize::from(is_local)];
+        numbers.freed.pop().unwrap_or_else(|| {
+            let first = if is_local { FIRST_LOCAL } else { ROOT };
+            while self.nodes.contains_key(&(first + numbers.searched)) {
+                numbers.searched += 1;
+            }
+            first + numbers.searched
+        })
+    }
+
+    pub(super) fn insert(&mut self, inode: Inode) -> &mut Node {
+        let id = inode.id;
+        self.account(id, 0, RECORD_BYTES + inode.size);
+        let node = Node { atime: inode.mtime, inode, ..Node::default() };
+        assert!(self.nodes.insert(id, Box::new(node)).is_none(), "inode {id} is in use");
+        &mut self[id]
+    }
+
+    pub(super) fn remove(&mut self, id: u32) {
+        self.account(id, RECORD_BYTES + self[id].inode.size, 0);
+        self.nodes.remove(&id);
+        self.numbers[usize::from(is_local(id))].freed.push(id);
+    }
+
+    pub(super) fn resize(&mut self, id: u32, size: u64) {
+        self.account(id, self[id].inode.size, size);
+        self[id].inode.size = size;
+    }
+
+    pub(super) fn attach(&mut self, parent: u32, name: &[u8], id: u32) {
+        assert!(is_local(id) || !is_local(parent), "a local directory has only local files");
+        let name: Arc<[u8]> = name.into();
+        if self[id].inode.links == 0 || self.position(&self[id]).is_none() {
+            let node = &mut self[id];
+            (node.parent, node.name) = (parent, Arc::clone(&name));
+        }
+        let node = &mut self[id];
+        node.inode.links += 1;
+        if node.is_directory() {
+            self[parent].subdirectories += 1;
+        } else if let Some((companion, _)) = Companion::of(&name) {
+            node.companion = Some(companion);
+        }
+        self.attachments += 1;
+        let position = PARENT_POSITION + self.attachments;
+        self.names.insert((parent, Arc::clone(&name)), (id, position));
+        self.positions.insert((parent, position), (id, name));
+        self.account(id, 0, RECORD_BYTES);
+    }
+
+    pub(super) fn detach(&mut self, parent: u32, name: &[u8]) -> Option<u32> {
+        let (id, position) = self.names.remove(&(parent, name.into()))?;
+        self.positions.remove(&(parent, position));
+        self[id].inode.links -= 1;
+        self[parent].subdirectories -= u32::from(self[id].is_directory());
+        self.account(id, RECORD_BYTES, 0);
+        Some(id)
+    }
+
+    fn account(&mut self, id: u32, old: u64, new: u64) {
+        if !is_local(id) {
+            self.used = self.used - old + new;
+        }
+    }
+}
+
+impl Index<u32> for Tree {
+    type Output = Node;
+
+    fn index(&self, id: u32) -> &Node {
+        self.get(id).expect("the inode has an entry, or was checked")
+    }
+}
+
+impl IndexMut<u32> for Tree {
+    fn index_mut(&mut self, id: u32) -> &mut Node {
+        self.get_mut(id).expect("the inode has an entry, or was checked")
+    }
+}

@@ -1,0 +1,319 @@
+//! Carries out what the rules decide: defers responses, sends batches and fetches, and accesses local files.
+//!
+//! Responses are sent without the lock, because the thread that a response wakes may preempt the sender.
+
+use std::{
+    io, mem,
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, Once},
+    time::{Duration, SystemTime},
+};
+
+use rq_mount_protocol::directory::{Space, Version};
+use rq_sync::lock;
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, watch},
+    time::{Instant, sleep, timeout_at},
+};
+
+use crate::{
+    Error,
+    link::Link,
+    local::LocalFiles,
+    rules::{AttributeChange, Errno, Fetch, Node, Rules, is_local},
+};
+
+/// How long after the previous batch the changes for which nothing waits are sent.
+const BATCH_DELAY: Duration = Duration::from_millis(80);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Sends a deferred response. Dropping the function responds with `EIO`.
+type Responder<T> = Box<dyn FnOnce(T) + Send>;
+
+struct WaitingRead {
+    id: u32,
+    range: Range<u64>,
+    respond: Responder<Result<Vec<u8>, Errno>>,
+}
+
+pub(crate) struct State {
+    pub(crate) rules: Rules,
+    local: LocalFiles,
+    /// The responses that wait for the acknowledgement of a serial number.
+    barriers: Vec<(u64, Responder<()>)>,
+    reads: Vec<WaitingRead>,
+    /// Whether the network thread will look for the next batch without being woken.
+    is_sending: bool,
+    is_aborted: bool,
+}
+
+/// What the supervisor can read even while a request is stuck with the lock on the state.
+#[derive(Clone, Copy)]
+pub(crate) struct Status {
+    pub(crate) version: Version,
+    /// When the network thread last got the lock on the state.
+    pub(crate) heartbeat: Instant,
+    /// When a request last failed with `ENOSPC`.
+    pub(crate) last_full: Option<Instant>,
+}
+
+pub(crate) struct Server {
+    pub(crate) link: Link,
+    pub(crate) status: Mutex<Status>,
+    pub(crate) failure: watch::Sender<Option<Error>>,
+    state: Mutex<State>,
+    network: Handle,
+    batch_is_urgent: Notify,
+    mapping_warning: Once,
+}
+
+impl Server {
+    /// Takes the directory over. Must be called on the network thread.
+    pub(crate) async fn start(link: Link) -> Result<Arc<Self>, Error> {
+        let ownership = link.take_over().await?;
+        let mut tree = link.read_tree(ownership.version).await?;
+        let path = &link.config.local;
+        let local =
+            LocalFiles::open(path, ownership.previous_epoch, &mut tree).map_err(|error| {
+                Error::Local(format!("cannot keep local files in {}: {error}", path.display()))
+            })?;
+        let state = State {
+            rules: Rules::new(tree, &ownership),
+            local,
+            barriers: Vec::new(),
+            reads: Vec::new(),
+            is_sending: false,
+            is_aborted: false,
+        };
+        let status =
+            Status { version: ownership.version, heartbeat: Instant::now(), last_full: None };
+        let server = Arc::new(Self {
+            link,
+            status: Mutex::new(status),
+            failure: watch::Sender::new(None),
+            state: Mutex::new(state),
+            network: Handle::current(),
+            batch_is_urgent: Notify::new(),
+            mapping_warning: Once::new(),
+        });
+        tokio::spawn(Arc::clone(&server).send_batches());
+        tokio::spawn(Arc::clone(&server).send_heartbeats());
+        Ok(server)
+    }
+
+    /// Runs an operation for a thread of the application, and responds as soon as the rules allow.
+    pub(crate) fn serve<T: Send + 'static>(
+        self: &Arc<Self>,
+        thread: u32,
+        operation: impl FnOnce(&mut State) -> Result<T, Errno>,
+        respond: impl FnOnce(Result<T, Errno>) + Send + 'static,
+    ) {
+        let Some(mut state) = self.state() else { return respond(Err(libc::EIO)) };
+        state.rules.begin(now(), thread);
+        let result = operation(&mut state);
+        if matches!(result, Err(libc::ENOSPC)) {
+            lock(&self.status).last_full = Some(Instant::now());
+        }
+        if let Some(serial) = state.rules.finish() {
+            state.barriers.push((serial, Box::new(|()| respond(result))));
+            self.start_calls(state);
+        } else {
+            self.start_calls(state);
+            respond(result);
+        }
+    }
+
+    pub(crate) fn read(
+        self: &Arc<Self>,
+        id: u32,
+        range: Range<u64>,
+        respond: impl FnOnce(Result<Vec<u8>, Errno>) + Send + 'static,
+    ) {
+        let Some(mut state) = self.state() else { return respond(Err(libc::EIO)) };
+        let result = state.read(id, range.clone()).transpose();
+        state.rules.finish();
+        if let Some(result) = result {
+            self.start_calls(state);
+            respond(result);
+        } else {
+            state.reads.push(WaitingRead { id, range, respond: Box::new(respond) });
+            self.start_calls(state);
+        }
+    }
+
+    pub(crate) fn warn_of_mapping(&self, id: u32) {
+        let Some(name) = self.state().and_then(|it| it.rules.replicated_name(id)) else { return };
+        self.mapping_warning.call_once(|| {
+            (self.link.config.warn)(format!(
+                "the application writes {name:?} through a shared mapping; a failover may lose the last second of \
+                 such writes, unless the application syncs them"
+            ));
+        });
+    }
+
+    pub(crate) fn set_space(self: &Arc<Self>, space: Space) {
+        let server = Arc::clone(self);
+        self.network.spawn(async move { lock(&server.state).rules.set_space(space) });
+    }
+
+    /// Records the first failure. Deferred responses keep waiting, so that the application is killed before it can act
+    /// on an error.
+    pub(crate) fn fail(&self, error: Error) {
+        self.failure.send_modify(|failure| {
+            failure.get_or_insert(error);
+        });
+    }
+
+    /// Fails all deferred and later requests, and saves the local files if the cluster has every change.
+    pub(crate) fn abort(&self) {
+        let Some(mut state) = self.state() else { return };
+        state.is_aborted = true;
+        state.barriers.clear();
+        state.reads.clear();
+        let State { rules, local, .. } = &*state;
+        if rules.is_clean()
+            && let Err(error) =
+                local.save(rules.acknowledged().epoch, &rules.tree().local_metadata())
+        {
+            let path = self.link.config.local.display();
+            (self.link.config.warn)(format!(
+                "cannot save the local files in {path}: {error}; the application will start without them"
+            ));
+        }
+    }
+
+    /// Locks the state; `None` after an abort, or after a panic that may have left a change incomplete.
+    fn state(&self) -> Option<MutexGuard<'_, State>> {
+        Some(lock(&self.state)).filter(|state| !state.is_aborted && !self.state.is_poisoned())
+    }
+
+    /// Releases the lock, and hands the network thread its new work.
+    fn start_calls(self: &Arc<Self>, mut state: MutexGuard<'_, State>) {
+        let fetches = state.rules.take_fetches();
+        let must_wake =
+            state.rules.has_urgent_batch() && !mem::replace(&mut state.is_sending, true);
+        drop(state);
+        if must_wake {
+            self.batch_is_urgent.notify_one();
+        }
+        for fetch in fetches {
+            self.network.spawn(Arc::clone(self).fetch(fetch));
+        }
+    }
+
+    async fn send_batches(self: Arc<Self>) {
+        let mut due = Instant::now();
+        loop {
+            let now = Instant::now();
+            let batch = {
+                let Some(mut state) = self.state() else { return };
+                let batch = state.rules.next_batch(now >= due);
+                state.is_sending = batch.is_some();
+                if !state.rules.has_open_changes() {
+                    due = now + BATCH_DELAY;
+                }
+                batch
+            };
+            let Some(batch) = batch else {
+                timeout_at(due, self.batch_is_urgent.notified()).await.unwrap_or_default();
+                continue;
+            };
+            match self.link.write(batch).await {
+                Ok(space) => self.acknowledge(space),
+                Err(error) => return self.fail(error),
+            }
+        }
+    }
+
+    fn acknowledge(&self, space: Space) {
+        let Some(mut state) = self.state() else { return };
+        state.rules.acknowledge(space);
+        let version = state.rules.acknowledged();
+        let ready: Vec<_> = state.barriers.extract_if(.., |it| it.0 <= version.serial).collect();
+        drop(state);
+        lock(&self.status).version = version;
+        for (_, respond) in ready {
+            respond(());
+        }
+    }
+
+    async fn fetch(self: Arc<Self>, fetch: Fetch) {
+        let contents = match self.link.read(&fetch.request).await {
+            Ok(contents) => contents,
+            Err(error) => return self.fail(error),
+        };
+        let Some(mut state) = self.state() else { return };
+        state.rules.complete_fetch(&fetch, &contents);
+        let mut ready = Vec::new();
+        for read in mem::take(&mut state.reads) {
+            match state.rules.resume_read(read.id, read.range.clone()).transpose() {
+                Some(result) => ready.push((read.respond, result)),
+                None => state.reads.push(read),
+            }
+        }
+        self.start_calls(state);
+        for (respond, result) in ready {
+            respond(result);
+        }
+    }
+
+    async fn send_heartbeats(self: Arc<Self>) {
+        while self.state().is_some() {
+            lock(&self.status).heartbeat = Instant::now();
+            sleep(HEARTBEAT_INTERVAL).await;
+        }
+    }
+}
+
+impl State {
+    fn read(&mut self, id: u32, range: Range<u64>) -> Result<Option<Vec<u8>>, Errno> {
+        if !is_local(id) {
+            return self.rules.read(id, range);
+        }
+        let end = range.end.min(self.rules.tree().get(id)?.inode.size);
+        with_errno(self.local.read(id, range.start..end)).map(Some)
+    }
+
+    pub(crate) fn write(&mut self, id: u32, offset: u64, data: &[u8]) -> Result<(), Errno> {
+        if is_local(id) {
+            self.rules.admit_size(id, offset.saturating_add(data.len() as u64))?;
+            with_errno(self.local.write(id, self.rules.tree()[id].inode.size, offset, data))?;
+        }
+        self.rules.write(id, offset, data)
+    }
+
+    pub(crate) fn set_attributes(
+        &mut self,
+        id: u32,
+        change: AttributeChange,
+    ) -> Result<&Node, Errno> {
+        if let Some(size) = change.size.filter(|_| is_local(id)) {
+            self.rules.admit_size(id, size)?;
+            with_errno(self.local.truncate(id, size))?;
+        }
+        self.rules.set_attributes(id, change)
+    }
+
+    pub(crate) fn forget(&mut self, id: u32, count: u64) -> Result<(), Errno> {
+        if self.rules.forget(id, count)? && is_local(id) {
+            with_errno(self.local.remove(id))?;
+        }
+        Ok(())
+    }
+}
+
+fn with_errno<T>(result: io::Result<T>) -> Result<T, Errno> {
+    result.map_err(|error| error.raw_os_error().unwrap_or(libc::EIO))
+}
+
+#[expect(clippy::disallowed_methods, reason = "the rules get the time as an argument from here")]
+pub(crate) fn now() -> i64 {
+    nanoseconds(SystemTime::now())
+}
+
+/// A time as nanoseconds since 1970, limited to the years 1677 to 2262.
+pub(crate) fn nanoseconds(time: SystemTime) -> i64 {
+    let count = |duration: Duration| i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX);
+    time.duration_since(SystemTime::UNIX_EPOCH).map_or_else(|early| -count(early.duration()), count)
+}
