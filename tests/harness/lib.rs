@@ -8,6 +8,7 @@
 
 #![expect(clippy::print_stdout, reason = "injected faults are printed with the test output")]
 
+pub mod app;
 pub mod binaries;
 pub mod cluster;
 pub mod linearizability;

@@ -1,4 +1,4 @@
-//! Runs `rqctl mount` as a process.
+//! Runs `rqctl mount` or `rqctl app run` as a process.
 
 use std::{
     fs,
@@ -21,6 +21,8 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 pub struct Mount {
     /// The words that start `rqctl`.
     pub launcher: Vec<String>,
+    /// The words between `rqctl` and the mount point.
+    pub subcommand: Vec<String>,
     /// The addresses of the nodes.
     pub hosts: Vec<String>,
     /// The flags, and the command if there is one.
@@ -63,6 +65,7 @@ impl Mount {
     pub fn with_program(rqctl: &Path, hosts: &[String], arguments: &[&str]) -> Self {
         Self {
             launcher: vec![rqctl.display().to_string()],
+            subcommand: vec!["mount".to_owned()],
             hosts: hosts.to_vec(),
             arguments: arguments.iter().map(ToString::to_string).collect(),
             process: None,
@@ -81,10 +84,22 @@ impl Mount {
     pub fn launch(&mut self) -> &mut Self {
         self.process = None;
         let mut command = Command::new(&self.launcher[0]);
-        command.args(&self.launcher[1..]).args(["mount", "mnt", "--cache-dir", "cache", "--host"]);
+        command.args(&self.launcher[1..]).args(&self.subcommand).args([
+            "mnt",
+            "--cache-dir",
+            "cache",
+            "--host",
+        ]);
         command.arg(self.hosts.join(",")).args(&self.arguments);
         command.current_dir(&self.directory).env("HOME", self.directory.path());
         self.process = Some(Process::start_command(command));
+        self
+    }
+
+    /// Gives the processes their own host name.
+    pub fn named(mut self, name: &str) -> Self {
+        let words = ["unshare", "--uts", "sh", "-c", r#"hostname "$0" && exec "$@""#, name];
+        self.launcher.splice(..0, words.map(str::to_owned));
         self
     }
 

@@ -68,7 +68,7 @@ pub enum Operation {
 #[derive(Clone, PartialEq, Message)]
 pub struct LeaseCall {
     /// The action; `None` if this version does not know the action.
-    #[prost(oneof = "LeaseAction", tags = "1, 2, 3")]
+    #[prost(oneof = "LeaseAction", tags = "1, 2, 3, 4")]
     pub action: Option<LeaseAction>,
 }
 
@@ -80,10 +80,13 @@ pub enum LeaseAction {
     Renew(Renewal),
     /// Gives up the lease. The command has exited.
     #[prost(message, tag = "2")]
-    Leave(()),
+    Leave(crate::Departure),
     /// Moves the lease to the standby on this host, or to any standby if the name is empty.
     #[prost(string, tag = "3")]
     HandOver(String),
+    /// Stops, starts or forgets the application.
+    #[prost(enumeration = "crate::Control", tag = "4")]
+    Control(i32),
 }
 
 /// A state of a directory.

@@ -5,12 +5,14 @@
 //!
 //! Field numbers are never reused. The module `mount` of `rq-node` describes the rules.
 
+mod application;
 pub mod directory;
 pub mod patterns;
 mod stream;
 
 use std::time::Duration;
 
+pub use application::{Condition, Control, Departure, KnownWrites};
 use bytes::Bytes;
 pub use prost::Message;
 pub use stream::{PageStreamHeader, PageStreamReader};
@@ -61,7 +63,7 @@ pub struct MountCall {
     #[prost(message, required, tag = "1")]
     pub origin: Origin,
     /// The operation; `None` if this version does not know it.
-    #[prost(oneof = "Action", tags = "2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "Action", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub action: Option<Action>,
 }
 
@@ -88,10 +90,13 @@ pub enum Action {
     Commit(Commit),
     /// Gives up all leases. The mount serves no more reads, and its command has exited.
     #[prost(message, tag = "8")]
-    Leave(()),
+    Leave(Departure),
     /// Moves the exclusive lease to the standby on this host, or to any standby if the name is empty.
     #[prost(string, tag = "9")]
     HandOver(String),
+    /// Stops, starts or forgets the application of the exclusive mounts.
+    #[prost(enumeration = "Control", tag = "10")]
+    Control(i32),
 }
 
 /// What a mount reports, and which leases it wants.
@@ -121,6 +126,12 @@ pub struct Renewal {
     /// Whether its copy is recent enough to take over the exclusive lease.
     #[prost(bool, tag = "8")]
     pub is_ready: bool,
+    /// The state of the application on this host.
+    #[prost(message, optional, boxed, tag = "9")]
+    pub condition: Option<Box<Condition>>,
+    /// The newest writes that this host has seen.
+    #[prost(message, optional, boxed, tag = "10")]
+    pub known_writes: Option<Box<KnownWrites>>,
 }
 
 /// The pages of a transaction.
@@ -176,6 +187,7 @@ pub enum Outcome {
 
 /// The leases of a mount, and the state of its cluster.
 #[derive(Clone, PartialEq, Eq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of the wire format")]
 pub struct Leases {
     /// The cluster ID.
     #[prost(string, tag = "1")]
@@ -192,7 +204,7 @@ pub struct Leases {
     /// The epoch of the exclusive lease if this mount holds it, otherwise 0.
     #[prost(uint64, tag = "5")]
     pub epoch: u64,
-    /// Whether an operator has requested a handover.
+    /// Whether the host must stop its command in an orderly way, and give up the epoch.
     #[prost(bool, tag = "6")]
     pub must_hand_over: bool,
     /// The size limit of a commit in bytes.
@@ -204,6 +216,15 @@ pub struct Leases {
     /// The leader's commit index. A copy beyond it has writes that the cluster has lost.
     #[prost(uint64, tag = "9")]
     pub commit_index: u64,
+    /// Whether the data was replaced under the grant. The host must kill its command, and give up the epoch.
+    #[prost(bool, tag = "10")]
+    pub is_revoked: bool,
+    /// Whether the cluster's history does not include [`Renewal::known_writes`].
+    #[prost(bool, tag = "11")]
+    pub lacks_known_writes: bool,
+    /// When an operator last restored the application's data or accepted a loss, in milliseconds since 1970.
+    #[prost(int64, tag = "12")]
+    pub decision_ms: i64,
 }
 
 /// The acknowledgement of a commit.

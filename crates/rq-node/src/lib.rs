@@ -100,7 +100,10 @@ pub use rq_sqlite::{
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
-pub use serving::leases::{MountRole, MountStatus};
+pub use serving::leases::{
+    ApplicationState, ApplicationStatus, ArchiveComparison, MissingWrites, MountRole, MountStatus,
+    Predecessor,
+};
 pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun};
 pub use serving::mount::pages::PageResponse;
 pub use serving::read::long::{CancelOnDrop, LongRead};

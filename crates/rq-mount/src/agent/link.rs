@@ -10,8 +10,8 @@ use std::{
 use bytes::Bytes;
 use rq_client::{Client, Effect, Host, Request, Response};
 use rq_mount_protocol::{
-    Action, CALL_PATH, Message as _, MountCall, MountReply, Origin, Outcome, PAGES_PATH, POLL_TIME,
-    PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
+    Action, CALL_PATH, Departure, Message as _, MountCall, MountReply, Origin, Outcome, PAGES_PATH,
+    POLL_TIME, PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
 };
 use rq_sqlite::Sums;
 use rq_sync::lock;
@@ -230,7 +230,7 @@ pub(crate) async fn check_cluster(client: &Client) -> Result<(), Error> {
 pub(crate) async fn leave(connection: rq_client::Options, mount: u64) {
     let Ok(client) = Client::new(connection) else { return };
     let origin = Origin { mount, ..Origin::default() };
-    let call = MountCall { origin, action: Some(Action::Leave(())) };
+    let call = MountCall { origin, action: Some(Action::Leave(Departure::default())) };
     let request = repeatable(CALL_PATH, call.encode_to_vec().into(), READ_LEASE);
     drop(tokio::time::timeout(READ_LEASE, Box::pin(client.send(request))).await);
 }

@@ -159,6 +159,7 @@ impl Renewer<'_> {
             ended_epoch: state.standing.ended_epoch,
             warning: state.standing.alert.clone(),
             is_ready: state.is_ready(),
+            ..Renewal::default()
         }
     }
 

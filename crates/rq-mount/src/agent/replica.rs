@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_mount_protocol::{Action, Position, READ_LEASE, RejectionKind};
+use rq_mount_protocol::{Action, Departure, Position, READ_LEASE, RejectionKind};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, sleep_until},
@@ -154,7 +154,11 @@ impl Replica {
         if is_orderly {
             drop(
                 self.link
-                    .call(self.link.encode(Action::Leave(())), Duration::ZERO, READ_LEASE)
+                    .call(
+                        self.link.encode(Action::Leave(Departure::default())),
+                        Duration::ZERO,
+                        READ_LEASE,
+                    )
                     .await,
             );
         }

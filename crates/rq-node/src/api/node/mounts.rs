@@ -2,7 +2,10 @@
 
 use rq_mount_protocol::{MountCall, MountReply, PagesRequest};
 
-use crate::{Error, MountStatus, Node, PageResponse, Route};
+use crate::{
+    ApplicationStatus, ArchiveComparison, Error, MountStatus, Node, PageResponse, Predecessor,
+    Route, serving::leases::MOUNTED,
+};
 
 impl Node {
     /// Runs a call of a mount on the leader.
@@ -23,6 +26,33 @@ impl Node {
         route: &Route,
     ) -> Result<PageResponse, Error> {
         self.inner.serving.mounts.pages(request, route).await
+    }
+
+    /// The application of the exclusive mounts, if there is one, and those of these directories; empty unless this node
+    /// is the leader.
+    pub fn applications(&self, directories: &[&str]) -> Vec<ApplicationStatus> {
+        if !self.inner.replication.consensus.leads() {
+            return Vec::new();
+        }
+        let leases = &self.inner.serving.mounts.leases;
+        leases.with_table(|table| {
+            let mounted = table.remembers(MOUNTED).then_some(MOUNTED);
+            let names = mounted.iter().chain(directories);
+            names.map(|name| table.application_status(name, leases.now_ms())).collect()
+        })
+    }
+
+    /// Records that this cluster has all writes of an earlier one, up to the given end of its log.
+    pub fn record_predecessor(&self, end: Predecessor) {
+        self.inner.serving.mounts.leases.with_table(|table| table.history.predecessors.push(end));
+    }
+
+    /// Sets the function that compares the archive with the cluster before an application starts. It must not block.
+    pub fn compare_archive_with(
+        &self,
+        compare: impl Fn() -> ArchiveComparison + Send + Sync + 'static,
+    ) {
+        self.inner.serving.mounts.leases.archive.get_or_init(|| Box::new(compare));
     }
 
     /// The mounts of the cluster; empty unless this node is the leader.

@@ -72,7 +72,6 @@ impl LowerLayers {
         });
         let mounts = Arc::new(Mounts {
             leases: Arc::clone(&writes.leases),
-            registry_check: Arc::default(),
             page_readers: PageReaders::default(),
             write_lock: Arc::clone(&lock),
             writes: Arc::clone(&writes),
@@ -111,6 +110,7 @@ impl LowerLayers {
                 state.engine.readers.clone(),
                 replication.consensus.clone(),
                 Arc::clone(&state.progress),
+                Arc::clone(base),
             )),
             awaits_initial_database: AtomicBool::new(false),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),

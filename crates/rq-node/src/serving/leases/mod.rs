@@ -14,15 +14,20 @@
 //! 4. The leader proposes a deregistration one lease after both its last grant and its own start, and grants nothing to
 //!    that mount afterwards: no write would wait for such a lease.
 //!
-//! # The exclusive lease
-//! Grants and releases are log entries, and each grant has a new *epoch*. The leader checks the epoch of a commit in the
+//! # Exclusive leases
+//! Each *application* has one: the command of the exclusive mounts, and that of each directory. Grants, releases and
+//! handovers are log entries, and each grant has a new *epoch*. The leader checks the epoch of a commit in the
 //! step that stamps its base, so no commit follows a newer grant, whatever the clocks say. Renewals stay in the leader's
 //! memory; a new leader counts a full lease from its start.
 
+mod history;
+mod hosts;
+mod operations;
 mod registry;
+mod status;
 mod table;
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use rq_mount_protocol::READ_LEASE;
 use rq_sqlite::{PageHistory, Readers};
@@ -32,24 +37,56 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-pub use self::table::{MountRole, MountStatus};
-pub(crate) use self::{registry::Registry, table::LeaseTable};
-use crate::{replication::raft::consensus::Consensus, state_machine::progress::Progress};
+pub use self::{
+    history::ArchiveComparison,
+    registry::{MissingWrites, Predecessor},
+    status::{ApplicationState, ApplicationStatus, MountRole, MountStatus},
+};
+pub(crate) use self::{
+    registry::{MOUNTED, Registry},
+    table::LeaseTable,
+};
+use crate::{
+    base::BaseLayer, replication::raft::consensus::Consensus, state_machine::progress::Progress,
+};
 
 /// The leases of the mounts; see the module documentation.
 pub(crate) struct MountLeases {
     table: Mutex<LeaseTable>,
     /// Notified after each [`Self::update`].
     updates: Notify,
+    /// Notified when the registry may have to change.
+    pub(crate) registry_check: Arc<Notify>,
+    /// Compares the archive with the cluster, without waiting.
+    pub(crate) archive: OnceLock<Box<dyn Fn() -> ArchiveComparison + Send + Sync>>,
     readers: Readers,
     consensus: Consensus,
     progress: Arc<Progress>,
+    base: Arc<BaseLayer>,
 }
 
 impl MountLeases {
-    pub(crate) fn new(readers: Readers, consensus: Consensus, progress: Arc<Progress>) -> Self {
+    pub(crate) fn new(
+        readers: Readers,
+        consensus: Consensus,
+        progress: Arc<Progress>,
+        base: Arc<BaseLayer>,
+    ) -> Self {
         let table = Mutex::new(LeaseTable::new(0));
-        Self { table, updates: Notify::new(), readers, consensus, progress }
+        let (updates, registry_check, archive) = Default::default();
+        Self { table, updates, registry_check, archive, readers, consensus, progress, base }
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.base.environment.clock.now_ms()
+    }
+
+    /// Tells the table the cluster ID and the state of the archive.
+    pub(crate) fn refresh_history(&self) {
+        let archive = self.archive.get().map(|compare| compare()).unwrap_or_default();
+        let cluster = self.base.identity.id().unwrap_or_default();
+        let history = &mut lock(&self.table).history;
+        (history.cluster, history.archive) = (cluster, archive);
     }
 
     /// Runs `action` on the table, after bringing it up to date with the applied entries.
@@ -85,7 +122,7 @@ impl MountLeases {
     /// Waits until no mount but `writer` can read data older than the entry at `index`, which is applied on this node.
     /// Call this before acknowledging a write, without the write lock.
     pub(crate) async fn wait_until_visible(&self, index: u64, writer: Option<u64>) {
-        if self.readers.mount_state().bytes.is_empty() {
+        if !Registry::has_readers(&self.readers.mount_state()) {
             return;
         }
         let start = Instant::now();
@@ -98,7 +135,7 @@ impl MountLeases {
     /// Delays the writes of a new leader until the registered mounts have reconnected, so that the mount that held the
     /// write lock gets it back before its open transaction is outdated. Freshness does not depend on this.
     pub(crate) async fn wait_until_reconnected(&self) {
-        if self.readers.mount_state().bytes.is_empty() {
+        if !Registry::has_readers(&self.readers.mount_state()) {
             return;
         }
         Box::pin(async {

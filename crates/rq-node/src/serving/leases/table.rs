@@ -1,28 +1,27 @@
 //! What the leader of one term knows of the mounts, and which registry follows from that. Nothing here waits.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use prost::Message as _;
-use rq_mount_protocol::{READ_LEASE, Renewal};
+use rq_mount_protocol::{Control, Departure, Leases, READ_LEASE, Renewal};
 use rq_sqlite::MountState;
 use tokio::time::Instant;
 
-use super::registry::{Grant, Registry};
+use super::{
+    history::{ArchiveComparison, LocalHistory},
+    hosts::{FORGET_AFTER, HostRecord, Hosts},
+    registry::{Application, Intent, MOUNTED, Registry},
+};
 
-/// The maximum number of mounts of a cluster.
+/// The maximum number of mounts of a cluster, and of hosts of a directory.
 const MOUNTS_MAX: usize = 1024;
-/// A mount without leases is forgotten after this long without a renewal.
-const FORGET_AFTER: Duration = Duration::from_secs(5);
+const HOSTS_MAX: usize = 64;
 /// A mount is slow if a write has waited this long for it.
 const SLOW_CONFIRMATION: Duration = Duration::from_millis(400);
-/// How long a mount is reported as slow afterwards.
-const SLOW_REPORT: Duration = Duration::from_secs(10);
-/// A command that exits sooner than this after its grant counts as crashing.
-const STABLE_RUN: Duration = Duration::from_secs(10);
-/// The longest pause before the next grant while commands keep crashing.
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// The mounts that the leader of one term knows.
+/// The mounts and hosts that the leader of one term knows.
 #[derive(Debug)]
 pub(crate) struct LeaseTable {
     pub(crate) term: u64,
@@ -35,130 +34,112 @@ pub(crate) struct LeaseTable {
     /// The proposed next version of the registry, from the moment at which it is decided until some next version is
     /// applied.
     proposal: Option<Registry>,
-    mounts: BTreeMap<u64, MountRecord>,
-    /// The epoch that an operator wants to end, and the mount that is to follow.
-    handover: Option<(u64, u64)>,
-    /// When the exclusive lease was last granted.
-    last_grant: Option<Instant>,
-    /// How many commands in a row have crashed.
-    crashes: u32,
-    /// The exclusive lease is not granted before this time.
-    backoff_end: Instant,
+    /// The proposed or applied registry, with the changes for the proposal after it.
+    pub(super) desired: Registry,
+    pub(super) mounts: BTreeMap<u64, MountRecord>,
+    /// The hosts of each application.
+    pub(super) hosts: BTreeMap<String, Hosts>,
+    pub(crate) history: LocalHistory,
+    /// How many loads are about to replace the database. No directory is granted meanwhile.
+    pub(super) loads: usize,
 }
 
 #[derive(Debug)]
-struct MountRecord {
-    renewal: Renewal,
-    /// The last renewal, which is never earlier than the last grant of either lease.
-    last_contact: Instant,
+pub(super) struct MountRecord {
+    pub(super) renewal: Renewal,
+    pub(super) last_contact: Instant,
     /// The end of any read lease that this leader or a former one has granted, or that the mount has requested.
     read_lease_end: Option<Instant>,
-    /// When the mount appeared, or last gave up the exclusive lease.
-    standby_since: Instant,
-    confirmed_index: u64,
-    last_slow: Option<Instant>,
-    has_left: bool,
-}
-
-/// A mount, as the leader sees it.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct MountStatus {
-    /// The mount's random ID, in hexadecimal.
-    pub id: String,
-    /// The name of the mount's host.
-    pub host: String,
-    /// The path of the database on the mount's host.
-    pub path: String,
-    /// Which leases the mount holds.
-    pub role: MountRole,
-    /// How many log entries the mount's copy lags behind the last change.
-    pub lag: u64,
-    /// Whether the mount holds the write lock.
-    pub holds_lock: bool,
-    /// Whether the mount has delayed a recent write noticeably.
-    pub is_slow: bool,
-    /// A problem that the mount reports.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub warning: String,
-}
-
-/// Which leases a mount has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum MountRole {
-    /// The mount has a read lease, and does not compete for the exclusive lease.
-    Shared,
-    /// The mount reads without a lease.
-    StaleReads,
-    /// The mount holds the exclusive lease.
-    Active,
-    /// The mount can take over the exclusive lease.
-    Standby,
-    /// The mount's copy is not recent yet.
-    CatchingUp,
-    /// The mount has missed its renewals.
-    Unreachable,
-}
-
-impl MountRecord {
-    fn is_ready_standby(&self) -> bool {
-        self.renewal.exclusive_ms > 0
-            && self.renewal.is_ready
-            && !self.has_left
-            && self.last_contact.elapsed() < READ_LEASE
-    }
+    pub(super) confirmed_index: u64,
+    pub(super) last_slow: Option<Instant>,
+    pub(super) has_left: bool,
 }
 
 impl LeaseTable {
     pub(super) fn new(term: u64) -> Self {
-        let start = Instant::now();
         Self {
             term,
-            start,
+            start: Instant::now(),
             registry: Registry::default(),
             version: 0,
             proposal: None,
+            desired: Registry::default(),
             mounts: BTreeMap::new(),
-            handover: None,
-            last_grant: None,
-            crashes: 0,
-            backoff_end: start,
+            hosts: BTreeMap::new(),
+            history: LocalHistory::default(),
+            loads: 0,
         }
     }
 
     /// Records the term and the registry of the last applied entry.
     pub(super) fn observe(&mut self, term: u64, state: &MountState) {
         if term != self.term {
-            *self = Self::new(term);
+            let history = std::mem::take(&mut self.history);
+            *self = Self { history, loads: self.loads, ..Self::new(term) };
         }
         if state.version != self.version {
             self.registry = Registry::of(state);
             self.version = state.version;
-            self.proposal = None;
+            if self.proposal.take().as_ref() != Some(&self.registry) {
+                self.desired = self.registry.clone();
+            }
         }
     }
 
-    /// Records a renewal. Leases may be granted only in the same step.
+    /// The version that will have all changes so far; `None` if they are applied.
+    pub(super) fn pending_version(&self) -> Option<u64> {
+        let next = self.version + 1;
+        match &self.proposal {
+            Some(proposal) => Some(next + u64::from(*proposal != self.desired)),
+            None => (self.desired != self.registry).then_some(next),
+        }
+    }
+
+    pub(super) fn application(&mut self, name: &str) -> &mut Application {
+        self.desired.applications.entry(name.to_owned()).or_default()
+    }
+
+    pub(super) fn hosts_of(&mut self, name: &str) -> &mut Hosts {
+        self.hosts.entry(name.to_owned()).or_insert_with(|| Hosts::new(self.start))
+    }
+
+    /// Records the renewal of a mount, or of a host of the named directory. Leases may be granted only in the same step.
     ///
     /// # Errors
-    /// There are too many mounts, or the renewal was overtaken by the mount's departure.
-    pub(crate) fn renew(&mut self, mount: u64, renewal: &Renewal) -> Result<(), String> {
+    /// There are too many mounts or hosts, or the renewal was overtaken by the sender's departure.
+    pub(crate) fn renew(&mut self, name: &str, id: u64, renewal: &Renewal) -> Result<(), String> {
+        if name == MOUNTED {
+            self.renew_mount(id, renewal)?;
+        }
+        if renewal.exclusive_ms == 0 {
+            return Ok(());
+        }
+        let hosts = self.hosts_of(name);
+        if name != MOUNTED && hosts.records.len() >= HOSTS_MAX && !hosts.records.contains_key(&id) {
+            return Err(format!("{name} already has {HOSTS_MAX} hosts; stop one of them"));
+        }
+        if !hosts.renew(id, renewal) {
+            return Err("the host has left the cluster".to_owned());
+        }
+        let is_ahead = renewal.known_writes.as_ref().is_some_and(|it| it.are_missing);
+        if (renewal.is_ready || is_ahead) && !self.remembers(name) {
+            self.application(name).set_intent(Intent::Run);
+        }
+        Ok(())
+    }
+
+    fn renew_mount(&mut self, mount: u64, renewal: &Renewal) -> Result<(), String> {
         if self.mounts.len() >= MOUNTS_MAX && !self.mounts.contains_key(&mount) {
             return Err(format!("the cluster already has {MOUNTS_MAX} mounts; stop one of them"));
         }
-        let now = Instant::now();
         let record = self.record(mount);
         if record.has_left {
             return Err("the mount has left the cluster".to_owned());
         }
-        if renewal.ended_epoch > record.renewal.ended_epoch {
-            record.standby_since = now;
-        }
-        let ended_epoch = renewal.ended_epoch.max(record.renewal.ended_epoch);
-        record.renewal = Renewal { ended_epoch, ..renewal.clone() };
-        record.last_contact = now;
+        record.renewal = renewal.clone();
+        record.last_contact = Instant::now();
         if renewal.wants_read_lease {
-            record.read_lease_end = Some(now + READ_LEASE);
+            record.read_lease_end = Some(record.last_contact + READ_LEASE);
         }
         Ok(())
     }
@@ -168,7 +149,6 @@ impl LeaseTable {
             renewal: Renewal::default(),
             last_contact: Instant::now(),
             read_lease_end: self.registry.readers.contains(&mount).then(|| self.start + READ_LEASE),
-            standby_since: Instant::now(),
             confirmed_index: 0,
             last_slow: None,
             has_left: false,
@@ -185,11 +165,17 @@ impl LeaseTable {
         self.proposal.iter().chain([&self.registry]).all(|it| it.readers.contains(&mount))
     }
 
-    /// The epoch that the mount may renew, or 0, and whether it must hand over.
-    pub(crate) fn exclusive_lease(&self, mount: u64) -> (u64, bool) {
-        let epoch = self.registry.epoch_of(mount);
-        let is_kept = self.proposal.as_ref().is_none_or(|next| next.epoch_of(mount) == epoch);
-        (if is_kept { epoch } else { 0 }, self.handover.is_some_and(|(ending, _)| ending == epoch))
+    /// The fields of a response that describe the exclusive lease, if the host may renew it.
+    pub(crate) fn exclusive_lease(&self, name: &str, id: u64) -> Leases {
+        match (self.registry.grant_of(name, id), self.desired.grant_of(name, id)) {
+            (Some(applied), Some(next)) if applied.epoch == next.epoch => Leases {
+                epoch: applied.epoch,
+                must_hand_over: !self.registry.applications[name].recall.is_empty(),
+                is_revoked: next.is_revoked,
+                ..Leases::default()
+            },
+            _ => Leases::default(),
+        }
     }
 
     /// Records that new reads on the mount see the entry at `index`.
@@ -199,13 +185,17 @@ impl LeaseTable {
         }
     }
 
-    /// Records that the mount uses no lease any more.
-    pub(crate) fn leave(&mut self, mount: u64) {
-        if self.knows(mount) || self.may_read(mount) || self.registry.epoch_of(mount) > 0 {
-            let record = self.record(mount);
+    /// Records that a mount, or a host of the named directory, uses no lease any more.
+    pub(crate) fn leave(&mut self, name: &str, id: u64, departure: &Departure) {
+        let competes = self.registry.grant_of(name, id).is_some()
+            || self.hosts.get(name).is_some_and(|it| it.records.contains_key(&id));
+        if competes {
+            self.hosts_of(name).leave(id, departure);
+        }
+        if name == MOUNTED && (competes || self.knows(id) || self.may_read(id)) {
+            let record = self.record(id);
             record.has_left = true;
             record.read_lease_end = None;
-            record.renewal.ended_epoch = u64::MAX;
         }
     }
 
@@ -229,41 +219,106 @@ impl LeaseTable {
         self.registry.readers.iter().all(|mount| self.knows(*mount))
     }
 
-    /// Requests that the active mount hands over to a standby on `host`, or on any host if that is empty.
+    /// Requests that the active host hands over to a standby on `host`, or on any host if that is empty.
     ///
     /// # Errors
-    /// No mount is active, or no such standby is ready.
-    pub(crate) fn hand_over(&mut self, host: &str) -> Result<(), String> {
-        let Some(grant) = self.registry.exclusive else {
-            return Err("no mount is active; start one with rqctl mount --exclusive".to_owned());
+    /// No host is active, or no such standby is ready.
+    pub(crate) fn hand_over(&mut self, name: &str, host: &str) -> Result<(), String> {
+        let Some(grant) = self.desired.applications.get(name).and_then(|it| it.grant) else {
+            return Err(match name {
+                MOUNTED => "no mount is active; start one with rqctl mount --exclusive".to_owned(),
+                _ => format!("no host runs {name}; start one with rqctl app run"),
+            });
         };
-        let successor = self.standby(|id, it| id != grant.mount && ["", &it.host].contains(&host));
+        let successor = self.hosts_of(name).standby(|id, it| {
+            id != grant.holder && it.is_healthy() && ["", &it.renewal.host].contains(&host)
+        });
         let place = if host.is_empty() { String::new() } else { format!(" on {host}") };
-        let missing = || format!("no standby is ready{place}; rqctl status lists the mounts");
-        self.handover = Some((grant.epoch, successor.ok_or_else(missing)?));
+        let missing = || format!("no standby is ready{place}; rqctl status lists the standbys");
+        self.application(name).successor = Some(successor.ok_or_else(missing)?);
+        self.application(name).recall("an operator requested a handover");
         Ok(())
     }
 
-    /// The matching ready standby that has waited longest.
-    fn standby(&self, matches: impl Fn(u64, &Renewal) -> bool) -> Option<u64> {
-        let ready = self.mounts.iter().filter(|(_, record)| record.is_ready_standby());
-        let matching = ready.filter(|(id, record)| matches(**id, &record.renewal));
-        matching.min_by_key(|(_, record)| record.standby_since).map(|(id, _)| *id)
+    /// Carries out an operator's decision.
+    ///
+    /// # Errors
+    /// The decision does not fit the application's state, and nothing was changed.
+    pub(crate) fn control(
+        &mut self,
+        name: &str,
+        control: Control,
+        now_ms: i64,
+    ) -> Result<(), String> {
+        if name == MOUNTED && !self.desired.applications.contains_key(name) {
+            return Err(
+                "no exclusive mount has run on this cluster; name a directory from rqctl app list"
+                    .to_owned(),
+            );
+        }
+        match control {
+            Control::Stop => {
+                self.application(name).set_intent(Intent::Stop);
+                self.application(name).recall("an operator stopped the application");
+            }
+            Control::Forget if self.hosts_of(name).records.values().any(HostRecord::is_present) => {
+                return Err(
+                    "the application still has hosts; stop them first, or use rqctl app stop"
+                        .to_owned(),
+                );
+            }
+            Control::Forget => self.application(name).set_intent(Intent::Forget),
+            Control::Start if self.missing_writes(name).is_some() => {
+                return Err("the cluster may lack writes of the application; restore them as rqctl status advises, \
+                            or add --accept-loss".to_owned());
+            }
+            Control::Start | Control::AcceptLoss => {
+                // Only a loss that the operator can have seen is accepted.
+                if self.missing_writes(name).is_some() {
+                    self.decide(name, now_ms);
+                }
+                self.application(name).set_intent(Intent::Run);
+                self.application(name).is_suspended = false;
+            }
+        }
+        Ok(())
     }
 
     /// The state that must be proposed, if any. It stays the same until a new version is applied.
-    pub(crate) fn next_proposal(&mut self) -> Option<MountState> {
+    pub(crate) fn next_proposal(&mut self, now_ms: i64) -> Option<MountState> {
         if self.proposal.is_none() {
-            let next = Registry { readers: self.next_readers(), exclusive: self.next_grant() };
+            self.desired.readers = self.next_readers();
+            self.store_history();
+            self.decide_grants(now_ms);
             // The first version brings the database to the apply rules of mounts.
-            let is_first = self.version == 0 && !self.mounts.is_empty();
-            self.proposal = (next != self.registry || is_first).then_some(next);
+            let is_first = self.version == 0 && !(self.mounts.is_empty() && self.hosts.is_empty());
+            self.proposal =
+                (self.desired != self.registry || is_first).then(|| self.desired.clone());
             self.mounts.retain(|id, record| {
                 record.last_contact.elapsed() < FORGET_AFTER || self.registry.epoch_of(*id) > 0
             });
         }
-        let bytes = self.proposal.as_ref()?.encode_to_vec();
-        Some(MountState { version: self.version + 1, bytes })
+        Some(self.proposal.as_ref()?.to_state(self.version + 1))
+    }
+
+    fn decide_grants(&mut self, now_ms: i64) {
+        let names: BTreeSet<_> =
+            self.desired.applications.keys().chain(self.hosts.keys()).cloned().collect();
+        for name in names {
+            let may_grant = self.missing_writes(&name).is_none()
+                && !matches!(self.history.archive, ArchiveComparison::Pending)
+                && (name == MOUNTED || self.loads == 0);
+            let application = self.desired.applications.get_mut(&name);
+            let hosts = self.hosts.entry(name).or_insert_with(|| Hosts::new(self.start));
+            let Some(application) = application else {
+                hosts.review(&mut Application::default(), now_ms);
+                continue;
+            };
+            hosts.review(application, now_ms);
+            if may_grant {
+                hosts.grant(application, self.version + 1, now_ms);
+            }
+        }
     }
 
     fn next_readers(&self) -> Vec<u64> {
@@ -274,60 +329,5 @@ impl LeaseTable {
         let mut readers: Vec<u64> = valid.map(|(mount, _)| *mount).collect();
         readers.sort_unstable();
         readers
-    }
-
-    fn next_grant(&mut self) -> Option<Grant> {
-        let now = Instant::now();
-        let lease = |milliseconds: u32| Duration::from_millis(milliseconds.into());
-        if let Some(grant) = self.registry.exclusive {
-            let holder = self.mounts.get(&grant.mount);
-            let has_ended = holder.is_some_and(|it| it.renewal.ended_epoch >= grant.epoch);
-            let last_renewal = holder.map_or(self.start, |it| it.last_contact);
-            if !has_ended && now < last_renewal + lease(grant.lease_ms) {
-                return Some(grant);
-            }
-            let was_short = self.last_grant.replace(now).is_some_and(|at| now - at < STABLE_RUN);
-            let has_crashed = has_ended && was_short && self.handover.is_none();
-            self.crashes = if has_crashed { self.crashes + 1 } else { 0 };
-            // No pause after the first crash, then 1, 2, 4, … seconds.
-            let pause = Duration::from_secs((1 << self.crashes.min(8)) / 4);
-            self.backoff_end = now + pause.min(BACKOFF_MAX);
-        }
-        let chosen = self.handover.take().map(|(_, successor)| successor);
-        let mount =
-            self.standby(|id, _| Some(id) == chosen).or_else(|| self.standby(|_, _| true))?;
-        let lease_ms = self.mounts[&mount].renewal.exclusive_ms;
-        // A cluster that was restored from a backup does not know who was active in its predecessor.
-        let may_overlap = self.last_grant.is_none() && now < self.start + lease(lease_ms);
-        if may_overlap || now < self.backoff_end {
-            return None;
-        }
-        self.last_grant = Some(now);
-        Some(Grant { mount, epoch: self.version + 1, lease_ms })
-    }
-
-    /// Lists the mounts by host and path.
-    pub(crate) fn status(&self, last_change: u64, lock_holder: Option<u64>) -> Vec<MountStatus> {
-        let present = self.mounts.iter().filter(|(_, record)| !record.has_left);
-        let describe = |(id, record): (&u64, &MountRecord)| MountStatus {
-            id: format!("{id:016x}"),
-            host: record.renewal.host.clone(),
-            path: record.renewal.path.clone(),
-            role: match &record.renewal {
-                _ if record.last_contact.elapsed() > 2 * READ_LEASE => MountRole::Unreachable,
-                _ if self.registry.epoch_of(*id) > 0 => MountRole::Active,
-                Renewal { is_ready: false, .. } => MountRole::CatchingUp,
-                Renewal { exclusive_ms: 1.., .. } => MountRole::Standby,
-                Renewal { wants_read_lease: true, .. } => MountRole::Shared,
-                Renewal { .. } => MountRole::StaleReads,
-            },
-            lag: last_change.saturating_sub(record.confirmed_index),
-            holds_lock: lock_holder == Some(*id),
-            is_slow: record.last_slow.is_some_and(|at| at.elapsed() < SLOW_REPORT),
-            warning: record.renewal.warning.clone(),
-        };
-        let mut mounts: Vec<MountStatus> = present.map(describe).collect();
-        mounts.sort_by(|left, right| (&left.host, &left.path).cmp(&(&right.host, &right.path)));
-        mounts
     }
 }

@@ -110,9 +110,16 @@ impl Loads {
             return Ok(mark);
         }
         let is_commit = matches!(step.part, Part::Commit { .. });
+        let leases = &self.writes.leases;
+        let _pause =
+            if is_commit { Some(Box::pin(leases.revoke_directories()).await?) } else { None };
         let proposed = self.writes.batcher.step(step, unless_changed).await?;
         if is_commit {
-            self.writes.leases.wait_until_visible(proposed.index, None).await;
+            leases.wait_until_visible(proposed.index, None).await;
+            // Scripts and automatic restores are conditional, and are no choice of older data.
+            if unless_changed.is_none() && proposed.outcome.error.is_none() {
+                Box::pin(leases.record_restore()).await;
+            }
         }
         match proposed.outcome.error {
             None => Ok(proposed.index),

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use rq_mount_protocol::{
-    Action, Commit, Leases, Message, MountCall, MountReply, Origin, Outcome, PageStreamHeader,
-    PageStreamReader, PagesRequest, Position, RejectionKind, Renewal,
+    Action, Commit, Departure, Leases, Message, MountCall, MountReply, Origin, Outcome,
+    PageStreamHeader, PageStreamReader, PagesRequest, Position, RejectionKind, Renewal,
 };
 use rq_transport::fuzzing::Decoder;
 
@@ -53,9 +53,14 @@ fn origin() -> Origin {
 fn calls() -> Vec<Bytes> {
     let renewal = Renewal { host: "web-1".to_owned(), exclusive_ms: 5000, ..Renewal::default() };
     let commit = Commit { id: 1, epoch: 2, page_count: 3, records: Bytes::from_static(b"pages") };
-    [Action::Renew(renewal), Action::Lock(50), Action::Commit(commit), Action::Leave(())]
-        .map(|action| MountCall { origin: origin(), action: Some(action) }.encode_to_vec().into())
-        .into()
+    [
+        Action::Renew(renewal),
+        Action::Lock(50),
+        Action::Commit(commit),
+        Action::Leave(Departure::default()),
+    ]
+    .map(|action| MountCall { origin: origin(), action: Some(action) }.encode_to_vec().into())
+    .into()
 }
 
 fn replies() -> Vec<Bytes> {

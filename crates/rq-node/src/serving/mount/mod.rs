@@ -20,7 +20,6 @@ use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::{Action, MountCall, MountReply, Origin, Outcome, Position, RejectionKind};
 use rq_sqlite::{EntryId, PageHistory, RULES_5};
-use tokio::sync::Notify;
 
 use crate::{
     Error,
@@ -34,7 +33,7 @@ use crate::{
         },
     },
     serving::{
-        leases::{MountLeases, MountStatus},
+        leases::{MOUNTED, MountLeases, MountStatus},
         read::Reads,
         transaction::lock::WriteLock,
         write::Writes,
@@ -48,8 +47,6 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Serves mounts; see the module documentation.
 pub(crate) struct Mounts {
     pub(crate) leases: Arc<MountLeases>,
-    /// Notified when the registry may have to change.
-    pub(crate) registry_check: Arc<Notify>,
     pub(crate) page_readers: pages::PageReaders,
     pub(crate) write_lock: Arc<WriteLock>,
     pub(crate) writes: Arc<Writes>,
@@ -116,7 +113,7 @@ impl Mounts {
         self.leases.update(|table| table.confirm(mount, position.index));
         let position = entry_id(position);
         let outcome = match action {
-            Some(Action::Renew(renewal)) => self.renew(mount, position, &renewal).await?,
+            Some(Action::Renew(renewal)) => self.renew(MOUNTED, mount, position, &renewal).await?,
             Some(Action::Confirm(())) => Outcome::Done(()),
             Some(Action::Lock(wait_ms)) => {
                 self.lock(mount, Duration::from_millis(wait_ms.into())).await
@@ -124,16 +121,13 @@ impl Mounts {
             Some(Action::AwaitRecall(())) => self.await_recall(mount).await,
             Some(Action::Unlock(())) => self.unlock(mount),
             Some(Action::Commit(commit)) => self.commit(mount, position, commit).await?,
-            Some(Action::Leave(())) => {
-                self.leases.update(|table| table.leave(mount));
-                self.registry_check.notify_one();
+            Some(Action::Leave(departure)) => {
+                self.leave(MOUNTED, mount, &departure);
                 self.unlock(mount)
             }
-            Some(Action::HandOver(host)) => self
-                .leases
-                .update(|table| table.hand_over(&host))
-                .map_or_else(rejected, Outcome::Done),
-            None => rejected("the leader does not know this request; upgrade the cluster first"),
+            Some(Action::HandOver(host)) => self.hand_over(MOUNTED, &host).await?,
+            Some(Action::Control(control)) => self.control(MOUNTED, control).await?,
+            None => unknown_request(),
         };
         Ok(MountReply { outcome: Some(outcome) })
     }
@@ -151,6 +145,10 @@ impl Mounts {
 
 fn rejected(message: impl Into<String>) -> Outcome {
     Outcome::rejected(RejectionKind::Other, message)
+}
+
+fn unknown_request() -> Outcome {
+    rejected("the leader does not know this request; upgrade the cluster first")
 }
 
 fn entry_id(Position { term, index }: Position) -> EntryId {

@@ -1,32 +1,97 @@
-//! Grants the leases of mounts, and proposes the changes of their registry.
+//! Grants the leases of mounts and of the hosts of directories, and proposes the changes of their registry.
 
 use std::{
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
 };
 
-use rq_mount_protocol::{EXCLUSIVE_LEASES, Leases, Outcome, RENEWAL_INTERVAL, Renewal};
-use rq_sqlite::EntryId;
+use rq_mount_protocol::{
+    Control, Departure, EXCLUSIVE_LEASES, KnownWrites, Leases, Message as _, Outcome,
+    RENEWAL_INTERVAL, Renewal,
+    directory::{LeaseAction, LeaseCall},
+};
+use rq_sqlite::{EntryId, RULES_6};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Mounts, position_of, rejected};
-use crate::{Error, serving::leases::LeaseTable};
+use super::{Mounts, entry_id, position_of, rejected, unknown_request};
+use crate::{
+    Error,
+    serving::leases::{LeaseTable, MOUNTED},
+};
 
 /// How often the leader checks for expired leases.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(50);
-/// The maximum total length of the texts in a renewal.
-const TEXT_BYTES_MAX: usize = 8192;
+/// The maximum size of a renewal.
+const RENEWAL_BYTES_MAX: usize = 32 << 10;
 
 impl Mounts {
+    /// Serves a call about the lease of a directory, which exists. This node is the leader.
+    pub(crate) async fn serve_lease(
+        &self,
+        name: &str,
+        host: u64,
+        call: LeaseCall,
+    ) -> Result<Outcome, Error> {
+        assert_ne!(name, MOUNTED, "a directory has a name");
+        match call.action {
+            Some(LeaseAction::Renew(renewal)) => {
+                let renewal = Renewal { wants_read_lease: false, holds_lock: false, ..renewal };
+                self.renew(name, host, EntryId::default(), &renewal).await
+            }
+            Some(LeaseAction::Leave(departure)) => {
+                self.leave(name, host, &departure);
+                Ok(Outcome::Done(()))
+            }
+            Some(LeaseAction::HandOver(to)) => self.hand_over(name, &to).await,
+            Some(LeaseAction::Control(control)) => self.control(name, control).await,
+            None => Ok(unknown_request()),
+        }
+    }
+
+    pub(super) fn leave(&self, name: &str, host: u64, departure: &Departure) {
+        self.leases.update(|table| table.leave(name, host, departure));
+        self.leases.registry_check.notify_one();
+    }
+
+    pub(super) async fn hand_over(&self, name: &str, to: &str) -> Result<Outcome, Error> {
+        let result = self.leases.edit(|table| table.hand_over(name, to)).await?;
+        Ok(result.map_or_else(rejected, Outcome::Done))
+    }
+
+    pub(super) async fn control(&self, name: &str, control: i32) -> Result<Outcome, Error> {
+        let Ok(control) = Control::try_from(control) else { return Ok(unknown_request()) };
+        if control == Control::Stop && self.replication.consensus.rules() < RULES_6 {
+            return Ok(rejected(
+                "an older leader would start the application again; finish the upgrade first",
+            ));
+        }
+        let now_ms = self.leases.now_ms();
+        let result = self.leases.edit(|table| table.control(name, control, now_ms)).await?;
+        Ok(result.map_or_else(rejected, Outcome::Done))
+    }
+
+    /// Whether the cluster's history includes these writes, as far as this node can tell.
+    fn includes(&self, table: &LeaseTable, known: &KnownWrites, commit_index: u64) -> bool {
+        let EntryId { term, index } = entry_id(known.position);
+        if self.base.identity.id().as_ref() != Some(&known.cluster) {
+            return table.continues(&known.cluster, term, index);
+        }
+        let own = self.state.engine.readers.page_history(|history| history.id_at(index));
+        index <= commit_index
+            && term <= table.term
+            && (term == 0 || own.is_none_or(|it| it.term == term))
+    }
+
     /// Renews the leases that can be granted soon. The exclusive lease does not wait for a slow entry to be applied.
     pub(super) async fn renew(
         &self,
+        name: &str,
         mount: u64,
         position: EntryId,
         renewal: &Renewal,
     ) -> Result<Outcome, Error> {
         let exclusive = Duration::from_millis(renewal.exclusive_ms.into());
-        if renewal.host.len() + renewal.path.len() + renewal.warning.len() > TEXT_BYTES_MAX
+        if renewal.encoded_len() > RENEWAL_BYTES_MAX
             || !(exclusive.is_zero() || EXCLUSIVE_LEASES.contains(&exclusive))
         {
             return Ok(rejected(
@@ -40,10 +105,10 @@ impl Mounts {
             self.keep_lock(mount).await;
         }
         let term = self.state.progress.applied().term;
-        if let Err(reason) = self.leases.update(|table| table.renew(mount, renewal)) {
+        if let Err(reason) = self.leases.update(|table| table.renew(name, mount, renewal)) {
             return Ok(rejected(reason));
         }
-        self.registry_check.notify_one();
+        self.leases.registry_check.notify_one();
         let read_index = self.replication.consensus.confirm().await?;
         let deadline = Instant::now() + RENEWAL_INTERVAL;
         drop(self.state.progress.wait_applied(read_index, RENEWAL_INTERVAL).await);
@@ -58,7 +123,10 @@ impl Mounts {
         let view = self.replication.consensus.view();
         let members = view.leader.into_iter().chain(view.members).map(|it| it.api_url).collect();
         self.leases.update(|table| {
-            if table.term != term || table.version == 0 || table.renew(mount, renewal).is_err() {
+            if table.term != term
+                || table.version == 0
+                || table.renew(name, mount, renewal).is_err()
+            {
                 return Err(Error::NotReady);
             }
             let readers = &self.state.engine.readers;
@@ -69,17 +137,25 @@ impl Mounts {
                 "a read lease covers every write that was acknowledged before its request"
             );
             table.confirm(mount, if is_current { applied.index } else { position.index });
-            let (epoch, must_hand_over) = table.exclusive_lease(mount);
+            let commit_index = read_index.max(applied.index);
+            let unknown = renewal
+                .known_writes
+                .as_deref()
+                .filter(|it| !self.includes(table, it, commit_index));
+            if renewal.exclusive_ms > 0 {
+                table.record_unknown_writes(name, mount, unknown);
+            }
             Ok(Outcome::Leases(Leases {
                 cluster: self.base.identity.id().unwrap_or_default(),
                 applied: position_of(applied),
                 is_current,
                 has_read_lease: renewal.wants_read_lease && has_applied && table.may_read(mount),
-                epoch,
-                must_hand_over,
                 commit_bytes_max: self.base.options.transactions.mount_commit_bytes,
                 members,
-                commit_index: read_index.max(applied.index),
+                commit_index,
+                lacks_known_writes: unknown.is_some(),
+                decision_ms: table.decision_ms(name),
+                ..table.exclusive_lease(name, mount)
             }))
         })
     }
@@ -90,9 +166,13 @@ pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
     while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.progress.is_stopping()) {
         let term = mounts.replication.consensus.term();
         let leads = mounts.replication.consensus.leads();
+        mounts.leases.refresh_history();
         let (proposal, is_used) = mounts.leases.update(|table| {
             let may_propose = leads && table.term == term;
-            (may_propose.then(|| table.next_proposal()).flatten(), table.version > 0)
+            (
+                may_propose.then(|| table.next_proposal(mounts.leases.now_ms())).flatten(),
+                table.version > 0,
+            )
         });
         if let Some(state) = proposal {
             if mounts.writes.batcher.propose_mounts(state, term).await.is_err() {
@@ -100,7 +180,7 @@ pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
             }
             continue;
         }
-        let check = Arc::clone(&mounts.registry_check);
+        let check = Arc::clone(&mounts.leases.registry_check);
         drop(mounts);
         let interval = if is_used { EXPIRY_INTERVAL } else { 20 * EXPIRY_INTERVAL };
         timeout(interval, check.notified()).await.ok();

@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_mount_protocol::{Action, Outcome, READ_LEASE, RENEWAL_INTERVAL};
+use rq_mount_protocol::{Action, Departure, Outcome, READ_LEASE, RENEWAL_INTERVAL};
 use rq_sync::lock;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -252,7 +252,7 @@ fn a_command_that_keeps_crashing_is_started_ever_later() {
         for id in 1..=5 {
             let mut mount = SimulatedMount::new(id, &story.ledger);
             pauses.push(story.activate(&mut mount, leader).await.as_secs());
-            mount.call(&story.target(leader), Action::Leave(())).await.unwrap();
+            mount.call(&story.target(leader), Action::Leave(Departure::default())).await.unwrap();
         }
         assert_eq!(pauses[1..], [0, 1, 2, 4]);
     });

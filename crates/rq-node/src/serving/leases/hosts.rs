@@ -1,0 +1,213 @@
+//! The hosts that compete for one application's exclusive lease, and the choice among them. Nothing here waits.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use rq_mount_protocol::{Condition, Departure, READ_LEASE, Renewal};
+use tokio::time::Instant;
+
+use super::registry::{Application, Grant, Intent};
+
+/// A host without leases is forgotten after this long without a renewal.
+pub(super) const FORGET_AFTER: Duration = Duration::from_secs(5);
+/// A host is reported as unreachable after this long without a renewal.
+pub(super) const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
+/// A command that exits sooner than this after its grant counts as crashing.
+pub(super) const STABLE_RUN_MS: i64 = 10_000;
+/// A longer run ends a series of restarts.
+const LONG_RUN_MS: i64 = 300_000;
+/// The longest pause before the next grant while commands keep crashing.
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// Texts of hosts are cut to this length before they are stored.
+const STORED_CHARACTERS_MAX: usize = 400;
+
+/// The hosts of one application that the leader of one term knows.
+#[derive(Debug)]
+pub(super) struct Hosts {
+    /// A time after the election of that leader.
+    start: Instant,
+    pub(super) records: BTreeMap<u64, HostRecord>,
+    /// Whether a grant has ended in this term.
+    has_seen_end: bool,
+    /// How many commands in a row have crashed.
+    crashes: u32,
+    /// The lease is not granted before this time.
+    backoff_end: Instant,
+}
+
+#[derive(Debug)]
+pub(super) struct HostRecord {
+    pub(super) renewal: Renewal,
+    pub(super) condition: Condition,
+    /// The last renewal, which is never earlier than the last grant.
+    last_contact: Instant,
+    /// When the host appeared, or last gave up the lease.
+    standby_since: Instant,
+    departure: Option<Departure>,
+    /// Whether the host may know of writes that the cluster lacks.
+    pub(super) may_be_ahead: bool,
+}
+
+impl HostRecord {
+    pub(super) fn is_present(&self) -> bool {
+        self.departure.is_none() && self.last_contact.elapsed() < UNREACHABLE_AFTER
+    }
+
+    fn is_ready(&self) -> bool {
+        self.renewal.is_ready && self.is_present() && self.last_contact.elapsed() < READ_LEASE
+    }
+
+    pub(super) fn is_healthy(&self) -> bool {
+        self.condition.fault.is_empty()
+    }
+}
+
+impl Hosts {
+    pub(super) fn new(start: Instant) -> Self {
+        Self {
+            start,
+            records: BTreeMap::new(),
+            has_seen_end: false,
+            crashes: 0,
+            backoff_end: start,
+        }
+    }
+
+    /// Records a renewal; false if the host's departure has overtaken the renewal.
+    pub(super) fn renew(&mut self, id: u64, renewal: &Renewal) -> bool {
+        let record = self.record(id);
+        if record.departure.is_some() {
+            return false;
+        }
+        record.last_contact = Instant::now();
+        if renewal.ended_epoch > record.renewal.ended_epoch {
+            record.standby_since = record.last_contact;
+        }
+        if renewal.ended_epoch >= record.renewal.ended_epoch {
+            record.renewal = renewal.clone();
+            record.condition = *record.renewal.condition.take().unwrap_or_default();
+        }
+        true
+    }
+
+    pub(super) fn leave(&mut self, id: u64, departure: &Departure) {
+        let failure = stored_text(&departure.failure);
+        self.record(id).departure.get_or_insert(Departure { failure, ..*departure });
+    }
+
+    fn record(&mut self, id: u64) -> &mut HostRecord {
+        self.records.entry(id).or_insert_with(|| HostRecord {
+            renewal: Renewal::default(),
+            condition: Condition::default(),
+            last_contact: Instant::now(),
+            standby_since: Instant::now(),
+            departure: None,
+            may_be_ahead: false,
+        })
+    }
+
+    /// How long this leader has not heard from a host.
+    pub(super) fn silence(&self, id: u64) -> Duration {
+        self.records.get(&id).map_or(self.start, |it| it.last_contact).elapsed()
+    }
+
+    /// The matching ready host that has waited longest. A host with a fault is the last resort.
+    pub(super) fn standby(&self, matches: impl Fn(u64, &HostRecord) -> bool) -> Option<u64> {
+        let ready = self.records.iter().filter(|(id, it)| it.is_ready() && matches(**id, it));
+        ready.min_by_key(|(_, it)| (!it.is_healthy(), it.standby_since)).map(|(id, _)| *id)
+    }
+
+    /// Ends or recalls the application's grant, if that is due.
+    pub(super) fn review(&mut self, application: &mut Application, now_ms: i64) {
+        if let Some(grant) = application.grant {
+            let holder = self.records.get(&grant.holder);
+            if let Some(holder) = holder.filter(|_| application.host.is_empty()) {
+                // A leader of 0.3.0 has dropped the name.
+                application.host = stored_text(&holder.renewal.host);
+            }
+            let has_ended = holder
+                .is_some_and(|it| it.departure.is_some() || it.renewal.ended_epoch >= grant.epoch);
+            if has_ended || self.silence(grant.holder) >= lease(grant.lease_ms) {
+                self.end(application, has_ended.then_some(grant.holder), now_ms);
+            } else if let Some(holder) = holder.filter(|it| !it.is_healthy())
+                && application.recall.is_empty()
+                && self.standby(|_, it| it.is_healthy()).is_some()
+            {
+                let fault = stored_text(&holder.condition.fault);
+                application.recall = format!("on {}, {fault}", application.host);
+            }
+        }
+        let holder = application.grant.map(|grant| grant.holder);
+        self.records
+            .retain(|id, it| it.last_contact.elapsed() < FORGET_AFTER || holder == Some(*id));
+    }
+
+    /// Ends the grant, which `releaser` has given up, or which has expired.
+    fn end(&mut self, application: &mut Application, releaser: Option<u64>, now_ms: i64) {
+        let releaser = releaser.and_then(|id| self.records.get(&id));
+        let departure = releaser.and_then(|it| it.departure.as_ref());
+        let failure = releaser
+            .map(|it| stored_text(departure.map_or(&it.condition.last_failure, |it| &it.failure)));
+        let recall = std::mem::take(&mut application.recall);
+        let is_requested = !recall.is_empty() || departure.is_some_and(|it| it.is_requested);
+        let host = &application.host;
+        application.last_end = match failure {
+            None => format!("the host {host} became unreachable"),
+            Some(_) if !recall.is_empty() => recall,
+            Some(failure) if failure.is_empty() => format!("the command was stopped on {host}"),
+            Some(failure) => format!("on {host}, {failure}"),
+        };
+        application.has_left = departure.is_some_and(|it| it.failure.is_empty());
+        application.grant = None;
+        application.last_run_ms = now_ms.saturating_sub(application.granted_ms);
+        application.restarts = match application.last_run_ms {
+            _ if is_requested => 0,
+            LONG_RUN_MS.. => 1,
+            _ => application.restarts.saturating_add(1),
+        };
+        let has_crashed =
+            releaser.is_some() && !is_requested && application.last_run_ms < STABLE_RUN_MS;
+        self.crashes = if has_crashed { self.crashes + 1 } else { 0 };
+        // No pause after the first crash, then 1, 2, 4, … seconds.
+        let pause = Duration::from_secs((1 << self.crashes.min(8)) / 4);
+        self.backoff_end = Instant::now() + pause.min(BACKOFF_MAX);
+        self.has_seen_end = true;
+    }
+
+    /// Grants the lease with this epoch, if the lease is free and a host may have it.
+    pub(super) fn grant(&self, application: &mut Application, epoch: u64, now_ms: i64) {
+        if application.grant.is_some()
+            || application.intent() != Intent::Run
+            || application.is_suspended
+            || Instant::now() < self.backoff_end
+            || self.records.values().any(|it| it.may_be_ahead && it.is_present())
+        {
+            return;
+        }
+        // After an election, the chosen successor may reconnect later than other hosts.
+        let chosen = application.successor.filter(|id| {
+            self.silence(*id) < FORGET_AFTER
+                && self.records.get(id).is_none_or(|it| {
+                    it.departure.is_none()
+                        && (it.renewal.is_ready || self.start.elapsed() < FORGET_AFTER)
+                })
+        });
+        let Some(holder) = self.standby(|id, _| chosen.is_none_or(|it| it == id)) else { return };
+        let Renewal { host, exclusive_ms: lease_ms, .. } = &self.records[&holder].renewal;
+        // A cluster that was restored from a backup does not know who was active in its predecessor.
+        if self.has_seen_end || self.start.elapsed() >= lease(*lease_ms) {
+            application.grant =
+                Some(Grant { holder, epoch, lease_ms: *lease_ms, is_revoked: false });
+            application.host = stored_text(host);
+            application.granted_ms = now_ms;
+            application.successor = None;
+        }
+    }
+}
+
+fn lease(milliseconds: u32) -> Duration {
+    Duration::from_millis(milliseconds.into())
+}
+
+pub(super) fn stored_text(text: &str) -> String {
+    text.chars().filter(|it| !it.is_control()).take(STORED_CHARACTERS_MAX).collect()
+}

@@ -1,0 +1,220 @@
+//! Describes the mounts and applications for `/status` and the metrics.
+
+use std::time::Duration;
+
+use rq_mount_protocol::Renewal;
+
+use super::{
+    hosts::{Hosts, STABLE_RUN_MS, UNREACHABLE_AFTER, stored_text},
+    registry::{Application, Intent, MissingWrites},
+    table::{LeaseTable, MountRecord},
+};
+
+/// How long a mount is reported as slow after it has delayed a write.
+const SLOW_REPORT: Duration = Duration::from_secs(10);
+/// This many restarts in a row are a loop.
+const LOOP_RESTARTS: u32 = 3;
+
+/// A mount, as the leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct MountStatus {
+    /// The mount's random ID, in hexadecimal.
+    pub id: String,
+    /// The name of the mount's host.
+    pub host: String,
+    /// The path of the database on the mount's host.
+    pub path: String,
+    /// Which leases the mount holds.
+    pub role: MountRole,
+    /// How many log entries the mount's copy lags behind the last change.
+    pub lag: u64,
+    /// Whether the mount holds the write lock.
+    pub holds_lock: bool,
+    /// Whether the mount has delayed a recent write noticeably.
+    pub is_slow: bool,
+    /// A problem that the mount reports.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub warning: String,
+}
+
+/// Which leases a mount has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MountRole {
+    /// The mount has a read lease, and does not compete for the exclusive lease.
+    Shared,
+    /// The mount reads without a lease.
+    StaleReads,
+    /// The mount holds the exclusive lease.
+    Active,
+    /// The mount can take over the exclusive lease.
+    Standby,
+    /// The mount's copy is not recent yet.
+    CatchingUp,
+    /// The mount has missed its renewals.
+    Unreachable,
+}
+
+/// An application, as the leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct ApplicationStatus {
+    /// The name of the directory; empty for the application of the exclusive mounts.
+    pub name: String,
+    /// Whether the application runs.
+    pub state: ApplicationState,
+    /// Why the application does not work, if a host or the leader knows.
+    pub cause: String,
+    /// The name of the host that holds the lease.
+    pub active: Option<String>,
+    /// The random ID of that host, in hexadecimal.
+    pub active_id: Option<String>,
+    /// The names of the hosts that can take over.
+    pub standbys: Vec<String>,
+    /// The other hosts that report a fault, each with its fault.
+    pub faults: Vec<(String, String)>,
+    /// The time of the last grant, in milliseconds since 1970.
+    pub last_takeover_ms: Option<i64>,
+    /// Why the lease last ended; empty after the first start.
+    pub reason: String,
+    /// The writes about which the operator must decide before the next start.
+    pub missing_writes: Option<MissingWrites>,
+}
+
+/// Whether an application runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ApplicationState {
+    /// The command runs, and its host reports no trouble.
+    Running,
+    /// The command is about to start, or has yet to pass its first health check.
+    Starting,
+    /// The command has been asked to exit.
+    Stopping,
+    /// The command runs, but fails its health check or cannot commit.
+    Failing,
+    /// The command keeps exiting.
+    Restarting,
+    /// No host runs the command, after a failure.
+    Down,
+    /// The cluster lacks writes, and the operator must decide.
+    Waiting,
+    /// A restore of the directory has stopped the command.
+    Restoring,
+    /// The last host has stopped in an orderly way, or no host has appeared yet.
+    Stopped,
+    /// The operator has stopped the application.
+    Disabled,
+    /// The operator does not expect the application to run.
+    Forgotten,
+}
+
+impl LeaseTable {
+    /// Whether the cluster remembers an application.
+    pub(crate) fn remembers(&self, name: &str) -> bool {
+        self.desired.applications.get(name).is_some_and(|it| it.intent() != Intent::Forget)
+    }
+
+    /// Describes an application, of which the registry need not know.
+    pub(crate) fn application_status(&self, name: &str, now_ms: i64) -> ApplicationStatus {
+        let application = self.registry.applications.get(name).cloned().unwrap_or_default();
+        let no_hosts = Hosts::new(self.start);
+        let hosts = self.hosts.get(name).unwrap_or(&no_hosts);
+        let holder = application.grant.map(|grant| grant.holder);
+        let others =
+            hosts.records.iter().filter(|(id, it)| Some(**id) != holder && it.is_present());
+        let (healthy, faulty): (Vec<_>, Vec<_>) =
+            others.map(|(_, it)| it).partition(|it| it.is_healthy());
+        let ready = healthy.iter().filter(|it| it.renewal.is_ready);
+        let mut standbys: Vec<_> = ready.map(|it| stored_text(&it.renewal.host)).collect();
+        standbys.sort();
+        let missing_writes = self.missing_writes(name);
+        let is_looping = application.restarts >= LOOP_RESTARTS
+            && now_ms - application.granted_ms < STABLE_RUN_MS + 2 * application.last_run_ms;
+        let last_end = application.last_end.clone();
+        let (state, cause) =
+            match (holder.map(|id| active_state(&application, hosts, id)), application.intent()) {
+                (Some((ApplicationState::Running | ApplicationState::Starting, _)), _)
+                    if is_looping =>
+                {
+                    (ApplicationState::Restarting, last_end)
+                }
+                (Some(state), _) => state,
+                (None, Intent::Forget) => (ApplicationState::Forgotten, String::new()),
+                (None, Intent::Stop) => (ApplicationState::Disabled, String::new()),
+                _ if application.is_suspended => (ApplicationState::Restoring, String::new()),
+                _ if missing_writes.is_some() => (ApplicationState::Waiting, String::new()),
+                _ if healthy.is_empty() && (application.has_left || last_end.is_empty()) => {
+                    (ApplicationState::Stopped, last_end)
+                }
+                _ if healthy.is_empty() => (ApplicationState::Down, last_end),
+                _ if application.restarts >= LOOP_RESTARTS => {
+                    (ApplicationState::Restarting, last_end)
+                }
+                _ => (ApplicationState::Starting, last_end),
+            };
+        let faults = faulty
+            .iter()
+            .map(|it| (stored_text(&it.renewal.host), stored_text(&it.condition.fault)));
+        ApplicationStatus {
+            name: name.to_owned(),
+            state,
+            cause,
+            active: holder.map(|_| application.host),
+            active_id: holder.map(|id| format!("{id:016x}")),
+            standbys,
+            faults: faults.collect(),
+            last_takeover_ms: Some(application.granted_ms).filter(|it| *it > 0),
+            reason: application.last_end,
+            missing_writes,
+        }
+    }
+
+    /// Lists the mounts by host and path.
+    pub(crate) fn status(&self, last_change: u64, lock_holder: Option<u64>) -> Vec<MountStatus> {
+        let present = self.mounts.iter().filter(|(_, record)| !record.has_left);
+        let describe = |(id, record): (&u64, &MountRecord)| MountStatus {
+            id: format!("{id:016x}"),
+            host: record.renewal.host.clone(),
+            path: record.renewal.path.clone(),
+            role: match &record.renewal {
+                _ if record.last_contact.elapsed() > UNREACHABLE_AFTER => MountRole::Unreachable,
+                _ if self.registry.epoch_of(*id) > 0 => MountRole::Active,
+                Renewal { is_ready: false, .. } => MountRole::CatchingUp,
+                Renewal { exclusive_ms: 1.., .. } => MountRole::Standby,
+                Renewal { wants_read_lease: true, .. } => MountRole::Shared,
+                Renewal { .. } => MountRole::StaleReads,
+            },
+            lag: last_change.saturating_sub(record.confirmed_index),
+            holds_lock: lock_holder == Some(*id),
+            is_slow: record.last_slow.is_some_and(|at| at.elapsed() < SLOW_REPORT),
+            warning: record.renewal.warning.clone(),
+        };
+        let mut mounts: Vec<MountStatus> = present.map(describe).collect();
+        mounts.sort_by(|left, right| (&left.host, &left.path).cmp(&(&right.host, &right.path)));
+        mounts
+    }
+}
+
+/// The state of an application whose lease `holder` has, and its cause.
+fn active_state(
+    application: &Application,
+    hosts: &Hosts,
+    holder: u64,
+) -> (ApplicationState, String) {
+    let host = &application.host;
+    if hosts.silence(holder) >= UNREACHABLE_AFTER {
+        return (ApplicationState::Down, format!("the host {host} is unreachable"));
+    }
+    if !application.recall.is_empty() {
+        return (ApplicationState::Stopping, application.recall.clone());
+    }
+    let Some(record) = hosts.records.get(&holder) else {
+        return (ApplicationState::Starting, format!("{host} has yet to contact the new leader"));
+    };
+    let condition = &record.condition;
+    match [&condition.fault, &condition.problem].into_iter().find(|it| !it.is_empty()) {
+        Some(cause) => (ApplicationState::Failing, format!("on {host}, {}", stored_text(cause))),
+        None if condition.is_starting => (ApplicationState::Starting, application.last_end.clone()),
+        None => (ApplicationState::Running, String::new()),
+    }
+}
