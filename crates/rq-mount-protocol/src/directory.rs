@@ -4,9 +4,16 @@
 //! the call to the leader if necessary. A response other than 200 means that the outcome is unknown; any call may be
 //! repeated unchanged.
 
+mod admin;
+mod validation;
+
 use bytes::Bytes;
 use prost::Message;
 
+pub use self::{
+    admin::{AdminAction, AdminCall, Description, Publication, Staging},
+    validation::{FileType, parse_name},
+};
 use crate::{Leases, Renewal};
 
 /// The HTTP path of calls, without the directory's name. The path contains the version of the protocol.
@@ -17,7 +24,19 @@ pub const ROOT: u32 = 1;
 pub const CHUNK_BYTES: u32 = 16 << 10;
 /// A host closes a batch at this encoded size.
 pub const BATCH_BYTES: usize = 256 << 10;
-/// The size limit of a call, and of the data that a read requests.
+/// The maximum total length of the lists in a batch.
+pub const BATCH_RECORDS_MAX: usize = 8192;
+/// The maximum number of ranges in a read.
+pub const RANGES_MAX: usize = 1024;
+/// The range of the size limit of a directory.
+pub const SIZE_LIMITS: std::ops::RangeInclusive<u64> = 1_000_000..=1 << 50;
+/// The `application_id` of a database that stores directories.
+pub const APPLICATION_ID: u32 = u32::from_be_bytes(*b"rqAD");
+/// The `user_version` of that database, which is the version of its tables.
+pub const FORMAT_VERSION: u32 = 1;
+/// The size limit of a call.
+pub const CALL_BYTES_MAX: usize = 1 << 20;
+/// The size limit of the data that a read requests.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 /// The maximum number of files, subdirectories and links in a directory.
 pub const FILES_MAX: u32 = 1_000_000;
@@ -40,7 +59,7 @@ pub struct DirectoryCall {
     #[prost(fixed64, tag = "2")]
     pub host: u64,
     /// The operation; `None` if this version does not know the operation.
-    #[prost(oneof = "Operation", tags = "3, 4, 5, 6, 7")]
+    #[prost(oneof = "Operation", tags = "3, 4, 5, 6, 7, 8, 9")]
     pub operation: Option<Operation>,
 }
 
@@ -62,6 +81,12 @@ pub enum Operation {
     /// Applies changes in one transaction.
     #[prost(message, tag = "7")]
     Write(Batch),
+    /// Creates, changes or removes the directory.
+    #[prost(message, tag = "8")]
+    Admin(AdminCall),
+    /// Describes the directory, linearizably.
+    #[prost(message, tag = "9")]
+    Describe(()),
 }
 
 /// A request that concerns the exclusive lease.
@@ -233,7 +258,7 @@ pub struct Truncation {
 /// The net effect of consecutive file operations. The lists are applied in the order of the fields.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Batch {
-    /// The sender's grant of the exclusive lease.
+    /// The sender's grant of the exclusive lease; 0 for a staged copy.
     #[prost(uint64, tag = "1")]
     pub grant: u64,
     /// The state before the batch. The batch increments the serial number.
@@ -312,13 +337,16 @@ pub struct Renewed {
     /// The directory's space.
     #[prost(message, required, tag = "2")]
     pub space: Space,
+    /// The directory's serial number, which covers every batch that was acknowledged before the request.
+    #[prost(uint64, tag = "3")]
+    pub serial: u64,
 }
 
 /// The response to a [`DirectoryCall`].
 #[derive(Clone, PartialEq, Message)]
 pub struct DirectoryReply {
     /// The result; `None` if this version does not know the result.
-    #[prost(oneof = "DirectoryOutcome", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "DirectoryOutcome", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub outcome: Option<DirectoryOutcome>,
 }
 
@@ -349,4 +377,10 @@ pub enum DirectoryOutcome {
     /// Repeating the call does not help.
     #[prost(message, tag = "8")]
     Rejected(crate::Rejection),
+    /// The state of the directory.
+    #[prost(message, tag = "9")]
+    Described(Description),
+    /// The directory to describe does not exist.
+    #[prost(message, tag = "10")]
+    Absent(()),
 }

@@ -5,13 +5,14 @@ pub use rq_transport::fuzzing::Decoder;
 
 use crate::{
     replication::{raft, rpc, snapshot},
-    serving::mount,
+    serving::{directory, mount},
 };
 
 /// Returns all decoders.
 pub fn decoders() -> Vec<Decoder> {
     [
         rq_transport::fuzzing::DECODERS.as_slice(),
+        &directory::fuzzing::DECODERS,
         &mount::fuzzing::DECODERS,
         &raft::fuzzing::DECODERS,
         &rpc::fuzzing::DECODERS,

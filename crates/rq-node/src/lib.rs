@@ -45,7 +45,7 @@
 //! | [`base`] | `error`, `options`, `request`, `environment`; `identity` holds the node and cluster IDs; `command` defines what an entry holds; `observe` has status and metrics |
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` records row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
-//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `mount` and `leases` serve mounts |
+//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `mount` and `leases` serve mounts; `directory` stores the files of applications, and `kind` keeps SQL away from them |
 //! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `maintenance` checkpoints, purges the log and watches the disk |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
@@ -100,6 +100,7 @@ pub use rq_sqlite::{
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
+pub use serving::directory::DirectoryStatus;
 pub use serving::leases::{
     ApplicationState, ApplicationStatus, ArchiveComparison, MissingWrites, MountRole, MountStatus,
     Predecessor,

@@ -2,6 +2,8 @@
 //!
 //! The names are those of the credentials file. An unknown name makes the file invalid.
 
+use std::collections::BTreeSet;
+
 /// One permission, as the credentials file names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
@@ -36,11 +38,81 @@ pub enum Permission {
     Ui,
     /// Mount the database: read and write its pages, without the checks that SQL has.
     Mount,
+    /// Create, run, change and remove every application's directory.
+    App,
+}
+
+/// What a caller wants to do, or is granted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Everything that a permission covers.
+    Permission(Permission),
+    /// Running the application with this name: `app:NAME`, which [`Permission::App`] implies.
+    App(String),
+}
+
+impl Access {
+    /// Parses a name of the credentials file.
+    ///
+    /// # Errors
+    /// The name is unknown. The message lists the known ones.
+    pub fn parse(name: &str) -> Result<Self, String> {
+        let is_name = |app: &&str| {
+            !app.is_empty()
+                && app.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
+        };
+        if let Some(app) = name.strip_prefix("app:").filter(is_name) {
+            return Ok(Self::App(app.to_owned()));
+        }
+        Permission::from_name(name).map(Self::Permission).ok_or_else(|| {
+            let known = Permission::EVERY.map(Permission::name).join(", ");
+            format!("there is no permission {name:?}; the accepted values are {known}, app:NAME")
+        })
+    }
+}
+
+impl From<Permission> for Access {
+    fn from(permission: Permission) -> Self {
+        Self::Permission(permission)
+    }
+}
+
+/// Everything that one user is granted.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Grants {
+    permissions: Permissions,
+    apps: BTreeSet<String>,
+}
+
+impl Grants {
+    pub(crate) fn insert(&mut self, access: Access) {
+        match access {
+            Access::Permission(permission) => self.permissions.insert(permission),
+            Access::App(name) => self.apps.extend([name]),
+        }
+    }
+
+    pub(crate) fn allow(&self, access: &Access) -> bool {
+        match access {
+            Access::Permission(permission) => self.permissions.allow(*permission),
+            Access::App(name) => {
+                self.permissions.allow(Permission::App) || self.apps.contains(name)
+            }
+        }
+    }
+
+    /// The names of the grants, in a fixed order.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let held = Permission::EVERY.into_iter().filter(|it| self.permissions.holds(*it));
+        held.map(|it| it.name().to_owned())
+            .chain(self.apps.iter().map(|it| format!("app:{it}")))
+            .collect()
+    }
 }
 
 impl Permission {
     /// Every permission, in declaration order.
-    pub const EVERY: [Self; 15] = [
+    pub const EVERY: [Self; 16] = [
         Self::All,
         Self::Join,
         Self::JoinReadOnly,
@@ -56,6 +128,7 @@ impl Permission {
         Self::LeaderOps,
         Self::Ui,
         Self::Mount,
+        Self::App,
     ];
 
     /// Returns the name used in credentials files.
@@ -76,6 +149,7 @@ impl Permission {
             Self::LeaderOps => "leader-ops",
             Self::Ui => "ui",
             Self::Mount => "mount",
+            Self::App => "app",
         }
     }
 
@@ -107,7 +181,7 @@ impl Permissions {
     }
 
     /// Whether the set contains this very permission.
-    pub(crate) fn holds(self, permission: Permission) -> bool {
+    fn holds(self, permission: Permission) -> bool {
         self.0 & (1 << permission as u8) != 0
     }
 }

@@ -26,7 +26,7 @@ use crate::{
     credentials::Credentials,
     error::Error,
     password::{HASH_PREFIX, Secret, Verdict, Verifier},
-    permission::{Permission, Permissions},
+    permission::{Access, Grants},
     watch::{CHECK_INTERVAL, Refresh, Watch},
 };
 
@@ -65,7 +65,7 @@ struct UsersFile {
 
 #[derive(Default)]
 struct UserTable {
-    everybody: Permissions,
+    everybody: Grants,
     /// The costliest hash in the file, if any. Unknown names, and wrong passwords that cost less, are verified against
     /// it, so that they take as long.
     decoy: Option<Secret>,
@@ -80,7 +80,7 @@ struct UserTable {
 
 struct User {
     secret: Secret,
-    permissions: Permissions,
+    permissions: Grants,
 }
 
 /// How the credentials file stores a user's password.
@@ -156,8 +156,8 @@ impl Users {
     ///
     /// May block for the time of a password hash (tens of milliseconds, more under many
     /// attempts): on an async thread, call [`Users::check_at_once`] first.
-    pub fn check(&self, credentials: Option<&Credentials>, permission: Permission) -> Decision {
-        self.decide(credentials, permission, Verifier::verify).unwrap_or(Decision::Deny)
+    pub fn check(&self, credentials: Option<&Credentials>, access: impl Into<Access>) -> Decision {
+        self.decide(credentials, &access.into(), Verifier::verify).unwrap_or(Decision::Deny)
     }
 
     /// Like [`Users::check`], but returns `None` instead of computing a password hash.
@@ -166,21 +166,21 @@ impl Users {
     pub fn check_at_once(
         &self,
         credentials: Option<&Credentials>,
-        permission: Permission,
+        access: impl Into<Access>,
     ) -> Option<Decision> {
-        self.decide(credentials, permission, Verifier::verify_at_once)
+        self.decide(credentials, &access.into(), Verifier::verify_at_once)
     }
 
     fn decide(
         &self,
         credentials: Option<&Credentials>,
-        permission: Permission,
+        access: &Access,
         verify: fn(&Verifier, &Secret, &str) -> Verdict,
     ) -> Option<Decision> {
         let Some(source) = &self.source else { return Some(Decision::Allow) };
         let table = source.current();
         // Permissions granted to `*` apply even with wrong credentials.
-        if table.everybody.allow(permission) {
+        if table.everybody.allow(access) {
             return Some(Decision::Allow);
         }
         let Some(credentials) = credentials else { return Some(Decision::Deny) };
@@ -195,7 +195,7 @@ impl Users {
             verdict = verify(decoy);
         }
         match verdict {
-            Verdict::Match if user.is_some_and(|user| user.permissions.allow(permission)) => {
+            Verdict::Match if user.is_some_and(|user| user.permissions.allow(access)) => {
                 Some(Decision::Allow)
             }
             Verdict::Match | Verdict::Mismatch => Some(Decision::Deny),
@@ -249,7 +249,7 @@ fn load(path: &Path, verifier: &Verifier) -> Result<UserTable, Error> {
         })?;
         entry.warn(path);
         if username == EVERYBODY {
-            table.everybody = permissions;
+            table.everybody = permissions.clone();
         } else if entry.password().is_empty() {
             table.without_password.push(username.clone());
         }
@@ -286,8 +286,7 @@ fn digest_of(users: &HashMap<String, User>) -> String {
     let mut text = String::new();
     for (name, user) in users.iter().collect::<BTreeMap<_, _>>() {
         let hash = if let Secret::Hash(hash) = &user.secret { hash.as_str() } else { "" };
-        let held = Permission::EVERY.into_iter().filter(|it| user.permissions.holds(*it));
-        let held: Vec<_> = held.map(Permission::name).collect();
+        let held = user.permissions.names();
         text.push_str(&format!("{name}\0{hash}\0{}\0", held.join(",")));
     }
     let sum = digest(&SHA256, text.as_bytes());
@@ -345,13 +344,10 @@ impl UserEntry {
         self.password.as_deref().unwrap_or_default()
     }
 
-    fn permissions(&self) -> Result<Permissions, String> {
-        let mut permissions = Permissions::default();
+    fn permissions(&self) -> Result<Grants, String> {
+        let mut permissions = Grants::default();
         for name in &self.perms {
-            permissions.insert(Permission::from_name(name).ok_or_else(|| {
-                let known = Permission::EVERY.map(Permission::name).join(", ");
-                format!("perms: there is no permission {name:?}; the accepted values are {known}")
-            })?);
+            permissions.insert(Access::parse(name).map_err(|reason| format!("perms: {reason}"))?);
         }
         Ok(permissions)
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{
     Args, Subcommand, ValueHint,
-    builder::{PossibleValuesParser, RangedI64ValueParser},
+    builder::{PossibleValue, PossibleValuesParser, RangedI64ValueParser, TypedValueParser},
     value_parser,
 };
 use rq_admin::cli::EXPIRY_DAYS;
@@ -213,13 +213,37 @@ pub struct NewPassword {
 pub struct UserPermissions {
     /// User name
     pub name: String,
-    /// Permissions, separated by commas or spaces
+    /// Permissions, separated by commas or spaces; app:NAME is for one application
     #[arg(required = true, value_name = "PERMISSION", value_delimiter = ',', value_parser = permissions())]
     pub permissions: Vec<String>,
 }
 
-fn permissions() -> PossibleValuesParser {
-    PossibleValuesParser::new(Permission::EVERY.map(Permission::name))
+/// Accepts the fixed names of permissions, which the help lists, and `app:NAME`.
+#[derive(Clone)]
+struct PermissionParser(PossibleValuesParser);
+
+impl TypedValueParser for PermissionParser {
+    type Value = String;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        argument: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<String, clap::Error> {
+        match value.to_str().filter(|name| rq_security::Access::parse(name).is_ok()) {
+            Some(name) => Ok(name.to_owned()),
+            None => self.0.parse_ref(command, argument, value),
+        }
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        self.0.possible_values()
+    }
+}
+
+fn permissions() -> PermissionParser {
+    PermissionParser(PossibleValuesParser::new(Permission::EVERY.map(Permission::name)))
 }
 
 fn days() -> RangedI64ValueParser<u16> {

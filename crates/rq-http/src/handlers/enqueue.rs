@@ -18,6 +18,9 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
     if !has_leader && !call.params.noleader {
         return error::text_reply(call, &Error::LeaderNotFound, "");
     }
+    if let Some(Err(error)) = service.slot.get().map(rq_node::Node::check_accepts_sql) {
+        return error::json_reply(call, &error);
+    }
     let received = match statements::read_queued(call).await {
         Ok(received) => received,
         Err(refusal) => return refusal,

@@ -1,16 +1,17 @@
-//! `/mount/call` and `/mount/pages`: the protocol of `rqctl mount`.
+//! `/mount/call`, `/mount/pages` and `/app/v1/NAME`: the protocols of `rqctl mount` and `rqctl app`.
 
 use std::{fs::File, io};
 
 use http::{HeaderMap, StatusCode};
-use rq_mount_protocol::Message;
+use rq_mount_protocol::{Message, directory::PATH_PREFIX};
 use rq_node::{Error, PageResponse};
 
 use crate::server::{
+    authorize::authorize_app,
     error, outgoing,
     respond::{Reply, StreamedBody},
     routes::BINARY,
-    service::HttpCall,
+    service::{HttpCall, refuse_permission},
 };
 
 /// Runs a call on the leader.
@@ -20,6 +21,23 @@ pub(crate) async fn call(call: &mut HttpCall<'_>) -> Reply {
         Err(refusal) => return refusal,
     };
     match async { call.service.node()?.mount_call(message, &call.route()).await }.await {
+        Ok(reply) => binary(reply.encode_to_vec()),
+        Err(error) => failure(call, error),
+    }
+}
+
+/// Runs a call for an application's directory.
+pub(crate) async fn directory(call: &mut HttpCall<'_>) -> Reply {
+    let name = call.head.uri.path().strip_prefix(PATH_PREFIX).unwrap_or_default();
+    if let Err(refusal) = authorize_app(call.service, &call.head.headers, name).await {
+        return refuse_permission(refusal);
+    }
+    let body = match call.read_body().await {
+        Ok(body) => body,
+        Err(refusal) => return refusal,
+    };
+    call.admission.release();
+    match async { call.service.node()?.directory_call(name, body, &call.route()).await }.await {
         Ok(reply) => binary(reply.encode_to_vec()),
         Err(error) => failure(call, error),
     }

@@ -44,7 +44,7 @@ impl Traffic {
             Endpoint::Backup | Endpoint::HranaDump => 3,
             Endpoint::Load | Endpoint::Boot => 4,
             Endpoint::Hrana(_) => 5,
-            Endpoint::MountCall | Endpoint::MountPages => 6,
+            Endpoint::MountCall | Endpoint::MountPages | Endpoint::Directory => 6,
             _ => NAMES.len() - 1,
         };
         let counts = &self.0[index];

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, header::AUTHORIZATION};
-use rq_security::{Credentials, Decision, Permission};
+use rq_security::{Access, Credentials, Decision, Permission};
 
 use crate::server::{routes::Route, service::Service};
 
@@ -35,6 +35,15 @@ pub(crate) async fn authorize(
     check_all(service, headers, basic, permissions).await
 }
 
+/// Checks the permission for one application's directory.
+pub(crate) async fn authorize_app(
+    service: &Service,
+    headers: &HeaderMap,
+    name: &str,
+) -> Result<(), Refusal> {
+    check_all(service, headers, basic, &[Access::App(name.to_owned())]).await
+}
+
 type ReadCredentials = fn(&HeaderMap) -> Option<Credentials>;
 
 fn basic(headers: &HeaderMap) -> Option<Credentials> {
@@ -45,7 +54,7 @@ async fn check_all(
     service: &Service,
     headers: &HeaderMap,
     read: ReadCredentials,
-    permissions: &[Permission],
+    permissions: &[impl Clone + Into<Access>],
 ) -> Result<(), Refusal> {
     let users = service.users();
     if !users.is_restricted() {
@@ -56,7 +65,7 @@ async fn check_all(
     }
     let credentials = read(headers);
     for permission in permissions {
-        match check(service, credentials.as_ref(), *permission).await {
+        match check(service, credentials.as_ref(), permission.clone().into()).await {
             Decision::Allow => service.metrics().authorized.increment(),
             Decision::Deny => {
                 service.metrics().denied.increment();
@@ -78,7 +87,7 @@ pub(crate) async fn may_execute(
     service: &Service,
     credentials: Option<&Credentials>,
 ) -> Result<bool, Refusal> {
-    match check(service, credentials, Permission::Execute).await {
+    match check(service, credentials, Permission::Execute.into()).await {
         Decision::Allow => Ok(true),
         Decision::Deny => Ok(false),
         Decision::Busy => Err(Refusal::Busy),
@@ -88,9 +97,9 @@ pub(crate) async fn may_execute(
 async fn check(
     service: &Service,
     credentials: Option<&Credentials>,
-    permission: Permission,
+    permission: Access,
 ) -> Decision {
-    match service.users().check_at_once(credentials, permission) {
+    match service.users().check_at_once(credentials, permission.clone()) {
         Some(decision) => decision,
         None => check_off_thread(service, credentials.cloned(), permission).await,
     }
@@ -100,7 +109,7 @@ async fn check(
 async fn check_off_thread(
     service: &Service,
     credentials: Option<Credentials>,
-    permission: Permission,
+    permission: Access,
 ) -> Decision {
     let users = Arc::clone(service.users());
     tokio::task::spawn_blocking(move || users.check(credentials.as_ref(), permission))

@@ -162,6 +162,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Load
         | Endpoint::Boot
         | Endpoint::MountCall
+        | Endpoint::Directory
         | Endpoint::Skip
         | Endpoint::Apply
         | Endpoint::Repair

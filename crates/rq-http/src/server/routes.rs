@@ -42,6 +42,8 @@ pub(crate) enum Endpoint {
     MountCall,
     /// The pages that a mount lacks.
     MountPages,
+    /// The calls for an application's directory. The handler checks the permission, which depends on the path.
+    Directory,
     /// Starting from a database file.
     Boot,
     /// Making the state machine durable.
@@ -164,7 +166,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 32] = {
+static ROUTES: [Route; 33] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -199,6 +201,7 @@ static ROUTES: [Route; 32] = {
         row(paths::CHANGES, Exact, E::Changes, &[P::Query], M::Get, Some(JSON)),
         row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::PAGES_PATH, Exact, E::MountPages, &[P::Mount], M::Post, None),
+        row(rq_mount_protocol::directory::PATH_PREFIX, Prefix, E::Directory, &[], M::Post, None),
         row(paths::BOOT, Exact, E::Boot, &[P::Load], M::Post, None),
         row(paths::SNAPSHOT, Exact, E::Snapshot, &[P::Snapshot], M::Post, None),
         row(paths::REAP, Exact, E::Reap, &[P::Snapshot], M::Post, None),

@@ -146,8 +146,10 @@ impl Service {
     fn admit(&self, endpoint: Option<Endpoint>) -> Option<Admission<'_>> {
         let in_progress = match endpoint {
             Some(Endpoint::Status | Endpoint::Ready | Endpoint::Metrics) => &self.health_requests,
-            // Every write waits for the confirmations of mounts.
-            Some(Endpoint::MountCall | Endpoint::MountPages) => &self.health_requests,
+            // Every write waits for the confirmations of mounts, and a lost lease stops an application.
+            Some(Endpoint::MountCall | Endpoint::MountPages | Endpoint::Directory) => {
+                &self.health_requests
+            }
             _ => &self.requests,
         };
         let limit = self.limits().requests_max;
@@ -308,6 +310,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Changes => Box::pin(changes::follow(&call)).await,
         Endpoint::MountCall => Box::pin(mount::call(&mut call)).await,
         Endpoint::MountPages => Box::pin(mount::pages(&mut call)).await,
+        Endpoint::Directory => Box::pin(mount::directory(&mut call)).await,
         Endpoint::Snapshot => Box::pin(snapshot::snapshot(&call)).await,
         Endpoint::Reap => snapshot::reap(&call),
         Endpoint::Status => Box::pin(status::status(&call)).await,

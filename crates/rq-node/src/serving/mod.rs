@@ -1,5 +1,7 @@
-//! Layer 4: serves the reads, writes, transactions, loads and mounts of clients.
+//! Layer 4: serves the reads, writes, transactions, loads, mounts and directories of clients.
 
+pub(crate) mod directory;
+pub(crate) mod kind;
 pub(crate) mod leases;
 pub(crate) mod load;
 pub(crate) mod mount;
@@ -16,4 +18,5 @@ pub(crate) struct ServingLayer {
     pub(crate) loads: Arc<load::Loads>,
     pub(crate) transactions: Arc<transaction::Transactions>,
     pub(crate) mounts: Arc<mount::Mounts>,
+    pub(crate) directories: Arc<directory::Directories>,
 }

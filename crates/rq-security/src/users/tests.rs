@@ -5,6 +5,7 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::*;
+use crate::Permission;
 
 const HASH_OF_SESAME: &str = "$argon2id$v=19$m=64,t=1,p=1$MDEyMzQ1Njc4OWFiY2RlZg$\
      OQp8YeMUBvG4x+00oVFI7kWaxTZR2gt4mcips6gwLvc";

@@ -17,7 +17,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use rq_security::{Credentials, Decision, Permission};
+use rq_security::{Access, Credentials, Decision, Permission};
 use rq_transport::{Handler, Lane};
 
 use crate::{
@@ -140,6 +140,8 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Statements(false) => ("statements", &[Permission::Query, Permission::Status]),
         RpcRequest::Statements(true) => ("reset statements", &[Permission::LeaderOps]),
         RpcRequest::Mount(_) => ("mount", &[Permission::Mount]),
+        // The permission depends on the name and the operation.
+        RpcRequest::Directory(_) => return None,
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -162,6 +164,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::Status(_)
         | RpcRequest::Statements(_)
         | RpcRequest::Mount(_)
+        | RpcRequest::Directory(_)
         | RpcRequest::DirectLoad(_) => return,
         RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -282,6 +285,7 @@ impl Node {
             RpcRequest::Transaction(bytes) => inner.serve_transaction(bytes, credentials).await,
             RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
             RpcRequest::Mount(call) => mounts.serve(call).await.map(RpcResponse::Mount),
+            RpcRequest::Directory(call) => inner.serve_directory(call, credentials).await,
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
@@ -371,15 +375,15 @@ impl Inner {
     pub(crate) async fn permit(
         &self,
         credentials: Option<&Credentials>,
-        permission: Permission,
+        access: impl Into<Access>,
         name: &str,
     ) -> Result<(), Error> {
-        let users = &self.base.options.users;
-        let decision = match users.check_at_once(credentials, permission) {
+        let (users, access) = (&self.base.options.users, access.into());
+        let decision = match users.check_at_once(credentials, access.clone()) {
             Some(decision) => decision,
             None => {
                 let (users, credentials) = (Arc::clone(users), credentials.cloned());
-                let check = move || users.check(credentials.as_ref(), permission);
+                let check = move || users.check(credentials.as_ref(), access);
                 tokio::task::spawn_blocking(check).await.unwrap_or(Decision::Deny)
             }
         };

@@ -3,6 +3,7 @@
 mod archive;
 mod backups;
 mod cdc;
+mod directories;
 mod dispatch;
 mod loads;
 mod member_status;

@@ -54,7 +54,7 @@ use crate::{
         snapshot::{Receiver, TransferOptions, Transfers},
         stores::Stores,
     },
-    serving::mount::renewal,
+    serving::{directory, mount::renewal},
     state_machine::{
         StateLayer, backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress,
     },
@@ -92,6 +92,7 @@ impl Node {
         tokio::spawn(failover::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(early_election::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(renewal::maintain_registry(Arc::downgrade(&inner.serving.mounts)));
+        tokio::spawn(directory::maintain(Arc::downgrade(&inner.serving.directories)));
         tokio::spawn(latency::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(skipping::watch(Arc::downgrade(&inner.control.checks)));
         tokio::spawn(skipping::obtain_fence(

@@ -15,6 +15,8 @@ use crate::{
     replication::{ReplicationLayer, rpc::forward::Router},
     serving::{
         ServingLayer,
+        directory::Directories,
+        kind::KindCache,
         leases::MountLeases,
         load::Loads,
         mount::{Mounts, pages::PageReaders},
@@ -91,7 +93,8 @@ impl LowerLayers {
             state: Arc::clone(state),
             replication: Arc::clone(replication),
         });
-        ServingLayer { writes, reads, loads, transactions, mounts }
+        let directories = Arc::new(Directories::new(Arc::clone(&mounts)));
+        ServingLayer { writes, reads, loads, transactions, mounts, directories }
     }
 
     fn writes(&self, lock: Arc<WriteLock>) -> Arc<Writes> {
@@ -112,6 +115,7 @@ impl LowerLayers {
                 Arc::clone(&state.progress),
                 Arc::clone(base),
             )),
+            kind: KindCache::new(state.engine.readers.clone()),
             awaits_initial_database: AtomicBool::new(false),
             shapes: Arc::new(Shapes::new(base.options.slow_statement)),
             base: Arc::clone(base),

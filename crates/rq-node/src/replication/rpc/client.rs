@@ -101,6 +101,7 @@ pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
         RpcResponse::Session(_) => "the response of a session",
         RpcResponse::Status(_) => "its status",
         RpcResponse::Mount(_) => "the reply for a mount",
+        RpcResponse::Directory(_) => "the reply for a directory",
         RpcResponse::Index(_) => "an index",
         RpcResponse::Changes(_) => "changes",
         RpcResponse::Joined(_) => "a membership",
@@ -122,6 +123,7 @@ impl RpcRequest {
             | Self::Transaction(_)
             | Self::Session(_)
             | Self::Mount(_)
+            | Self::Directory(_)
             | Self::Join(_)
             | Self::Bootstrap(_)
             | Self::Load(_)
@@ -156,6 +158,7 @@ impl RpcRequest {
                 | Self::Transaction(_)
                 | Self::Session(_)
                 | Self::Mount(_)
+                | Self::Directory(_)
                 | Self::ReadIndex(())
         )
     }
@@ -169,6 +172,7 @@ impl RpcRequest {
             {
                 Lane::Control
             }
+            Self::Directory(call) if call.is_urgent => Lane::Control,
             _ => Lane::Service,
         }
     }

@@ -118,6 +118,21 @@ pub(crate) enum RpcRequest {
     /// Runs a call of a mount.
     #[prost(message, tag = "60")]
     Mount(rq_mount_protocol::MountCall),
+    /// Runs a call for an application's directory.
+    #[prost(message, tag = "61")]
+    Directory(ForwardedCall),
+}
+
+/// A call for an application's directory, which is decoded after the caller is authorized.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct ForwardedCall {
+    #[prost(string, tag = "1")]
+    pub(crate) name: String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) call: Bytes,
+    /// Whether the call concerns the lease, and so must not wait for batches to be transferred.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_urgent: bool,
 }
 
 /// One attempt of a forwarded write.
@@ -248,6 +263,9 @@ pub(crate) enum RpcResponse {
     /// The reply to a call of a mount.
     #[prost(message, tag = "60")]
     Mount(rq_mount_protocol::MountReply),
+    /// The encoded reply to a call for a directory.
+    #[prost(bytes = "bytes", tag = "61")]
+    Directory(Bytes),
 }
 
 /// The result of a successful join.
@@ -273,7 +291,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 70"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
@@ -283,7 +301,7 @@ struct EnvelopeMessage {
 /// The outer message of a response.
 #[derive(prost::Message)]
 struct ResponseMessage {
-    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60")]
+    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61")]
     response: Option<RpcResponse>,
 }
 

@@ -53,6 +53,9 @@ impl Loads {
         text: &Path,
         mark: u64,
     ) -> Result<ScriptRun, ReplacementError> {
+        self.reads.sync(STEP_TIMEOUT).await?;
+        self.writes.kind.forget();
+        self.writes.kind.check_accepts_sql()?;
         let copy = self.reads.copy_database(CopyForm::Rollback, false, STEP_TIMEOUT).await?;
         let (path, is_complete) = (copy.path().to_owned(), Arc::default());
         let mut text = GrowingFile {

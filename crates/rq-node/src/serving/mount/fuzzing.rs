@@ -31,7 +31,7 @@ pub(crate) const DECODERS: [Decoder; 4] = [
 
 const POSITION: Position = Position { term: 2, index: 300 };
 
-fn reencode<M: Message + Default>(bytes: &Bytes) -> Result<Bytes, String> {
+pub(crate) fn reencode<M: Message + Default>(bytes: &Bytes) -> Result<Bytes, String> {
     M::decode(bytes.clone()).map(|it| it.encode_to_vec().into()).map_err(|it| it.to_string())
 }
 

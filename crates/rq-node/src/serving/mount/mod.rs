@@ -77,7 +77,7 @@ impl Mounts {
     }
 
     /// Checks that this node can serve the mount. An error sends the mount to another node.
-    fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
+    pub(super) fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
         self.state.progress.check_open()?;
         self.state.progress.admit_read()?;
         if let Err(error) = self.base.options.check_own_database() {
@@ -110,6 +110,10 @@ impl Mounts {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         self.state.progress.wait_term(self.replication.consensus.term(), CATCH_UP_TIMEOUT).await?;
+        if self.writes.kind.stores_directories() {
+            let reason = "this cluster stores the directories of applications, so its database cannot be mounted; use rqctl app run";
+            return Ok(MountReply { outcome: Some(rejected(reason)) });
+        }
         self.leases.update(|table| table.confirm(mount, position.index));
         let position = entry_id(position);
         let outcome = match action {

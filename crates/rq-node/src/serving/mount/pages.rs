@@ -55,7 +55,7 @@ impl Mounts {
         request: PagesRequest,
         route: &Route,
     ) -> Result<PageResponse, Error> {
-        if self.admit(&request.origin)?.is_some() {
+        if self.admit(&request.origin)?.is_some() || self.writes.kind.stores_directories() {
             // The response to the mount's next renewal gives the reason.
             return Err(Error::NotReady);
         }

@@ -61,6 +61,7 @@ impl Transactions {
     ) -> Result<Reply, SessionError> {
         self.writes.wait_for_handover(None).await;
         self.writes.admit()?;
+        self.writes.kind.check_accepts_sql()?;
         self.writes.check_session_rules()?;
         let LeaderCall { id, releases_lock, .. } = call;
         let user = credentials.map(|it| it.username().to_owned());

@@ -38,6 +38,7 @@ use crate::{
     },
     replication::ReplicationLayer,
     serving::{
+        kind::KindCache,
         leases::MountLeases,
         write::{batcher::Batcher, in_flight::ProposalOutcome},
     },
@@ -52,6 +53,7 @@ const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Writes {
     pub(crate) batcher: Batcher,
     pub(crate) leases: Arc<MountLeases>,
+    pub(crate) kind: KindCache,
     /// Whether the cluster still waits for its initial database to be installed.
     pub(crate) awaits_initial_database: AtomicBool,
 
@@ -79,6 +81,7 @@ impl Writes {
         let request = EntryRequest { mode, transaction, statements };
         self.wait_for_handover(timeout).await;
         self.admit()?;
+        self.kind.admit(&request.statements)?;
         if session.is_some() {
             self.check_session_rules()?;
         }
