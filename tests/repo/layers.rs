@@ -92,6 +92,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-admin",
         &[
+            "rq-mount-protocol",
             "rq-health",
             "rq-terminal",
             "rq-archive",

@@ -1,5 +1,6 @@
 //! Defines all commands and flags. The help, man pages and completions are generated from this definition.
 
+mod app;
 mod bench;
 mod help;
 mod mount;
@@ -22,6 +23,7 @@ use rq_terminal::{level::ReadLevel, terminal::colours};
 use crate::manual::{PageOrWord, RUNBOOKS};
 
 pub use self::{
+    app::App,
     bench::{Bench, BenchCheck, BenchLoad, Metric, Workload},
     mount::Mount,
     recover::{Diag, Reader, Recover},
@@ -109,6 +111,9 @@ pub enum Command {
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
     },
+    /// Replicate an application's data directory, so that the application survives the loss of its host
+    #[command(subcommand)]
+    App(App),
     /// Write the configuration, certificates and users of a secure cluster
     ///
     /// Creates a directory for each host and a profile for the administrator, and prints how to start the nodes. Contacts

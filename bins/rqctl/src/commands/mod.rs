@@ -44,6 +44,9 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Mount(_) | Command::Handover { .. } => {
             Err(Failure::new(rq_terminal::failure::Exit::Incompatible, "mounts need Linux"))
         }
+        Command::App(cli::App::Data(command)) => {
+            rq_admin::commands::app::run(context, &command).await
+        }
         Command::Status(args) => status::run(context, &args).await,
         Command::Health(args) => health::run(context, &args).await,
         Command::Doctor(args) => doctor::run(context, &args).await,

@@ -16,6 +16,7 @@ use rq_blob::{
     encryption::{DecryptError, Identities, is_encrypted},
 };
 use rq_health::history::LogPosition;
+use rq_mount_protocol::directory::APPLICATION_ID;
 use rq_rows::script::Script;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -43,6 +44,8 @@ pub(crate) struct BackupInput {
     pub(crate) name: String,
     /// Whether it is a database without tables.
     pub(crate) is_empty: bool,
+    /// Whether the source is a SQLite file that stores the directories of applications.
+    pub(crate) stores_directories: bool,
     /// When the backup was taken, if known.
     pub(crate) time: Option<Timestamp>,
     /// The path at which SQLite can read the database in place, if there is one.
@@ -165,6 +168,8 @@ impl BackupInput {
             length,
             name,
             is_empty,
+            stores_directories: kind == Kind::Sqlite
+                && head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes()),
             time: None,
             database,
             position: None,

@@ -1,5 +1,6 @@
 //! The typed arguments of the commands. They derive their parsers, so `rqctl` and `rqsh` accept the same flags.
 
+mod app;
 mod archive;
 mod backup;
 mod cluster;
@@ -11,6 +12,7 @@ mod parsing;
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 
 pub use self::{
+    app::{AppCreate, AppData, AppSource},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, CompressionArg, Restore,

@@ -1,6 +1,7 @@
 //! The commands, one module each. A command is an async function of a [`Context`](crate::Context) and typed arguments.
 
 mod add;
+pub mod app;
 pub mod archive;
 pub mod backup;
 pub mod diag;

@@ -2,6 +2,7 @@
 
 use rq_api::{params::Params, results::Cell};
 use rq_client::{Client, Statement};
+use rq_mount_protocol::directory::APPLICATION_ID;
 use rq_terminal::{
     failure::{Exit, Failure},
     results::first_rows,
@@ -18,6 +19,13 @@ pub(super) async fn count_objects(client: &Client) -> Result<i64, Failure> {
         Some(Cell::Integer(count)) => Ok(*count),
         other => Err(unreadable(format!("expected a count, got {other:?}"))),
     }
+}
+
+/// Whether the cluster stores the directories of applications.
+pub(super) async fn stores_directories(client: &Client) -> Result<bool, Failure> {
+    let received =
+        client.query(&[Statement::new("PRAGMA application_id")], &Params::default()).await?;
+    Ok(first_rows(received).is_ok_and(|rows| rows == [[Cell::Integer(APPLICATION_ID.into())]]))
 }
 
 /// Lists the type, name and SQL of those objects.

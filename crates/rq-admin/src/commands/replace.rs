@@ -15,7 +15,7 @@ use serde_json::json;
 use super::{
     archive::restore::{ChosenPoint, choose, choose_for},
     identity::ClusterIdentity,
-    objects::count_objects,
+    objects::{count_objects, stores_directories},
     replication::wait_for_replication,
     restore_conditions, restore_file, restore_tables, rows,
     undo::UndoPlan,
@@ -141,6 +141,7 @@ async fn replace(
         return Err(Failure::new(Exit::NotReady, "the cluster has no leader; see rqctl status"));
     };
     let objects = count_objects(client).await?;
+    let had_directories = objects > 0 && stores_directories(client).await?;
     if point.is_none() {
         source = warn_about_schema(client, source).await?;
     }
@@ -156,9 +157,13 @@ async fn replace(
                 format!("; {}", history.compare(position, "the cluster", "the source").text)
             });
         let change = format!(
-            "This replaces the whole database of {target}, {} on every node, with {file}{}. {}",
+            "This replaces the whole database of {target}, {} on every node, with {file}{}. {}{}",
             counted(objects),
             comparison.unwrap_or_default(),
+            effect_on_kind(
+                had_directories,
+                point.map_or(source.stores_directories, |_| had_directories)
+            ),
             undo_plan.describe()
         );
         (change, Some(identity.danger(&leader.node.id)))
@@ -170,11 +175,43 @@ async fn replace(
     let name = source.name.clone();
     if let Some(point) = point {
         source = warn_about_schema(client, point.fetch_resuming(context).await?).await?;
+        if let Some(danger) =
+            danger.as_ref().filter(|_| had_directories != source.stores_directories)
+        {
+            let effect = effect_on_kind(had_directories, source.stores_directories);
+            context.consent.ask(effect.trim_end_matches(". "), danger)?;
+        }
     }
     let undo = match &danger {
         Some(danger) => undo_plan.execute(context, client, danger, &[]).await?,
         None => None,
     };
+    send_database(context, client, BackupInput { name, ..source }, boots, undo).await
+}
+
+/// What a replacement means for applications, as a sentence of the confirmation.
+fn effect_on_kind(had_directories: bool, gets_directories: bool) -> &'static str {
+    match (had_directories, gets_directories) {
+        (false, false) => "",
+        (true, true) => "Every application restarts. ",
+        (true, false) => {
+            "The source is a SQL database, so THE DIRECTORIES OF ALL APPLICATIONS ARE REMOVED. "
+        }
+        (false, true) => {
+            "The source stores the directories of applications, so THE CLUSTER WILL REJECT SQL WRITES. "
+        }
+    }
+}
+
+/// Sends the confirmed replacement, and reports the result.
+async fn send_database(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+    boots: bool,
+    undo: Option<String>,
+) -> Result<(), Failure> {
+    let name = source.name.clone();
     let upload = upload(context, source);
     let without_default_timeout = context.without_default_timeout(client);
     let replacing = async {

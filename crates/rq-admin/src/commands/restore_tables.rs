@@ -106,6 +106,10 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     let Some(leader) = cluster.leader() else {
         return Err(Failure::new(Exit::NotReady, "the cluster has no leader; see rqctl status"));
     };
+    if super::objects::stores_directories(&client).await? {
+        let message = "this cluster stores the directories of applications, which a table restore would damage; use rqctl app restore";
+        return Err(Failure::new(Exit::Refused, message));
+    }
     let selection = select(context, &client, from).await?;
     let Selection { source, restore, replaced, summary, .. } = &selection;
     let impact = selection.impact()?;

@@ -75,9 +75,21 @@ impl UndoPlan {
         danger: &Danger,
         tables: &[&str],
     ) -> Result<Option<String>, Failure> {
+        let tables: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
+        self.execute_for(context, client, danger, &["restore", "run"], &tables).await
+    }
+
+    /// Like [`Self::execute`], for the command that has these words `before` and `after` its source.
+    pub(super) async fn execute_for(
+        self,
+        context: &Context,
+        client: &Client,
+        danger: &Danger,
+        before: &[&str],
+        after: &[&str],
+    ) -> Result<Option<String>, Failure> {
         let command = |source: &[&str]| {
-            let tables: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
-            let undo = context.command(&[&["restore", "run"], source, &tables].concat());
+            let undo = context.command(&[before, source, after].concat());
             // `--quiet` hides the final report, but the way back must reach a script's log.
             if context.global.quiet {
                 context.say_despite_quiet(&format!("To undo: {undo}"));

@@ -148,6 +148,7 @@ impl ChosenPoint {
             length,
             name: self.name(),
             is_empty: false,
+            stores_directories: false,
             time,
             database: None,
             recovered: None,
