@@ -182,5 +182,7 @@ impl Drop for Mount {
         self.process = None;
         // This fails if the process has unmounted already.
         drop(Command::new("umount").arg("--lazy").arg(self.path("mnt")).output());
+        // The host of a directory leaves its mount point immutable.
+        drop(Command::new("chattr").arg("-i").arg(self.path("mnt")).output());
     }
 }

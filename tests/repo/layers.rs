@@ -87,7 +87,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("rq-mount-protocol", &[]),
     ("rq-directory", &["rq-client", "rq-mount-protocol"]),
-    ("rq-mount", &["rq-client", "rq-mount-protocol", "rq-sqlite"]),
+    ("rq-mount", &["rq-client", "rq-directory", "rq-mount-protocol", "rq-sqlite"]),
     ("rq-terminal", &["rq-client", "rq-api", "rq-text"]),
     (
         "rq-admin",
@@ -111,6 +111,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "rqctl",
         &[
             "rq-mount",
+            "rq-mount-protocol",
             "rq-admin",
             "rq-blob",
             "rq-terminal",

@@ -3,6 +3,7 @@
 //! A node computes the [`Verdict`] for `/status?members`, and the console and `rqctl` show it. `rqctl` calls the same code
 //! for rqlite and for earlier releases. To report a new problem, add it in `problems.rs`.
 
+pub mod applications;
 pub mod certificates;
 mod cluster;
 pub mod history;

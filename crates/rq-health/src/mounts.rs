@@ -32,6 +32,8 @@ pub fn list(cluster: &Cluster) -> Vec<Mount> {
 
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let mounts = list(cluster);
+    // A leader of 0.3.0 lists no applications.
+    let is_covered = !crate::applications::list(cluster).is_empty();
     let has_standby = mounts.iter().any(|mount| mount.role == "standby");
     let mut problems = Vec::new();
     for Mount { host, path, role, is_slow, warning, .. } in mounts {
@@ -45,7 +47,7 @@ pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
                           --stale-reads: rqctl runbook stuck-mount";
             problems.push(Problem::new(format!("{name} is slow, and delays every write"), advice));
         }
-        if role == "active" && !has_standby {
+        if role == "active" && !has_standby && !is_covered {
             let advice = "run the same rqctl mount --exclusive on another host";
             problems.push(Problem::new(format!("{name} has no standby"), advice));
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rq_api::nodes::Contact;
 
 use crate::{
-    Check, Problem, Severity, certificates,
+    Check, Problem, Severity, applications, certificates,
     cluster::{Cluster, Member, Votes},
     history::{History, LogPosition},
     latency, mounts, settings,
@@ -20,6 +20,11 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     if cluster.leader().is_none() {
         problems.push(without_leader(cluster).rated(Check::Health, Severity::Critical));
     }
+    // A cache may be newer than the archive.
+    let (urgent, minor): (Vec<_>, Vec<_>) = applications::problems(cluster)
+        .into_iter()
+        .partition(|it| it.severity == Severity::Critical);
+    problems.extend(urgent);
     // The archive is usually newer than any backup, so its advice comes first.
     problems.extend(foreign_archive(cluster).or_else(|| foreign_backup(cluster)));
     for member in &cluster.members {
@@ -36,6 +41,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
         Problem::new(what, "upgrade that node now, without draining it: rqctl runbook upgrade").rated(Check::Versions, Severity::Warning)
     }));
     problems.extend(warnings(cluster));
+    problems.extend(minor);
     problems.extend(mounts::problems(cluster));
     problems.extend(different_users(cluster));
     let idle = cluster.without_backups().join(", ");

@@ -5,6 +5,9 @@
 //! rq-copy/db.sqlite      the copy, with its -wal
 //! rq-copy/cluster        the ID of the cluster that the copy belongs to
 //! rq-copy/position       term, index, and the checksum of all pages at that entry
+//! rq-copy/last-change    term and index of the last write, and the time of the operator's last decision
+//! rq-local-NAME/         the local files of a replicated directory
+//! rq-seen-NAME           the newest state of that directory that this host has seen
 //! rq-set-aside-N/        a former copy that may have writes which the cluster lacks
 //! ```
 
@@ -15,12 +18,36 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_mount_protocol::Position;
-use rustix::fs::{Access, AtFlags, CWD, accessat};
+use rq_mount_protocol::{KnownWrites, Leases, Position};
+use rustix::fs::{Access, AtFlags, CWD, StatVfsMountFlags, accessat, statvfs};
 
 use crate::{Error, ErrorKind};
 
 const LOCK_FILE: &str = "rq-mount.lock";
+/// A disk with less free space counts as full.
+const FREE_BYTES_MIN: u64 = 1 << 20;
+
+/// The file `last-change`. Unlike the stored position, it is written before each commit is acknowledged.
+pub(crate) struct ChangeRecord {
+    file: File,
+    position: Position,
+    decision_ms: i64,
+}
+
+impl ChangeRecord {
+    pub(crate) fn record_change(&mut self, position: Position) {
+        self.position = position;
+        let text = format!("{:20} {:20} {:20}\n", position.term, position.index, self.decision_ms);
+        drop(self.file.write_all_at(text.as_bytes(), 0));
+    }
+
+    pub(crate) fn record_decision(&mut self, decision_ms: i64) {
+        if decision_ms > self.decision_ms {
+            self.decision_ms = decision_ms;
+            self.record_change(self.position);
+        }
+    }
+}
 
 /// A cache directory.
 #[derive(Clone, Debug)]
@@ -76,12 +103,17 @@ impl Cache {
         open(&self.database(suffix))
     }
 
-    /// Makes the copy belong to a cluster. A copy of another cluster, or one that is ahead of `commit_index`, may hold
+    /// Makes the copy belong to a cluster. A copy of another cluster, or one that is ahead of the cluster, may hold
     /// the only record of acknowledged writes: it is moved, and its new path is returned.
-    pub(crate) fn claim(&self, cluster: &str, commit_index: u64) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn claim(&self, leases: &Leases) -> io::Result<Option<PathBuf>> {
+        let cluster = &leases.cluster;
         let label = self.copy().join("cluster");
-        let is_behind = self.position().is_none_or(|(position, _)| position.index <= commit_index);
-        if is_behind && fs::read_to_string(&label).is_ok_and(|id| id.trim() == cluster) {
+        let is_behind =
+            self.position().is_none_or(|(position, _)| position.index <= leases.commit_index);
+        if is_behind
+            && !leases.lacks_known_writes
+            && fs::read_to_string(&label).is_ok_and(|id| id.trim() == cluster)
+        {
             return Ok(None);
         }
         let mut names = (1..u32::MAX).map(|number| self.0.join(format!("rq-set-aside-{number}")));
@@ -98,7 +130,44 @@ impl Cache {
 
     /// The stored position, and the checksum that the copy had there.
     pub(crate) fn position(&self) -> Option<(Position, u64)> {
-        let text = fs::read_to_string(self.copy().join("position")).ok()?;
+        self.read_numbers("position")
+    }
+
+    /// The newest writes of the copy, if there is one. A cache of 0.3.0 has only a position.
+    pub(crate) fn known_writes(&self) -> Option<KnownWrites> {
+        let (position, decision_ms) =
+            self.read_numbers("last-change").or_else(|| Some((self.position()?.0, 0)))?;
+        Some(KnownWrites {
+            cluster: fs::read_to_string(self.copy().join("cluster")).ok()?.trim().to_owned(),
+            position,
+            decision_ms: decision_ms.try_into().ok()?,
+            are_missing: false,
+            path: self.database("").display().to_string(),
+        })
+    }
+
+    pub(crate) fn change_record(&self) -> io::Result<ChangeRecord> {
+        let KnownWrites { position, decision_ms, .. } = self.known_writes().unwrap_or_default();
+        Ok(ChangeRecord { file: open(&self.copy().join("last-change"))?, position, decision_ms })
+    }
+
+    /// Why the cache's disk cannot take writes, if that is so.
+    pub(crate) fn fault(&self) -> Option<String> {
+        let disk = statvfs(&self.0).ok()?;
+        let blocks =
+            if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
+        let state = if disk.f_flag.contains(StatVfsMountFlags::RDONLY) {
+            "read-only; repair that disk"
+        } else if disk.f_blocks > 0 && blocks.saturating_mul(disk.f_frsize) < FREE_BYTES_MIN {
+            "full; free space there"
+        } else {
+            return None;
+        };
+        Some(format!("the disk of the cache {} is {state}", self.0.display()))
+    }
+
+    fn read_numbers(&self, name: &str) -> Option<(Position, u64)> {
+        let text = fs::read_to_string(self.copy().join(name)).ok()?;
         let mut numbers = text.split_whitespace().map_while(|word| word.parse().ok());
         Some((Position { term: numbers.next()?, index: numbers.next()? }, numbers.next()?))
     }
@@ -122,6 +191,6 @@ fn create_private(directory: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)
 }
 
-fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).create(true).truncate(false).open(path)
 }

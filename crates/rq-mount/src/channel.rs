@@ -13,12 +13,13 @@ use std::{
 use rq_client::{Credentials, TimeLimits, TlsOptions};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{Error, clock::BootTime};
+use crate::{Error, PasswordSource, application::LeaseUpdate, clock::BootTime};
 
 /// The first message to an agent.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct AgentConfig {
     pub(crate) connection: ConnectionConfig,
+    pub(crate) password_source: Option<PasswordSource>,
     /// The mount's random ID.
     pub(crate) mount: u64,
     /// The path of the database in the mount.
@@ -107,18 +108,13 @@ pub(crate) enum Report {
     },
     /// Applications may begin to read until this time.
     ReadLease(BootTime),
-    /// The result of a renewal that was sent at `sent`; epoch 0 means that the mount does not hold the exclusive lease.
-    Exclusive {
-        epoch: u64,
-        sent: BootTime,
-        must_hand_over: bool,
-    },
+    Exclusive(LeaseUpdate),
     /// The copy has everything up to the grant of this epoch, or up to the start if the epoch is 0, and is checkpointed.
     Ready {
         epoch: u64,
         has_tables: bool,
     },
-    /// Requests a [`Standing`]. The agent renews nothing without one, so a frozen main process loses its leases.
+    /// Requests a [`Standing`](crate::application::Standing). The agent renews nothing without one, so a frozen main process loses its leases.
     StandingRequest,
     Info(String),
     /// A problem. Messages with the same topic are rate-limited together.
@@ -128,17 +124,10 @@ pub(crate) enum Report {
     },
     /// A problem that the cluster's status must show too.
     Alert(String),
+    /// A failure of this host that another host would not have.
+    Fault(String),
     /// The mount cannot continue.
     Fatal(Error),
-}
-
-/// What the agent must know of the supervisor.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Standing {
-    /// The last epoch whose command has exited, or will never start.
-    pub(crate) ended_epoch: u64,
-    /// The last [`Report::Alert`].
-    pub(crate) alert: String,
 }
 
 impl Report {

@@ -75,12 +75,14 @@ impl From<rq_client::Error> for Error {
         use rq_client::Error as E;
         let (kind, advice) = match &error {
             E::Address { .. } | E::Settings(_) | E::File { .. } => (ErrorKind::Usage, ""),
-            E::Unauthorized { .. } => {
-                (ErrorKind::Unauthorized, " (a mount needs the permission \"mount\")")
-            }
-            E::Refused { status: 404, .. } => {
-                (ErrorKind::Incompatible, "; a mount needs rq 0.3.0 or later")
-            }
+            E::Unauthorized { .. } => (
+                ErrorKind::Unauthorized,
+                " (a mount needs the permission \"mount\", and a directory \"app:NAME\")",
+            ),
+            E::Refused { status: 404, .. } => (
+                ErrorKind::Incompatible,
+                "; a mount needs rq 0.3.0 or later, and a directory 0.4.0",
+            ),
             E::Refused { status: 413, .. } => {
                 (ErrorKind::Refused, "; raise -limit-body-bytes, or the limit of the proxy")
             }

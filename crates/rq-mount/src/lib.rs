@@ -10,6 +10,9 @@
 //!
 //! `channel` has the messages between the first two. The module `mount` of `rq-node` describes the cluster's side.
 //!
+//! `app` is the host of a replicated directory, whose file system is `rq-directory`. That host shares two parts with the
+//! mount: `cluster` renews leases, and `application` runs a command under a lease.
+//!
 //! # Invariants
 //! - Only the agent and acknowledged commits change what SQLite reads, and a writer is refused nothing unless its whole
 //!   transaction fails (`files/rules`).
@@ -23,9 +26,12 @@
 #![cfg(target_os = "linux")]
 
 mod agent;
+mod app;
+mod application;
 mod cache;
 mod channel;
 mod clock;
+mod cluster;
 mod command;
 mod error;
 mod files;
@@ -35,9 +41,11 @@ mod supervisor;
 
 use std::{ffi::OsString, process::ExitCode};
 
-pub use agent::link::hand_over;
+pub use app::{check_host, run_host};
+pub use cluster::operations::{control, hand_over};
 pub use error::{Error, ErrorKind};
-pub use options::Options;
+pub use options::{CommandOptions, HostOptions, Options, PasswordSource};
+pub use rq_mount_protocol::Control;
 pub use supervisor::{check, placeholder::remove_placeholders, run};
 
 /// Runs one of the helper processes, which the mount starts as copies of the current program. Call this first in `main`;
@@ -49,6 +57,7 @@ pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
             Some(command::watchdog::run(rest))
         }
         [_, role, rest @ ..] if role == command::launcher::ROLE => command::launcher::run(rest),
+        [_, role, path] if role == app::syncer::ROLE => Some(app::syncer::run(path.as_ref())),
         _ => None,
     }
 }

@@ -23,9 +23,9 @@ use rq_terminal::{level::ReadLevel, terminal::colours};
 use crate::manual::{PageOrWord, RUNBOOKS};
 
 pub use self::{
-    app::App,
+    app::{App, AppRun},
     bench::{Bench, BenchCheck, BenchLoad, Metric, Workload},
-    mount::Mount,
+    mount::{Mount, Supervision},
     recover::{Diag, Reader, Recover},
     setup::{
         Demo, DemoCommand, Init, NewPassword, Signing, Tls, User, UserCommand, UserPermissions,

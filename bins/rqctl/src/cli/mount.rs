@@ -2,12 +2,13 @@
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
-use clap::{Args, ValueHint};
+use clap::{ArgGroup, Args, ValueHint, builder::NonEmptyStringValueParser};
 use rq_terminal::settings::duration;
 
 /// The arguments of `rqctl mount`.
 #[derive(Args, Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+#[command(group = ArgGroup::new("supervised").args(["health_command", "stop_command", "stop_timeout"]).multiple(true).requires("exclusive"))]
 pub struct Mount {
     /// Empty directory in which the database appears; created if absent
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -48,4 +49,24 @@ pub struct Mount {
     /// Let other users use the files, as far as --mode permits. Implied by another owner
     #[arg(long)]
     pub allow_other: bool,
+    /// How the command is checked and stopped.
+    #[command(flatten)]
+    pub supervision: Supervision,
+}
+
+/// The flags that exclusive mounts share with `rqctl app run`.
+#[derive(Args, Clone, Debug)]
+pub struct Supervision {
+    /// Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
+    #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
+    pub health_command: Option<String>,
+    /// How long the application may take to pass its first health check
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration, requires = "health_command")]
+    pub health_grace: Duration,
+    /// Shell command that stops the application, such as a container. SIGTERM follows
+    #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
+    pub stop_command: Option<String>,
+    /// How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub stop_timeout: Option<Duration>,
 }

@@ -1,27 +1,23 @@
-//! `mount` and `handover`: the command lines of `rq-mount`.
+//! `mount` and `app run`: the command lines of `rq-mount`.
 
-use std::time::Duration;
+use std::ffi::OsString;
 
 use rq_admin::Context;
-use rq_client::{Client, Request};
-use rq_mount::{ErrorKind, Options};
+use rq_mount::{CommandOptions, ErrorKind, HostOptions, Options, PasswordSource};
 use rq_terminal::{
     failure::{Exit, Failure},
+    settings::Settings,
     terminal,
 };
-use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
-use crate::cli::Mount;
-
-/// How long `handover` waits for the standby. The active command gets 30 seconds to exit.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::cli::{AppRun, Mount, Supervision};
 
 /// `mount`. Returns the exit code of the command.
 pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure> {
-    let connection = context.settings()?.options(context.limits())?;
+    let settings = context.settings()?;
     let options = Options {
-        connection,
+        connection: settings.options(context.limits())?,
+        password_source: password_source(settings),
         directory: args.directory,
         name: args.name,
         cache: args.cache_dir,
@@ -32,10 +28,7 @@ pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure>
         owner: args.owner,
         mode: args.mode,
         allow_other: args.allow_other,
-        command: args.command,
-        run_as: args.run_as,
-        inform: if context.global.quiet { |_| {} } else { terminal::say },
-        warn: terminal::warn,
+        command: command_options(context, args.command, args.run_as, args.supervision),
     };
     if context.global.dry_run {
         rq_mount::check(&options).await.map_err(failure)?;
@@ -45,47 +38,59 @@ pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure>
     rq_mount::run(options).await.map_err(failure)
 }
 
-/// `handover`.
-pub(super) async fn hand_over(context: &Context, to: Option<&str>) -> Result<(), Failure> {
-    let client = context.client()?;
-    let former = active_mount(&client).await?;
-    if !context.agree(
-        "This stops the command of the active mount, and starts it on a standby",
-        None,
-        &[],
-    )? {
-        return Ok(());
+/// `app run`. Returns the exit code of the command.
+pub(super) async fn run_host(context: &Context, args: AppRun) -> Result<u8, Failure> {
+    let settings = context.settings()?;
+    let options = HostOptions {
+        connection: settings.options(context.limits())?,
+        password_source: password_source(settings),
+        name: args.name,
+        directory: args.directory,
+        cache: args.cache_dir,
+        lease: args.lease,
+        allow_other: args.allow_other,
+        command: command_options(context, args.command, args.run_as, args.supervision),
+    };
+    if context.global.dry_run {
+        rq_mount::check_host(&options).await.map_err(failure)?;
+        let change = format!(
+            "This makes this machine a host of {}, in {}",
+            options.name,
+            options.directory.display()
+        );
+        return context.agree(&change, None, &[]).map(|_| 0);
     }
-    rq_mount::hand_over(&client, to).await.map_err(failure)?;
-    let deadline = Instant::now() + context.timeout_or(None, HANDOVER_TIMEOUT);
-    while Instant::now() < deadline {
-        let active = active_mount(&client).await.unwrap_or_default();
-        if let Some(host) = active["host"].as_str().filter(|_| active["id"] != former["id"]) {
-            return context.done(
-                &format!("The mount on {host} is active now"),
-                host,
-                json!({ "active": active }),
-            );
-        }
-        sleep(Duration::from_millis(100)).await;
-    }
-    Err(Failure::new(
-        Exit::TimedOut,
-        "no standby has taken over yet; check rqctl status, and repeat the command",
-    ))
+    Box::pin(rq_mount::run_host(options)).await.map_err(failure)
 }
 
-/// The active mount in the leader's status; null if there is none.
-async fn active_mount(client: &Client) -> Result<Value, Failure> {
-    let request = Request::get(format!("{}?members&timeout=2s", rq_api::paths::STATUS));
-    let body = client.send(request).await?.accept().await?.bytes().await?;
-    let status: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let members = status["members"].as_object().into_iter().flatten();
-    let mut mounts = members.filter_map(|(_, it)| it["status"]["mounts"].as_array()).flatten();
-    Ok(mounts.find(|mount| mount["role"] == "active").cloned().unwrap_or_default())
+fn command_options(
+    context: &Context,
+    words: Vec<OsString>,
+    run_as: Option<String>,
+    supervision: Supervision,
+) -> CommandOptions {
+    let Supervision { health_command, health_grace, stop_command, stop_timeout } = supervision;
+    CommandOptions {
+        words,
+        run_as,
+        health_command,
+        health_grace,
+        stop_command,
+        stop_timeout,
+        inform: if context.global.quiet { |_| {} } else { terminal::say },
+        warn: terminal::warn,
+    }
 }
 
-fn failure(error: rq_mount::Error) -> Failure {
+/// Standard input and pipes can be read only once.
+fn password_source(settings: Settings) -> Option<PasswordSource> {
+    let file = settings
+        .password_file
+        .filter(|path| path.is_file() && path.to_str().is_some_and(|it| it != "-"));
+    file.map(PasswordSource::File).or(settings.password_command.map(PasswordSource::Command))
+}
+
+pub(super) fn failure(error: rq_mount::Error) -> Failure {
     let exit = match error.kind {
         ErrorKind::Usage => Exit::Usage,
         ErrorKind::InUse => Exit::Locked,

@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_archive::{Database, Error, Leadership, Moments, Service};
+use rq_archive::{Database, Error, Leadership, Moments, OwnerPosition, Service, Status};
 use rq_blob::AtomicFile;
 use rq_http::NodeSlot;
-use rq_node::Node;
+use rq_node::{ArchiveComparison, MissingWrites, Node, Predecessor};
 use serde_json::json;
 use tokio::{
     runtime::Handle,
@@ -27,6 +27,9 @@ const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
 const DATABASE_POLL: Duration = Duration::from_millis(20);
 const OWNER_POLL: Duration = Duration::from_secs(1);
 
+/// How long after the start of the node applications wait for a store that does not respond.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Starts archiving if it is configured, and registers its status.
 pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc<Service>> {
     let archive = config.archive.write.clone()?;
@@ -41,6 +44,10 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
         Arc::new(Service::start(archive, Arc::new(source), config.archive.settings.clone()));
     let shown = Arc::clone(&service);
     slot.show_archive(move || json!(shown.status()));
+    let (compared, start) = (Arc::downgrade(&service), Instant::now());
+    node.compare_archive_with(move || {
+        compared.upgrade().map(|it| compare(it.status(), start)).unwrap_or_default()
+    });
     if config.archive.restore.is_none()
         && config.auto_restore.is_none()
         && node.is_untouched().unwrap_or(false)
@@ -49,6 +56,24 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
         tokio::spawn(guard_empty_database(Arc::clone(&service), node.clone()));
     }
     Some(service)
+}
+
+/// Whether the archive may have writes that the cluster lacks. A cluster goes back in time only while its nodes are
+/// stopped, so only a node that has just started waits for the store.
+fn compare(status: Status, start: Instant) -> ArchiveComparison {
+    let (txid, index) = status.newer_point;
+    let missing =
+        MissingWrites { host: String::new(), source: status.url, txid: Some(txid), index };
+    match (status.foreign, status.went_back) {
+        (Some(end), _) => ArchiveComparison::Foreign(predecessor(end), missing),
+        (None, Some(time)) => ArchiveComparison::Ahead(time.as_millisecond(), missing),
+        _ if !status.writing && start.elapsed() < COMPARISON_TIMEOUT => ArchiveComparison::Pending,
+        _ => ArchiveComparison::NotAhead,
+    }
+}
+
+pub(super) fn predecessor(OwnerPosition { cluster, index, term }: OwnerPosition) -> Predecessor {
+    Predecessor { cluster, term, index }
 }
 
 /// Keeps an empty leader from accepting writes while its archive holds the data of another cluster: the node has probably

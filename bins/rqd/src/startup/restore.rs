@@ -5,7 +5,7 @@ use std::{env, error::Error, fs, time::Duration};
 use rq_archive::{Archive, Catalog, Pace};
 use rq_backup::RestoreConfig;
 use rq_http::NodeSlot;
-use rq_node::{Node, ScratchFile};
+use rq_node::{Node, Predecessor, RecoveryBase, ScratchFile};
 use serde_json::json;
 
 use super::ErrorChain;
@@ -22,6 +22,8 @@ pub(super) struct Restore {
     /// Why it must not be restored automatically.
     objection: Option<String>,
     file: ScratchFile,
+    /// Whether the operator has named the restore point, and so accepts the loss of later writes.
+    is_chosen: bool,
     /// Whether the node continues with an empty database if the restore fails.
     continue_on_failure: bool,
     /// The source archive and the txid of the restored point, if this cluster will continue writing to it.
@@ -48,8 +50,14 @@ pub(super) fn read(config: &Config) -> Result<Option<RestoreConfig>, String> {
     Ok(Some(read))
 }
 
-/// Prevents an empty node from accepting writes or archiving until its restore is done.
+/// Prevents an empty node from accepting writes or archiving until its restore is done. Tells a recovered node
+/// which clusters it continues.
 pub(super) fn expect(config: &Config, node: &Node) {
+    let bases =
+        rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default());
+    for RecoveryBase { cluster, term, index } in bases {
+        node.record_predecessor(Predecessor { cluster, term, index });
+    }
     let is_wanted = config.auto_restore.is_some() || config.archive.restore.is_some();
     node.set_awaits_initial_database(is_wanted && node.is_untouched().unwrap_or(true));
 }
@@ -115,6 +123,7 @@ pub(super) async fn from_archive(
                 objection,
                 file: node.scratch_file(),
                 continue_on_failure: false,
+                is_chosen: false,
                 continues: None,
             }))
         }
@@ -127,6 +136,7 @@ pub(super) async fn from_archive(
                 objection: None,
                 file,
                 continue_on_failure: false,
+                is_chosen: at.is_some(),
                 continues: is_own.then(|| (Box::new(catalog), txid)),
             }))
         }
@@ -178,6 +188,7 @@ pub(super) async fn fetch(
                 objection,
                 file,
                 continue_on_failure: config.continue_on_failure,
+                is_chosen: false,
                 continues: None,
             }))
         }
@@ -215,7 +226,13 @@ impl Restore {
         match node.begin_with(self.file).await {
             Ok(true) => {
                 tracing::info!("auto-restore: the backup is in place");
+                if self.is_chosen {
+                    node.record_restore().await;
+                }
                 if let Some((catalog, txid)) = self.continues {
+                    if let Some(end) = catalog.head.as_ref().and_then(|head| head.position(txid)) {
+                        node.record_predecessor(super::archive::predecessor(end));
+                    }
                     // This fails if the former cluster still writes. The archive then reports its owner and what to do.
                     drop(tokio::task::spawn_blocking(move || catalog.release(Some(txid))).await);
                 }

@@ -2,6 +2,7 @@
 
 mod add;
 pub mod app;
+pub mod app_list;
 pub mod archive;
 pub mod backup;
 pub mod diag;

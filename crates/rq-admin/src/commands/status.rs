@@ -6,7 +6,9 @@ use jiff::Timestamp;
 use rq_api::status::{EXCLUDED, REMOVED, friendly_bytes};
 use rq_client::{Client, Request};
 use rq_health::{
-    ArchiveState, Problem, Verdict, latency,
+    ArchiveState, Problem, Verdict,
+    applications::{self, Application},
+    latency,
     mounts::{self, Mount},
 };
 use rq_terminal::{
@@ -125,6 +127,10 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
         &header,
         rows,
     ));
+    let applications = applications::list(cluster);
+    text.extend(
+        (!applications.is_empty()).then(|| format!("\n{}", application_table(&applications))),
+    );
     let mounts = mounts::list(cluster);
     text.extend((!mounts.is_empty()).then(|| mount_table(&mounts)));
     let archive = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.archive.as_ref());
@@ -152,11 +158,33 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
             "nodes": members,
             "archive": archive,
             "mounts": mounts,
+            "applications": applications,
             "problems": problems.iter().map(problem).collect::<Vec<Value>>(),
         }),
         names: cluster.members.iter().map(|member| member.node.id.clone()).collect(),
         text,
     }
+}
+
+pub(super) fn application_table(applications: &[Application]) -> String {
+    let rows = applications.iter().cloned().map(|it| {
+        let takeover = it.last_takeover_ms.and_then(|time| Timestamp::from_millisecond(time).ok());
+        let cells = [
+            Some(if it.name.is_empty() { "(mount)".to_owned() } else { it.name }),
+            Some(it.state),
+            it.active,
+            Some(it.standbys.join(", ")).filter(|hosts| !hosts.is_empty()),
+            it.used_bytes.map(friendly_bytes),
+            it.limit_bytes.map(friendly_bytes),
+            takeover.map(age),
+        ];
+        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec()
+    });
+    table_without(
+        &["TAKEOVER"],
+        &["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER"],
+        rows,
+    )
 }
 
 fn mount_table(mounts: &[Mount]) -> String {

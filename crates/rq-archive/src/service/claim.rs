@@ -120,7 +120,9 @@ fn begin_timeline(
             "{archive} is ahead of this cluster, as happens when an older data directory is put back: the restore points up to \
              tx{highest} hold writes that the cluster lacks. Restore them before they are pruned"
         );
-        lock(&shared.status).went_back = Some(Timestamp::now());
+        let mut status = lock(&shared.status);
+        (status.went_back, status.newer_point) =
+            (Some(Timestamp::now()), (highest, highest - head.base));
     }
     if highest == 0 {
         tracing::info!(

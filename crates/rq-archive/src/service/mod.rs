@@ -273,7 +273,9 @@ impl ServiceState {
         if !head.released && head.owner != self.database.owner() {
             // A busy writer adds files without changing the head.
             let later = self.archive.list_level(head.layout, 0, head.txid + 1)?;
-            foreign = head.position(later.iter().map(|file| file.max).fold(head.txid, u64::max));
+            let txid = later.iter().map(|file| file.max).fold(head.txid, u64::max);
+            foreign = head.position(txid);
+            lock(&self.status).newer_point = (txid, head.index_of(txid).unwrap_or(0));
         }
         lock(&self.status).foreign.clone_from(&foreign);
         Ok(foreign.is_some())

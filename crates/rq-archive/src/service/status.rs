@@ -35,6 +35,9 @@ pub struct Status {
     pub emptied: Option<Timestamp>,
     /// When this process found the archive to be ahead of the cluster.
     pub went_back: Option<Timestamp>,
+    /// The txid and the log index of the newest point, when the archive was found to be ahead or foreign.
+    #[serde(skip)]
+    pub newer_point: (u64, u64),
     /// The number of failed attempts.
     pub failures: u64,
     /// Why writing fails at the moment.

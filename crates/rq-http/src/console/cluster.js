@@ -3,7 +3,7 @@
 import { call } from "./api.js";
 import { ask } from "./dialogs.js";
 import { button, byId, facts, make, problem, records, redraw } from "./dom.js";
-import { bytes } from "./format.js";
+import { bytes, timestamp } from "./format.js";
 import { memberTable } from "./members.js";
 import { refresh, subscribe } from "./monitor.js";
 
@@ -23,9 +23,31 @@ export function start() {
       return;
     }
     trouble.replaceChildren();
-    redraw(members, memberTable("Members", seen, actions), ...seen.members.flatMap(warnings), ...mounts(seen.members));
+    const clients = [...applications(seen.members), ...mounts(seen.members)];
+    redraw(members, memberTable("Members", seen, actions), ...seen.members.flatMap(warnings), ...clients);
     redraw(node, nodeStatus(seen.status));
   });
+}
+
+/**
+ * Lists the applications, which only the leader knows.
+ * @param {Member[]} all
+ */
+function applications(all) {
+  /** @type {any[]} */
+  const listed = all.find(({ leader }) => leader)?.status?.applications ?? [];
+  if (listed.length === 0) return [];
+  const rows = listed.map(({ name, state, active, standbys, last_takeover_ms, reason, used_bytes, limit_bytes }) => [
+    name || "(mount)",
+    state,
+    active ?? "",
+    standbys.join(", "),
+    last_takeover_ms ? timestamp(last_takeover_ms) : "",
+    reason,
+    limit_bytes ? `${bytes(used_bytes)} of ${bytes(limit_bytes)}` : "",
+  ]);
+  const header = ["Name", "State", "Active host", "Standbys", "Last takeover", "Reason", "Space"];
+  return [make("h2", {}, "Applications"), records("Applications", header, rows)];
 }
 
 /**

@@ -93,6 +93,18 @@ metrics! {
     WRITE_DURATION_SECONDS: Histogram "rq_write_duration_seconds"
         "Write latency by phase: waiting for a batch (queue), the local log (log), a quorum (replicate), and applying (apply).";
 
+    // Applications
+    APP_UP: Gauge "rq_app_up"
+        "Whether the application runs and works; absent if an operator has stopped or forgotten it.";
+    APP_STATE: Gauge "rq_app_state"
+        "1, with the application's state as a label.";
+    APP_STANDBYS: Gauge "rq_app_standbys"
+        "Healthy hosts that are ready to take the application over.";
+    APP_USED_BYTES: Gauge "rq_app_used_bytes"
+        "Space that the application's directory uses.";
+    APP_LIMIT_BYTES: Gauge "rq_app_limit_bytes"
+        "Size limit of the application's directory.";
+
     // Mounts
     MOUNTS: Gauge "rq_mounts"
         "Mounts of the cluster; 0 except on the leader.";

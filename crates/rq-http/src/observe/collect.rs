@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use rq_api::metrics::{Family, Metric, Sample, SampleValue};
-use rq_node::{Impairment, MountRole, Node, Role, Status, Times};
+use rq_node::{ApplicationState, Impairment, MountRole, Node, Role, Status, Times};
 use rq_security::ServerTls;
 
 use super::{catalog, debug, latency, process, transactions::Summary};
@@ -49,6 +49,7 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
         }
         transactions(&mut out, node, status);
         mounts(&mut out, node);
+        applications(&mut out, node);
         storage(&mut out, status);
         impairments(&mut out, status);
         for (phase, times) in node.write_times() {
@@ -109,6 +110,24 @@ fn latencies(out: &mut Families, node: &Node) {
         out.add(catalog::MEMBER_RTT_SECONDS, &[("member", id)], latency.rtt);
         if let Some(skew) = latency.clock_skew {
             out.add(catalog::MEMBER_CLOCK_SKEW_SECONDS, &[("member", id)], skew);
+        }
+    }
+}
+
+fn applications(out: &mut Families, node: &Node) {
+    for application in node.applications() {
+        // A cluster has either mounts or directories, so the names cannot collide.
+        let name =
+            ("application", if application.name.is_empty() { "mount" } else { &application.name });
+        let state = serde_json::json!(application.state);
+        out.add(catalog::APP_STATE, &[name, ("state", state.as_str().unwrap_or_default())], true);
+        if !matches!(application.state, ApplicationState::Disabled | ApplicationState::Forgotten) {
+            out.add(catalog::APP_UP, &[name], application.state == ApplicationState::Running);
+        }
+        out.add(catalog::APP_STANDBYS, &[name], application.standbys.len());
+        if let Some((used, limit)) = application.used_bytes.zip(application.limit_bytes) {
+            out.add(catalog::APP_USED_BYTES, &[name], used);
+            out.add(catalog::APP_LIMIT_BYTES, &[name], limit);
         }
     }
 }

@@ -94,6 +94,10 @@ fn full_status(service: &Service) -> shown::Status {
         other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
         let mounts = Some(node.mounts()).filter(|mounts| !mounts.is_empty());
         other.extend(mounts.map(|mounts| ("mounts".to_owned(), json!(mounts))));
+        let applications = Some(node.applications()).filter(|it| !it.is_empty());
+        other.extend(applications.map(|it| ("applications".to_owned(), json!(it))));
+        let warning = node.directory_space_warning();
+        other.extend(warning.map(|it| ("directory_space_warning".to_owned(), json!(it))));
     }
     other.extend(keys(slot.setup()));
     other.extend(slot.collector().map(|collector| ("otlp_metrics".to_owned(), collector)));

@@ -24,7 +24,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// Why the application's `COMMIT` fails.
 pub(super) struct CommitError {
     pub(super) kind: RejectionKind,
-    cause: String,
+    pub(super) cause: String,
     /// Whether an attempt may have taken effect, or may still do so.
     is_unknown: bool,
 }

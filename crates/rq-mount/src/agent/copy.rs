@@ -43,6 +43,35 @@ impl UnmountedCopy {
         Ok(Self { sums: pages.scan()?, file: pages.database })
     }
 
+    /// Like [`Self::open`], but fails rather than discard a commit, because the copy may be the only one.
+    pub(super) fn open_complete(cache: &Cache) -> Result<Self, Error> {
+        if cache.open("-wal")?.metadata()?.len() > 0 {
+            let mut database = connect(&cache.database(""))?;
+            drop(database.begin()?);
+            database.checkpoint(true)?;
+        }
+        Ok(Self::open(cache)?)
+    }
+
+    /// Whether the pages of a download would change any data.
+    pub(super) fn differs(&self, mut download: Download) -> io::Result<bool> {
+        let mut stream = download.read()?;
+        let PageStreamHeader { page_size, page_count, .. } = stream.header;
+        if (page_size, page_count) != (self.sums.page_size, self.sums.page_count()) {
+            return Ok(true);
+        }
+        let mut own = vec![0; page_size as usize];
+        while let Some((number, data)) = stream.next_page()? {
+            self.file.read_exact_at(&mut own, u64::from(number - 1) * u64::from(page_size))?;
+            // A restore rewrites the counters in the database's header, but not `user_version`.
+            let start = if number == 1 { 100 } else { 0 };
+            if own[start..] != data[start..] || own[60..64] != data[60..64] {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     pub(super) fn apply(&mut self, mut download: Download) -> io::Result<Position> {
         let mut stream = download.read()?;
         let PageStreamHeader { position, page_size, page_count } = stream.header;
@@ -64,7 +93,7 @@ pub(super) struct LocalCopy {
     pages: CachedPages,
     pub(super) sums: Sums,
     /// The version of the WAL index that `sums` describes; `None` if a scan is needed.
-    version: Option<(u32, [u32; 2])>,
+    pub(super) version: Option<(u32, [u32; 2])>,
 }
 
 /// How a transaction changes the checksums.

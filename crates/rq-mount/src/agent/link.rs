@@ -1,25 +1,29 @@
 //! Sends requests to the node that the renewer has chosen.
 
 use std::{
-    collections::HashMap,
     io::{self, BufReader, Seek as _, Write as _},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
-use rq_client::{Client, Effect, Host, Request, Response};
+use rq_client::{Client, Host, Response};
 use rq_mount_protocol::{
-    Action, CALL_PATH, Departure, Message as _, MountCall, MountReply, Origin, Outcome, PAGES_PATH,
-    POLL_TIME, PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
+    Action, CALL_PATH, Departure, Message as _, MountCall, Origin, Outcome, PAGES_PATH, POLL_TIME,
+    PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
 };
 use rq_sqlite::Sums;
-use rq_sync::lock;
 use tempfile::SpooledTempFile;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::shared::Shared;
-use crate::{Error, ErrorKind};
+use crate::{
+    Error, ErrorKind,
+    cluster::{
+        connections::{Connections, repeatable},
+        operations::mount_outcome,
+    },
+};
 
 /// A larger response with pages is kept in a temporary file in the cache.
 const MEMORY_BYTES_MAX: usize = 1 << 20;
@@ -35,9 +39,7 @@ pub(super) const OVERDUE: Duration = Duration::from_secs(2);
 /// The connections of one thread to the cluster.
 pub(super) struct Link {
     pub(super) shared: Arc<Shared>,
-    /// The client for the configured hosts.
-    pub(super) client: Client,
-    by_host: Mutex<HashMap<Host, Client>>,
+    pub(super) connections: Arc<Connections>,
 }
 
 /// A complete response with pages. It is downloaded before it is applied, so that the network never holds a local lock.
@@ -52,8 +54,10 @@ impl Download {
 
 impl Link {
     pub(super) fn new(shared: &Arc<Shared>) -> Result<Arc<Self>, Error> {
-        let client = Client::new(shared.config.connection.clone().into_options()?)?;
-        Ok(Arc::new(Self { shared: Arc::clone(shared), client, by_host: Mutex::default() }))
+        let options = shared.config.connection.clone().into_options()?;
+        let connections =
+            Arc::new(Connections::new(options, shared.config.password_source.clone())?);
+        Ok(Arc::new(Self { shared: Arc::clone(shared), connections }))
     }
 
     /// Encodes a call at the current position.
@@ -69,16 +73,6 @@ impl Link {
         timeout: Duration,
     ) -> Result<Outcome, Error> {
         outcome(self.post_to_current(CALL_PATH, body, sleep(expected), timeout).await?).await
-    }
-
-    /// Like [`Self::call`], to a given node.
-    pub(super) async fn call_host(
-        &self,
-        host: &Host,
-        body: Bytes,
-        timeout: Duration,
-    ) -> Result<Outcome, Error> {
-        outcome(self.post(host, CALL_PATH, body, timeout).await?).await
     }
 
     /// A request for the pages that have changed since `position`, or that differ from `checksums`.
@@ -150,8 +144,10 @@ impl Link {
         timeout: Duration,
     ) -> Result<Response, Error> {
         let mut hosts = self.shared.host.subscribe();
-        let host =
-            hosts.borrow_and_update().clone().unwrap_or_else(|| self.client.preferred_host());
+        let host = hosts
+            .borrow_and_update()
+            .clone()
+            .unwrap_or_else(|| self.connections.configured_hosts()[0].clone());
         let repetition = async {
             due.await;
             sleep(OVERDUE).await;
@@ -159,7 +155,7 @@ impl Link {
         };
         tokio::select! {
             biased;
-            response = self.post(&host, path, body.clone(), timeout) => response,
+            response = self.connections.post(&host, path, body.clone(), timeout) => response,
             response = repetition => Ok(response),
             _ = hosts.changed() => Err(Error::new(ErrorKind::Unreachable, format!("{host} did not respond"))),
         }
@@ -170,9 +166,9 @@ impl Link {
         let mut interval = OVERDUE;
         loop {
             let end = Instant::now() + interval;
-            lock(&self.by_host).remove(host);
+            self.connections.reset(host);
             if let Ok(Ok(response)) =
-                timeout_at(end, self.post(host, path, body.clone(), interval)).await
+                timeout_at(end, self.connections.post(host, path, body.clone(), interval)).await
             {
                 return response;
             }
@@ -180,39 +176,11 @@ impl Link {
             interval *= 2;
         }
     }
-
-    async fn post(
-        &self,
-        host: &Host,
-        path: &str,
-        body: Bytes,
-        timeout: Duration,
-    ) -> Result<Response, Error> {
-        let known = lock(&self.by_host).get(host).cloned();
-        let client = known.map_or_else(|| self.client.for_member(host.clone()), Ok)?;
-        let response = client.send(repeatable(path, body, timeout)).await;
-        // A new client reads the certificates again, which may have been renewed.
-        match response {
-            Ok(_) => lock(&self.by_host).insert(host.clone(), client),
-            Err(_) => lock(&self.by_host).remove(host),
-        };
-        Ok(response?.accept().await?)
-    }
-}
-
-fn repeatable(path: &str, body: Bytes, timeout: Duration) -> Request {
-    Request { effect: Effect::Read, patience: Some(timeout), ..Request::post(path, body.into()) }
 }
 
 async fn outcome(mut response: Response) -> Result<Outcome, Error> {
-    let reply = MountReply::decode(&response.bytes().await?[..]).ok();
-    reply.and_then(|reply| reply.outcome).ok_or_else(|| {
-        let message = format!(
-            "{} sent a response that this rqctl does not know; upgrade rqctl",
-            response.host()
-        );
-        Error::new(ErrorKind::Incompatible, message)
-    })
+    let body = response.bytes().await?;
+    mount_outcome(response.host(), &body)
 }
 
 /// Checks that the cluster has a leader, supports mounts, and accepts the credentials. The leader ignores the confirmation
@@ -227,24 +195,10 @@ pub(crate) async fn check_cluster(client: &Client) -> Result<(), Error> {
 }
 
 /// Removes a mount that could not start from the cluster's status. If this fails, the leader soon forgets the mount.
-pub(crate) async fn leave(connection: rq_client::Options, mount: u64) {
+pub(crate) async fn leave(connection: rq_client::Options, mount: u64, departure: Departure) {
     let Ok(client) = Client::new(connection) else { return };
     let origin = Origin { mount, ..Origin::default() };
-    let call = MountCall { origin, action: Some(Action::Leave(Departure::default())) };
+    let call = MountCall { origin, action: Some(Action::Leave(departure)) };
     let request = repeatable(CALL_PATH, call.encode_to_vec().into(), READ_LEASE);
     drop(tokio::time::timeout(READ_LEASE, Box::pin(client.send(request))).await);
-}
-
-/// Asks the active exclusive mount to stop its command, so that a standby on `host`, or on any host, takes over.
-///
-/// # Errors
-/// No mount is active, no such standby is ready, or the request failed.
-pub async fn hand_over(client: &Client, host: Option<&str>) -> Result<(), Error> {
-    let action = Some(Action::HandOver(host.unwrap_or_default().to_owned()));
-    let body = MountCall { origin: Origin::default(), action }.encode_to_vec();
-    match outcome(client.send(Request::post(CALL_PATH, body.into())).await?.accept().await?).await?
-    {
-        Outcome::Rejected(rejection) => Err(Error::new(ErrorKind::Refused, rejection.message)),
-        _ => Ok(()),
-    }
 }

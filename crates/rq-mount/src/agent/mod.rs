@@ -22,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use rq_mount_protocol::Leases;
+use rq_mount_protocol::{Leases, Position};
 use rq_sqlite::Sums;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, Lines},
@@ -33,7 +33,7 @@ use tokio::{
 
 use self::{
     copy::{LocalCopy, UnmountedCopy},
-    link::Link,
+    link::{Download, Link},
     replica::Replica,
     shared::Shared,
 };
@@ -122,13 +122,18 @@ async fn serve(link: Arc<Link>, first_leases: oneshot::Receiver<Leases>) -> Resu
     }
     let Some(FileEvent::Mounted) = files.next().await else { return Ok(()) };
     let copy = LocalCopy::open(&config.database, &cache, sums)?;
-    Replica::new(Arc::clone(&link), files, copy, cache).run().await
+    let changes = cache.change_record()?;
+    Replica::new(Arc::clone(&link), files, copy, cache, changes).run().await
 }
 
 /// Repairs the cache and brings it up to date before it is mounted. Returns the checksums of its pages.
 async fn prepare(link: &Arc<Link>, cache: &Cache, leases: Leases) -> Result<Sums, Error> {
     let failed = |error| Error::file("update the cache", &cache.0, error);
-    if let Some(path) = cache.claim(&leases.cluster, leases.commit_index).map_err(failed)? {
+    if leases.lacks_known_writes && link.shared.config.exclusive.is_some() {
+        await_decision(link, cache).await?;
+    }
+    link.shared.state().cached_writes = None;
+    if let Some(path) = cache.claim(&leases).map_err(failed)? {
         let message = format!(
             "the cache belongs to another cluster, or is ahead of this one, and may hold writes that the cluster \
              lacks. It was moved to {}: compare it with the cluster, then load or delete it",
@@ -137,25 +142,64 @@ async fn prepare(link: &Arc<Link>, cache: &Cache, leases: Leases) -> Result<Sums
         link.shared.report(&Report::warning("set aside", message));
     }
     let mut copy = UnmountedCopy::open(cache).map_err(failed)?;
-    let mut position =
-        cache.position().filter(|(_, total)| *total == copy.sums.total()).map(|it| it.0);
-    let pages = loop {
-        let checksums = position.is_none().then_some(&copy.sums);
+    let total = copy.sums.total();
+    let position = cache.position().filter(|it| it.1 == total).map(|it| it.0);
+    let position = copy.apply(download(link, position, &copy.sums).await?).map_err(failed)?;
+    cache.store_position(position, copy.sums.total());
+    if copy.sums.total() != total {
+        cache.change_record().map_err(failed)?.record_change(position);
+    }
+    link.shared
+        .report(&Report::Prepared { cluster: leases.cluster, page_size: copy.sums.page_size });
+    Ok(copy.sums)
+}
+
+/// Leaves a cache untouched while it may have writes that the cluster lacks, until the operator has decided about them.
+async fn await_decision(link: &Link, cache: &Cache) -> Result<(), Error> {
+    let is_decided = || {
+        let state = link.shared.state();
+        state.cached_writes.as_ref().is_none_or(|it| it.decision_ms < state.decision_ms)
+    };
+    if is_decided() {
+        return Ok(());
+    }
+    // A copy that cannot be compared may have such writes too.
+    if let Ok(copy) = UnmountedCopy::open_complete(cache)
+        && (copy.sums.page_count() <= 1
+            || !copy.differs(download(link, None, &copy.sums).await?)?)
+    {
+        return Ok(());
+    }
+    link.shared.state().cached_writes.iter_mut().for_each(|it| it.are_missing = true);
+    let message = format!(
+        "the cluster was recovered or replaced, and {} may have writes that the cluster lacks. The command waits \
+         until you restore them or accept the loss; see rqctl status",
+        cache.database("").display()
+    );
+    link.shared.report(&Report::warning("missing writes", message));
+    while !is_decided() {
+        link.shared.renewed.notified().await;
+    }
+    Ok(())
+}
+
+/// Fetches the pages that have changed since `position`, or that differ from `sums`.
+async fn download(
+    link: &Link,
+    mut position: Option<Position>,
+    sums: &Sums,
+) -> Result<Download, Error> {
+    loop {
+        let checksums = position.is_none().then_some(sums);
         match link.fetch(link.pages_request(position.unwrap_or_default(), checksums)).await {
-            Ok(Some(pages)) => break pages,
+            Ok(Some(pages)) => return Ok(pages),
             Ok(None) => position = None,
             Err(error) if error.is_transient() => {
-                link.shared.report(&Report::warning(
-                    "fetch",
-                    format!("cannot fetch the database yet: {error}"),
-                ));
+                let message = format!("cannot fetch the database yet: {error}");
+                link.shared.report(&Report::warning("fetch", message));
                 tokio::time::sleep(Duration::from_millis(250)).await;
             }
             Err(error) => return Err(error),
         }
-    };
-    cache.store_position(copy.apply(pages).map_err(failed)?, copy.sums.total());
-    link.shared
-        .report(&Report::Prepared { cluster: leases.cluster, page_size: copy.sums.page_size });
-    Ok(copy.sums)
+    }
 }

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_mount_protocol::{Action, Departure, Position, READ_LEASE, RejectionKind};
+use rq_mount_protocol::{Action, Position, READ_LEASE, RejectionKind};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, sleep_until},
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind,
-    cache::Cache,
+    cache::{Cache, ChangeRecord},
     channel::{CommitFrame, Decision, FileEvent, Report},
     clock,
 };
@@ -34,6 +34,9 @@ const APPLY_RETRY: Duration = Duration::from_millis(2);
 const FETCH_RETRY: Duration = Duration::from_millis(100);
 /// Damage ends the mount only if it lasts this long. The agent may have read a write that is about to be rejected.
 const DAMAGE_GRACE: Duration = Duration::from_secs(2);
+
+/// How long the cluster's status shows a failed commit, unless a later one succeeds.
+const COMMIT_FAILURE_REPORT: Duration = Duration::from_secs(60);
 
 /// The write transaction of a local application.
 enum LocalWrite {
@@ -53,6 +56,7 @@ pub(super) struct Replica {
     files: FileChannel,
     copy: LocalCopy,
     cache: Cache,
+    changes: ChangeRecord,
     lock: ClusterLock,
     write: LocalWrite,
     fetch: Option<JoinHandle<Result<Option<Download>, Error>>>,
@@ -74,7 +78,13 @@ pub(super) struct Replica {
 }
 
 impl Replica {
-    pub(super) fn new(link: Arc<Link>, files: FileChannel, copy: LocalCopy, cache: Cache) -> Self {
+    pub(super) fn new(
+        link: Arc<Link>,
+        files: FileChannel,
+        copy: LocalCopy,
+        cache: Cache,
+        changes: ChangeRecord,
+    ) -> Self {
         if let Some((position, _)) =
             cache.position().filter(|(_, total)| *total == copy.sums.total())
         {
@@ -86,6 +96,7 @@ impl Replica {
             files,
             copy,
             cache,
+            changes,
             write: LocalWrite::None,
             fetch: None,
             download: None,
@@ -152,13 +163,17 @@ impl Replica {
         // The file server cannot do this if it has died.
         self.copy.database.set_read_barrier();
         if is_orderly {
+            // The supervisor has sent its last standing, which the renewer reads.
+            let shared = &self.link.shared;
+            shared.renew_now.notify_one();
+            let deadline = Instant::now() + READ_LEASE;
+            while !shared.state().standing.is_final && Instant::now() < deadline {
+                sleep(APPLY_RETRY).await;
+            }
+            let departure = shared.state().standing.departure();
             drop(
                 self.link
-                    .call(
-                        self.link.encode(Action::Leave(Departure::default())),
-                        Duration::ZERO,
-                        READ_LEASE,
-                    )
+                    .call(self.link.encode(Action::Leave(departure)), Duration::ZERO, READ_LEASE)
                     .await,
             );
         }
@@ -211,11 +226,13 @@ impl Replica {
         };
         match result {
             Ok((receipt, changes)) => {
+                self.changes.record_change(receipt.position);
                 self.files.decide(Decision::Commit { transaction, errno: None }).await;
                 self.lock.after_commit(receipt.keeps_lock);
                 self.write = LocalWrite::Committed(receipt.position, changes);
                 let mut state = self.link.shared.state();
                 state.needed_index = state.needed_index.max(receipt.position.index);
+                state.commit_failure = None;
             }
             Err(error) => {
                 self.link.shared.report(&error.report(transaction));
@@ -223,6 +240,9 @@ impl Replica {
                     .decide(Decision::Commit { transaction, errno: Some(error.errno()) })
                     .await;
                 self.lock.release();
+                if error.kind != RejectionKind::Conflict {
+                    self.report_commit_failure(&error.cause);
+                }
                 if error.kind == RejectionKind::Diverged {
                     self.copy.distrust();
                     self.forget_position();
@@ -233,6 +253,11 @@ impl Replica {
         if self.needs_comparison {
             self.discard_fetch();
         }
+    }
+
+    fn report_commit_failure(&self, cause: &str) {
+        self.link.shared.state().commit_failure =
+            Some((clock::now() + COMMIT_FAILURE_REPORT, cause.to_owned()));
     }
 
     /// Returns when to run again at the latest.
@@ -308,6 +333,9 @@ impl Replica {
             let message = "a write could not begin (\"database is locked\"), because the cluster has no quorum or this \
                            mount lags behind it; check both with rqctl status";
             self.link.shared.report(&Report::warning("begin", message));
+            if silence < READ_LEASE {
+                self.report_commit_failure("the mount lags behind the cluster");
+            }
         }
         self.refuse(id).await;
         None
@@ -379,8 +407,12 @@ impl Replica {
         if position.is_none_or(|it| {
             it.index < target.index || (it.index == target.index && self.needs_comparison)
         }) {
+            let version = self.copy.version;
             if !self.copy.apply(download, is_writing)? {
                 return Ok(());
+            }
+            if self.copy.version != version {
+                self.changes.record_change(target);
             }
             self.link.shared.advance(target);
             self.must_confirm = true;
@@ -393,6 +425,8 @@ impl Replica {
 
     /// Checkpoints when that is due, and reports when a command may start.
     fn maintain(&mut self) -> Result<(), Error> {
+        let decision_ms = self.link.shared.state().decision_ms;
+        self.changes.record_decision(decision_ms);
         let epoch = self.link.shared.state().readable_epoch;
         if epoch != self.ready_epoch || self.idle_at.is_some_and(|at| at <= Instant::now()) {
             self.checkpoint()?;

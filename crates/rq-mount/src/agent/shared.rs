@@ -8,12 +8,14 @@ use std::{
 };
 
 use rq_client::Host;
-use rq_mount_protocol::{Leases, Origin, Position, READ_LEASE};
+use rq_mount_protocol::{KnownWrites, Leases, Origin, Position, READ_LEASE};
 use rq_sync::lock;
 use tokio::sync::{Notify, watch};
 
 use crate::{
-    channel::{self, AgentConfig, Report, Standing},
+    application::{LeaseUpdate, Standing},
+    cache::Cache,
+    channel::{self, AgentConfig, Report},
     clock::{self, BootTime},
 };
 
@@ -54,6 +56,12 @@ pub(super) struct AgentState {
     /// The epoch in the last renewal that has let applications read.
     pub(super) readable_epoch: Option<u64>,
     pub(super) standing: Standing,
+    /// Until when the last failed commit is reported, and its cause.
+    pub(super) commit_failure: Option<(BootTime, String)>,
+    /// The writes that the cache had at the start, until the cache belongs to the cluster.
+    pub(super) cached_writes: Option<KnownWrites>,
+    /// [`Leases::decision_ms`] in the last renewal.
+    pub(super) decision_ms: i64,
     /// The renewals whose index the copy has not reached, oldest first.
     pending: VecDeque<PendingLease>,
 }
@@ -81,6 +89,9 @@ impl Shared {
     pub(super) fn new(config: AgentConfig, supervisor: UnixStream) -> Self {
         let state = AgentState {
             cluster: config.cluster.clone().unwrap_or_default(),
+            cached_writes: Cache(config.cache.clone())
+                .known_writes()
+                .filter(|_| config.cluster.is_none()),
             ..AgentState::default()
         };
         Self {
@@ -124,12 +135,14 @@ impl Shared {
 
     /// Records the response to a renewal that was sent at `sent`, with the copy at `position`.
     pub(super) fn record_renewal(&self, sent: BootTime, position: Position, leases: &Leases) {
-        let Leases { applied, epoch, has_read_lease, must_hand_over, .. } = *leases;
+        let Leases { applied, epoch, has_read_lease, .. } = *leases;
         let mut state = self.state();
         if sent < state.last_sent {
             return;
         }
         state.last_sent = sent;
+        // A node of 0.3.0 omits the time.
+        state.decision_ms = state.decision_ms.max(leases.decision_ms);
         state.last_contact = clock::now();
         state.cluster.clone_from(&leases.cluster);
         state.commit_bytes_max = leases.commit_bytes_max;
@@ -138,7 +151,7 @@ impl Shared {
             state.position = Some(applied);
         }
         if self.config.exclusive.is_some() {
-            self.report(&Report::Exclusive { epoch, sent, must_hand_over });
+            self.report(&Report::Exclusive(LeaseUpdate::new(sent, leases)));
         }
         if std::mem::replace(&mut state.epoch, epoch) != epoch {
             self.renew_now.notify_one();

@@ -15,31 +15,32 @@
 //! If both are killed at once, the kernel kills only the command itself.
 
 mod account;
+mod fuse_control;
 pub(crate) mod launcher;
 mod orders;
 mod processes;
 pub(crate) mod watchdog;
 
 use std::{
-    ffi::OsString,
     fs::File,
     io::{self, IsTerminal as _, Read as _},
     os::{
         fd::{AsFd as _, OwnedFd},
         unix::net::UnixStream,
     },
+    path::Path,
 };
 
 use rustix::process::{Signal, WaitStatus};
 
-use self::orders::Order;
+use self::orders::{Order, Start};
 pub(crate) use self::{
     account::Account,
     orders::LeaseDeadlines,
-    processes::{FORWARDED, STOP_SIGNALS, send_signal, this_program},
+    processes::{FORWARDED, STOP_SIGNALS, STOP_TIMEOUT, exit_code, send_signal, this_program},
 };
 use crate::{
-    channel,
+    CommandOptions, channel,
     clock::{self, BootTime},
     procfs,
 };
@@ -59,13 +60,16 @@ pub(crate) struct RunningCommand {
 }
 
 impl RunningCommand {
-    /// Starts a program with its arguments, optionally as `USER[:GROUP]` and under a lease.
+    /// Starts the command, optionally under a lease at whose end the FUSE connection of `directory` is aborted.
     pub(crate) fn start(
-        words: &[OsString],
-        run_as: Option<&str>,
+        options: &CommandOptions,
         lease: Option<LeaseDeadlines>,
-        inform: fn(&str),
+        directory: Option<&Path>,
     ) -> io::Result<Self> {
+        let CommandOptions { words, run_as, stop_command, stop_timeout, inform, .. } =
+            options.clone();
+        let connection =
+            directory.and_then(|it| procfs::mount_at(it)?.device.strip_prefix("0:")?.parse().ok());
         let is_terminal = io::stdin().is_terminal();
         let is_interactive = lease.is_none() && is_terminal && procfs::is_in_foreground();
         let (socket, watchdog_end) = UnixStream::pair()?;
@@ -76,10 +80,14 @@ impl RunningCommand {
         } else {
             orders::send_input(&socket, io::stdin().as_fd())?;
         }
-        channel::send(&socket, &Order::Start { is_interactive, lease });
+        channel::send(
+            &socket,
+            &Order::Start(Start { is_interactive, lease, stop_command, stop_timeout, connection }),
+        );
         socket.set_nonblocking(true)?;
         let mut command = this_program(watchdog::ROLE);
         command.arg(run_as.unwrap_or_default()).args(words).stdin(OwnedFd::from(watchdog_end));
+        command.envs(directory.map(|it| (launcher::DIRECTORY_VARIABLE, it)));
         let watchdog = command.spawn()?.id();
         Ok(Self {
             watchdog,
@@ -96,7 +104,7 @@ impl RunningCommand {
     pub(crate) fn forward(&self, signal: Signal) -> bool {
         let is_from_terminal = self.is_interactive && [Signal::INT, Signal::QUIT].contains(&signal);
         if !is_from_terminal {
-            self.send(Order::Forward(signal.as_raw()));
+            self.send(&Order::Forward(signal.as_raw()));
         }
         !is_from_terminal
     }
@@ -104,7 +112,7 @@ impl RunningCommand {
     /// Replaces the deadlines of the lease.
     pub(crate) fn renew(&mut self, lease: LeaseDeadlines) {
         if self.lease.replace(lease) != Some(lease) {
-            self.send(Order::Renew(lease));
+            self.send(&Order::Renew(lease));
         }
     }
 
@@ -120,7 +128,7 @@ impl RunningCommand {
     pub(crate) fn stop_by(&mut self, deadline: BootTime) {
         if self.deadline.is_none_or(|current| deadline < current) {
             self.deadline = Some(deadline);
-            self.send(Order::StopBy(deadline));
+            self.send(&Order::StopBy(deadline));
         }
     }
 
@@ -132,7 +140,7 @@ impl RunningCommand {
     /// Takes note of a child that the caller has collected.
     pub(crate) fn record_exit(&mut self, process: u32, status: WaitStatus) {
         if process == self.watchdog {
-            self.exit_code.get_or_insert(processes::exit_code(status));
+            self.exit_code.get_or_insert(exit_code(status));
         }
     }
 
@@ -148,8 +156,8 @@ impl RunningCommand {
         orphans.is_empty().then_some(code)
     }
 
-    fn send(&self, order: Order) {
-        channel::send(&self.socket, &order);
+    fn send(&self, order: &Order) {
+        channel::send(&self.socket, order);
         self.resume_watchdog();
     }
 

@@ -40,11 +40,23 @@ impl LeaseDeadlines {
     }
 }
 
+/// How the watchdog runs and stops the command.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Start {
+    /// An interactive command stays in the foreground group, so that it can read the terminal.
+    pub(super) is_interactive: bool,
+    pub(super) lease: Option<LeaseDeadlines>,
+    pub(super) stop_command: Option<String>,
+    pub(super) stop_timeout: Option<Duration>,
+    /// The number of the FUSE connection to abort when the lease ends.
+    pub(super) connection: Option<u32>,
+}
+
 /// From the supervisor to the watchdog.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) enum Order {
-    /// The first order. An interactive command stays in the foreground group, so that it can read the terminal.
-    Start { is_interactive: bool, lease: Option<LeaseDeadlines> },
+    /// The first order.
+    Start(Start),
     /// Replaces the deadlines of the lease. A stop that has begun continues.
     Renew(LeaseDeadlines),
     /// Forwards the signal with this number.

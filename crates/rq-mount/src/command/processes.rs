@@ -1,6 +1,6 @@
 //! Starts copies of this program, signals processes, and interprets their exits.
 
-use std::{os::unix::process::CommandExt as _, process::Command};
+use std::{os::unix::process::CommandExt as _, process::Command, time::Duration};
 
 use rustix::process::{Pid, Signal, WaitStatus, kill_process};
 
@@ -16,6 +16,8 @@ pub(crate) const FORWARDED: [Signal; 7] = [
 ];
 /// The signals that request an exit.
 pub(crate) const STOP_SIGNALS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+/// How long a stop may take by default.
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Sends a signal; false if that is not possible.
 pub(crate) fn send_signal(process: u32, signal: Signal) -> bool {
@@ -34,7 +36,7 @@ pub(crate) fn this_program(role: &str) -> Command {
 }
 
 /// The exit code as a shell reports it.
-pub(super) fn exit_code(status: WaitStatus) -> u8 {
+pub(crate) fn exit_code(status: WaitStatus) -> u8 {
     let code = status.exit_status().or(status.terminating_signal().map(|signal| 128 + signal));
     code.and_then(|code| code.try_into().ok()).unwrap_or(1)
 }

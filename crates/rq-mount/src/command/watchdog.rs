@@ -2,16 +2,20 @@
 //!
 //! The watchdog is a subreaper, so a process that changes its session or loses its parent remains a descendant. While the
 //! command runs, the watchdog uses only its socket and `/proc`: no file system and no full log can block it.
+//!
+//! A stop runs the stop command, then sends SIGTERM, and SIGKILL at the deadline. If the end of the lease leaves the stop
+//! command no time, that command runs afterwards, because nothing else stops a container.
 
 use std::{
     collections::HashSet,
     ffi::OsString,
+    fs::File,
     io::{self, Write as _},
     os::{
         fd::{AsFd as _, OwnedFd},
         unix::{net::UnixStream, process::CommandExt as _},
     },
-    process::ExitCode,
+    process::{Command, ExitCode},
     time::Duration,
 };
 
@@ -26,9 +30,10 @@ use tokio::{
 };
 
 use super::{
+    fuse_control::open_abort_file,
     launcher,
     orders::{self, LeaseDeadlines, Order},
-    processes::{FORWARDED, STOP_SIGNALS, exit_code, send_signal, this_program},
+    processes::{FORWARDED, STOP_SIGNALS, STOP_TIMEOUT, exit_code, send_signal, this_program},
 };
 use crate::{
     clock::{self, BootTime},
@@ -39,8 +44,7 @@ use crate::{
 pub(crate) const ROLE: &str = "--mount-watchdog";
 /// How often deadlines are checked. A timer for the deadline itself would not count a suspension of the host.
 const TICK: Duration = Duration::from_millis(25);
-/// How long the remaining processes may take to exit after the command, if a stop was requested and if not.
-const STOP_GRACE: Duration = Duration::from_secs(30);
+/// How long the remaining processes may take to exit after the command, unless a stop was requested.
 const EXIT_GRACE: Duration = Duration::from_secs(1);
 
 struct Watchdog {
@@ -54,6 +58,15 @@ struct Watchdog {
     is_stop_requested: bool,
     /// The processes that have been sent SIGTERM.
     terminated: HashSet<u32>,
+    /// When the lease ends, once it has expired.
+    lease_end: Option<BootTime>,
+    abort_file: Option<File>,
+    stop_timeout: Option<Duration>,
+    /// The stop command, until it has run to its end, and its process while it runs.
+    stop_command: Option<Command>,
+    stop_process: Option<u32>,
+    /// When the time of the stop command is over, once it has been started.
+    stop_end: Option<BootTime>,
 }
 
 /// Runs the watchdog.
@@ -80,22 +93,30 @@ async fn watch(arguments: &[OsString]) -> io::Result<u8> {
     socket.set_nonblocking(true)?;
     let mut lines = BufReader::new(tokio::net::UnixStream::from_std(socket.try_clone()?)?).lines();
     let mut next_order = async || serde_json::from_str(&lines.next_line().await.ok()??).ok();
-    let Some(Order::Start { is_interactive, lease }) = next_order().await else {
+    let Some(Order::Start(start)) = next_order().await else {
         return Err(io::Error::other("the supervisor has exited"));
     };
+    let user = arguments.first().cloned().unwrap_or_default();
     let mut watchdog = Watchdog {
-        command: spawn(arguments, input, is_interactive)?,
+        // Without this file, only the supervisor can fail the waiting requests.
+        abort_file: start.connection.and_then(|it| open_abort_file(it).ok()),
+        command: spawn(arguments, input, start.is_interactive)?,
         exit_code: None,
-        lease,
+        lease: start.lease,
+        lease_end: None,
         deadline: BootTime::MAX,
         is_stop_requested: false,
         terminated: HashSet::new(),
+        stop_timeout: start.stop_timeout,
+        stop_command: start.stop_command.map(|it| launcher::shell(&it, &user)),
+        stop_process: None,
+        stop_end: None,
     };
     loop {
         tokio::select! {
             biased;
             order = next_order(), if !watchdog.deadline.is_zero() => match order {
-                Some(order) => watchdog.obey(order),
+                Some(order) => watchdog.obey(&order),
                 None => watchdog.deadline = BootTime::ZERO,
             },
             _ = exits.recv() => {}
@@ -103,9 +124,15 @@ async fn watch(arguments: &[OsString]) -> io::Result<u8> {
         }
         if let Some(lease) = watchdog.lease.take_if(|it| clock::now() >= it.terminate) {
             drop(socket.write_all(&[0]));
-            watchdog.obey(Order::StopBy(lease.kill));
+            watchdog.lease_end = Some(lease.kill);
+            watchdog.stop_by(lease.kill);
         }
-        if let Some(code) = watchdog.poll() {
+        let code = watchdog.poll();
+        if watchdog.lease_end.is_some_and(|end| code.is_some() || clock::now() >= end) {
+            watchdog.abort();
+        }
+        if let Some(code) = code {
+            watchdog.finish_stop_command().await;
             return Ok(code);
         }
     }
@@ -130,21 +157,57 @@ fn spawn(arguments: &[OsString], input: OwnedFd, is_interactive: bool) -> io::Re
 }
 
 impl Watchdog {
-    fn obey(&mut self, order: Order) {
-        match order {
-            Order::Start { .. } => unreachable!("a watchdog starts one command"),
+    fn obey(&mut self, order: &Order) {
+        match *order {
+            Order::Start(_) => unreachable!("a watchdog starts one command"),
             Order::Renew(deadlines) => self.lease = self.lease.and(Some(deadlines)),
             Order::Forward(number) => {
-                if let Some(signal) = Signal::from_named_raw(number) {
+                let Some(signal) = Signal::from_named_raw(number) else { return };
+                let is_stop = STOP_SIGNALS.contains(&signal);
+                if let Some(timeout) = self.stop_timeout.filter(|_| is_stop) {
+                    self.deadline = self.deadline.min(clock::now() + timeout);
+                }
+                if !(is_stop && self.start_stop_command()) {
                     self.forward(signal);
                 }
             }
-            Order::StopBy(deadline) => {
-                self.deadline = self.deadline.min(deadline);
-                if self.terminated.is_empty() && clock::now() < self.deadline {
-                    self.forward(Signal::TERM);
-                }
+            Order::StopBy(deadline) => self.stop_by(deadline),
+        }
+    }
+
+    fn stop_by(&mut self, deadline: BootTime) {
+        self.deadline = self.deadline.min(deadline);
+        if clock::now() < self.deadline && !self.start_stop_command() && self.terminated.is_empty()
+        {
+            self.forward(Signal::TERM);
+        }
+    }
+
+    /// Starts the stop command, unless that has been done. Returns whether the stop command runs.
+    fn start_stop_command(&mut self) -> bool {
+        if let Some(command) = self.stop_command.as_mut().filter(|_| self.stop_process.is_none()) {
+            let end = clock::now() + self.stop_timeout.unwrap_or(STOP_TIMEOUT);
+            self.deadline = self.deadline.min(*self.stop_end.get_or_insert(end));
+            self.stop_process = command.spawn().ok().map(|child| child.id());
+        }
+        self.stop_process.is_some()
+    }
+
+    /// Gives the stop command the rest of its time, after all other processes are gone.
+    async fn finish_stop_command(&mut self) {
+        self.deadline = BootTime::MAX;
+        if self.stop_end.is_none_or(|end| clock::now() + TICK < end) && self.start_stop_command() {
+            while self.poll().is_none() {
+                sleep(TICK).await;
             }
+        }
+    }
+
+    /// Aborts the FUSE connection. The descendants are killed first, so that none of them acts on an I/O error.
+    fn abort(&mut self) {
+        if let Some(mut file) = self.abort_file.take() {
+            self.signal_all(Signal::KILL);
+            drop(file.write_all(b"1"));
         }
     }
 
@@ -186,12 +249,20 @@ impl Watchdog {
         } {
             if Some(process) == pid(self.command) && self.exit_code.is_none() {
                 self.exit_code = Some(exit_code(status));
-                let grace = if self.is_stop_requested { STOP_GRACE } else { EXIT_GRACE };
-                self.obey(Order::StopBy(clock::now() + grace));
+                let is_orderly = self.is_stop_requested || self.stop_command.is_some();
+                let grace =
+                    if is_orderly { self.stop_timeout.unwrap_or(STOP_TIMEOUT) } else { EXIT_GRACE };
+                self.stop_by(clock::now() + grace);
+            } else if self.stop_process.take_if(|it| pid(*it) == Some(process)).is_some()
+                && clock::now() < self.deadline
+            {
+                self.stop_command = None;
+                self.stop_by(self.deadline);
             }
         }
         // A child stays in `/proc` until it is collected, so this misses none. Children of another user cannot be stopped.
-        let is_over = self.exit_code.is_some() && !self.terminate_orphans();
+        let is_over =
+            self.exit_code.is_some() && self.stop_process.is_none() && !self.terminate_orphans();
         if is_over || clock::now() >= self.deadline {
             self.signal_all(Signal::KILL);
         }

@@ -222,7 +222,7 @@ impl FileState {
         let message = format!(
             "cannot write to the cache: {error}; free space there, or use another --cache-dir"
         );
-        self.report(Report::warning("cache", message));
+        self.report(Report::Fault(message));
         error.raw_os_error().unwrap_or(libc::EIO)
     }
 

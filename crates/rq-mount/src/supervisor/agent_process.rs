@@ -15,7 +15,8 @@ use tokio::sync::mpsc::Sender;
 
 use crate::{
     Error, ErrorKind, agent,
-    channel::{self, AgentConfig, Report, Standing},
+    application::Standing,
+    channel::{self, AgentConfig, Report},
     command::{send_signal, this_program},
     files::FileServer,
 };

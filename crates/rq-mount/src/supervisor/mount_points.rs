@@ -27,7 +27,7 @@ const HELPERS: [&str; 2] = ["fusermount3", "fusermount"];
 
 /// What to do with the mount points that a crash has left.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum StaleMounts {
+pub(crate) enum StaleMounts {
     Remove,
     Keep,
 }
@@ -86,7 +86,7 @@ pub(super) fn check_empty(directory: &Path, name: &str) -> Result<(), Error> {
 }
 
 /// Checks that this user may create the directory, or mount on it.
-pub(super) fn check_access(directory: &Path) -> Result<(), Error> {
+pub(crate) fn check_access(directory: &Path) -> Result<(), Error> {
     if is_privileged() && directory.exists() {
         return Ok(());
     }
@@ -97,7 +97,7 @@ pub(super) fn check_access(directory: &Path) -> Result<(), Error> {
 }
 
 /// Predicts whether the kernel or a helper would permit the mount. A real mount finds out by trying.
-pub(super) fn check_privilege(plan: &Plan) -> Result<(), Error> {
+pub(crate) fn check_privilege(directory: &Path, allow_other: bool) -> Result<(), Error> {
     if is_privileged() {
         return Ok(());
     }
@@ -107,21 +107,19 @@ pub(super) fn check_privilege(plan: &Plan) -> Result<(), Error> {
         "the capability CAP_SYS_ADMIN is not available"
     } else if HELPERS.iter().all(|helper| Command::new(helper).arg("-V").output().is_err()) {
         "fusermount3 was not found"
-    } else if plan.files.allow_other
-        && !fs::read_to_string("/etc/fuse.conf").is_ok_and(allows_other)
-    {
+    } else if allow_other && !fs::read_to_string("/etc/fuse.conf").is_ok_and(allows_other) {
         "--allow-other needs the line user_allow_other in /etc/fuse.conf"
     } else {
         return Ok(());
     };
-    Err(mount_failure(&plan.directory, cause))
+    Err(mount_failure(directory, cause))
 }
 
-fn is_privileged() -> bool {
+pub(crate) fn is_privileged() -> bool {
     capabilities(None).is_ok_and(|it| it.effective.contains(CapabilitySet::SYS_ADMIN))
 }
 
-fn mount_failure(directory: &Path, cause: &str) -> Error {
+pub(crate) fn mount_failure(directory: &Path, cause: &str) -> Error {
     let message = format!(
         "{cause}. Mounting needs root, or fusermount3 (package fuse3) and write access to the directory; a container \
          needs --cap-add SYS_ADMIN. AppArmor may confine fusermount3 to home directories, /mnt, /media and /tmp"
@@ -221,13 +219,13 @@ pub(super) fn check_bind(path: &Path, stale: StaleMounts) -> Result<(), Error> {
 ///
 /// # Errors
 /// A running mount uses the path, or the stale one cannot be removed.
-pub(super) fn uncover(path: &Path, stale: StaleMounts) -> Result<bool, Error> {
+pub(crate) fn uncover(path: &Path, stale: StaleMounts) -> Result<bool, Error> {
     while procfs::mount_at(path).is_some() {
         // Unlike `stat`, this is never served from the kernel's cache.
         if !matches!(rustix::fs::statfs(path), Err(Errno::NOTCONN | Errno::CONNABORTED)) {
             // The kernel does not tell whether the mount of another user is stale.
             let message = format!(
-                "{} is already mounted; stop that rqctl mount first. If it has crashed, run umount --lazy on the \
+                "{} is already mounted; stop that rqctl process first. If it has crashed, run umount --lazy on the \
                  path as root",
                 path.display()
             );
@@ -248,7 +246,7 @@ pub(super) fn uncover(path: &Path, stale: StaleMounts) -> Result<bool, Error> {
 }
 
 /// Unmounts a path even if it is in use.
-fn detach(path: &Path) -> io::Result<()> {
+pub(crate) fn detach(path: &Path) -> io::Result<()> {
     let Err(error) = unmount(path, UnmountFlags::DETACH | UnmountFlags::NOFOLLOW) else {
         return Ok(());
     };

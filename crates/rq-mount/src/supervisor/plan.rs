@@ -7,6 +7,7 @@ use std::{
     io,
     os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
+    time::Duration,
 };
 
 use nix::unistd::{Gid, Uid};
@@ -33,24 +34,13 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn new(options: &Options, stale: StaleMounts) -> Result<Self, Error> {
         let files = file_settings(options)?;
-        if options.exclusive.is_some_and(|lease| !EXCLUSIVE_LEASES.contains(&lease)) {
-            return Err(usage(format!(
-                "--lease must be between {:?} and {:?}",
-                EXCLUSIVE_LEASES.start(),
-                EXCLUSIVE_LEASES.end()
-            )));
-        }
+        options.exclusive.map(check_lease).transpose()?;
         let directory = resolve(&options.directory)?;
-        let cache = resolve(&options.cache.clone().map_or_else(|| default_cache(&directory), Ok)?)?;
-        if cache.starts_with(&directory) || directory.starts_with(Cache(cache.clone()).copy()) {
-            return Err(usage(format!(
-                "the cache {} is inside the mount point, which would hide it; choose another --cache-dir",
-                cache.display()
-            )));
-        }
+        let cache = cache_path(options.cache.clone(), &directory)?;
         let bind = options.bind.as_deref().map(|path| bind_path(path, &directory)).transpose()?;
         let agent = AgentConfig {
             connection: options.connection.clone().into(),
+            password_source: options.password_source.clone(),
             mount: channel::random_id()?,
             database: directory.join(&options.name),
             cache: cache.clone(),
@@ -60,7 +50,7 @@ impl Plan {
         };
         channel::encode(&(&agent, &bind))
             .map_err(|_| usage("the paths of a mount must be valid UTF-8"))?;
-        if let Some(program) = options.command.first() {
+        if let Some(program) = options.command.words.first() {
             check_program(program)?;
         }
         check_fuse()?;
@@ -73,6 +63,29 @@ impl Plan {
     }
 }
 
+pub(crate) fn check_lease(lease: Duration) -> Result<(), Error> {
+    if !EXCLUSIVE_LEASES.contains(&lease) {
+        return Err(usage(format!(
+            "--lease must be between {:?} and {:?}",
+            EXCLUSIVE_LEASES.start(),
+            EXCLUSIVE_LEASES.end()
+        )));
+    }
+    Ok(())
+}
+
+/// Resolves the cache directory of a mount point.
+pub(crate) fn cache_path(given: Option<PathBuf>, directory: &Path) -> Result<PathBuf, Error> {
+    let cache = resolve(&given.map_or_else(|| default_cache(directory), Ok)?)?;
+    if cache.starts_with(directory) || directory.starts_with(Cache(cache.clone()).copy()) {
+        return Err(usage(format!(
+            "the cache {} is inside the mount point, which would hide it; choose another --cache-dir",
+            cache.display()
+        )));
+    }
+    Ok(cache)
+}
+
 fn file_settings(options: &Options) -> Result<FileSettings, Error> {
     let name = &options.name;
     if Path::new(name).file_name().is_none_or(|file| file != name.as_str()) || name.len() > 240 {
@@ -83,7 +96,7 @@ fn file_settings(options: &Options) -> Result<FileSettings, Error> {
             "--mode must let the owner read and write, as 600 or 660 do; --read-only forbids writes",
         ));
     }
-    let runner = options.run_as.as_deref().map(Account::find).transpose()?;
+    let runner = options.command.run_as.as_deref().map(Account::find).transpose()?;
     let owner = options.owner.as_deref().map(Account::find).transpose()?;
     let is_for_other = runner.iter().chain(&owner).any(|account| account.user != Uid::effective());
     if is_for_other && !Uid::effective().is_root() {
@@ -108,7 +121,7 @@ fn file_settings(options: &Options) -> Result<FileSettings, Error> {
 }
 
 /// Rejects a program that certainly cannot run. A standby would otherwise find out only at a failover.
-fn check_program(program: &OsStr) -> Result<(), Error> {
+pub(crate) fn check_program(program: &OsStr) -> Result<(), Error> {
     let may_run = |path: &Path| match fs::metadata(path) {
         Ok(metadata) => metadata.is_file() && metadata.mode() & 0o111 != 0,
         // On a network file system, the user of --run-as may have access that root lacks.
@@ -129,7 +142,7 @@ fn check_program(program: &OsStr) -> Result<(), Error> {
     )))
 }
 
-fn check_fuse() -> Result<(), Error> {
+pub(crate) fn check_fuse() -> Result<(), Error> {
     let Err(error) = File::options().read(true).write(true).open("/dev/fuse") else {
         return Ok(());
     };
@@ -165,7 +178,7 @@ fn bind_path(path: &Path, mount: &Path) -> Result<PathBuf, Error> {
 }
 
 /// The absolute path without links. Its last components need not exist, and may be a stale mount.
-fn resolve(path: &Path) -> Result<PathBuf, Error> {
+pub(crate) fn resolve(path: &Path) -> Result<PathBuf, Error> {
     let absolute =
         std::path::absolute(path).map_err(|error| Error::file("resolve", path, error))?;
     let mut resolved = PathBuf::new();

@@ -74,6 +74,8 @@ pub(super) async fn export(
             "the set-user-ID and set-group-ID bits of files, which have no effect under rqctl app run, are cleared",
         );
     }
+    #[cfg(target_os = "linux")]
+    drop(clear_immutable_flag(to));
     let progress =
         Progress::begin("exporting", Some(stored.tree.content_bytes()), context.progress());
     let mut export = Export { stored: &stored, progress, first_names: HashMap::new() };
@@ -88,6 +90,14 @@ pub(super) async fn export(
     unless_stopped(writing, "nothing was exported").await?;
     let data = json!({ "name": source.name, "source": stored.origin, "to": name, "bytes": stored.tree.content_bytes() });
     context.done(&format!("exported {what}"), &name, data)
+}
+
+/// Lets files be written to a former mount point of `app run`.
+#[cfg(target_os = "linux")]
+fn clear_immutable_flag(path: &Path) -> io::Result<()> {
+    use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+    let directory = File::open(path)?;
+    Ok(ioctl_setflags(&directory, ioctl_getflags(&directory)? - IFlags::IMMUTABLE)?)
 }
 
 /// An export in progress.

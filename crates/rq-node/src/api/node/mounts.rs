@@ -28,23 +28,38 @@ impl Node {
         self.inner.serving.mounts.pages(request, route).await
     }
 
-    /// The application of the exclusive mounts, if there is one, and those of these directories; empty unless this node
+    /// The application of the exclusive mounts, if there is one, and those of the directories; empty unless this node
     /// is the leader.
-    pub fn applications(&self, directories: &[&str]) -> Vec<ApplicationStatus> {
+    pub fn applications(&self) -> Vec<ApplicationStatus> {
         if !self.inner.replication.consensus.leads() {
             return Vec::new();
         }
         let leases = &self.inner.serving.mounts.leases;
+        let directories = self.directories();
         leases.with_table(|table| {
-            let mounted = table.remembers(MOUNTED).then_some(MOUNTED);
-            let names = mounted.iter().chain(directories);
-            names.map(|name| table.application_status(name, leases.now_ms())).collect()
+            let status = |name: &str| table.application_status(name, leases.now_ms());
+            let directories = directories.iter().map(|it| ApplicationStatus {
+                used_bytes: Some(it.space.used),
+                limit_bytes: Some(it.space.limit),
+                ..status(&it.name)
+            });
+            table
+                .remembers(MOUNTED)
+                .then(|| status(MOUNTED))
+                .into_iter()
+                .chain(directories)
+                .collect()
         })
     }
 
     /// Records that this cluster has all writes of an earlier one, up to the given end of its log.
     pub fn record_predecessor(&self, end: Predecessor) {
         self.inner.serving.mounts.leases.with_table(|table| table.history.predecessors.push(end));
+    }
+
+    /// Records that the operator has chosen the data that this node, as the leader, has just restored.
+    pub async fn record_restore(&self) {
+        self.inner.serving.mounts.leases.record_restore().await;
     }
 
     /// Sets the function that compares the archive with the cluster before an application starts. It must not block.

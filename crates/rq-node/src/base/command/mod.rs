@@ -301,6 +301,11 @@ impl Command {
         self.clock_ms
     }
 
+    /// False for a change of leases, which must not make the database seem newer than its archive.
+    pub(crate) fn may_change_data(&self) -> bool {
+        !matches!(self.work, Work::Mounts(_))
+    }
+
     /// The requests of a batch.
     pub(crate) fn requests(&self) -> Option<&[EntryRequest]> {
         match &self.work {

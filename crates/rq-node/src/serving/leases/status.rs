@@ -78,6 +78,10 @@ pub struct ApplicationStatus {
     pub reason: String,
     /// The writes about which the operator must decide before the next start.
     pub missing_writes: Option<MissingWrites>,
+    /// The space that the directory uses.
+    pub used_bytes: Option<u64>,
+    /// The size limit of the directory.
+    pub limit_bytes: Option<u64>,
 }
 
 /// Whether an application runs.
@@ -166,6 +170,8 @@ impl LeaseTable {
             last_takeover_ms: Some(application.granted_ms).filter(|it| *it > 0),
             reason: application.last_end,
             missing_writes,
+            used_bytes: None,
+            limit_bytes: None,
         }
     }
 

@@ -209,7 +209,9 @@ impl Worker {
         let now_ms = self.clock.now_ms();
         if let Content::Command(command) = &job.content {
             self.progress.record_lag(now_ms.saturating_sub(command.clock_ms()));
-            self.progress.record_change(job.id.index);
+            if command.may_change_data() {
+                self.progress.record_change(job.id.index);
+            }
             if let Some(writer) = &self.writer {
                 self.check_entries.applied(writer, command.clock_ms());
             }

@@ -1,0 +1,196 @@
+//! The applications that the leader reports, and their problems.
+
+use rq_api::status::friendly_bytes;
+use rq_text::command_line;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{Check, Cluster, Problem, Severity};
+
+/// A directory is reported when it uses this many percent of its size limit.
+const NEARLY_FULL_PERCENT: u64 = 90;
+
+/// An application, as in the leader's `/status`.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Application {
+    /// The name of the directory; empty for the application of the exclusive mounts.
+    pub name: String,
+    /// `running`, `starting`, `stopping`, `failing`, `restarting`, `down`, `waiting`, `restoring`, `stopped`,
+    /// `disabled` or `forgotten`.
+    pub state: String,
+    /// Why the application does not work.
+    pub cause: String,
+    /// The host that holds the lease.
+    pub active: Option<String>,
+    /// The hosts that can take over.
+    pub standbys: Vec<String>,
+    /// The other hosts that report a fault, each with its fault.
+    pub faults: Vec<(String, String)>,
+    /// The time of the last takeover, in milliseconds since 1970.
+    pub last_takeover_ms: Option<i64>,
+    /// Why the lease last ended.
+    pub reason: String,
+    /// The writes about which the operator must decide before the next start.
+    pub missing_writes: Option<MissingWrites>,
+    /// The space that the directory uses.
+    pub used_bytes: Option<u64>,
+    /// The size limit of the directory.
+    pub limit_bytes: Option<u64>,
+}
+
+/// Acknowledged writes that the cluster may lack.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct MissingWrites {
+    /// The host that has seen the writes; empty for the archive.
+    pub host: String,
+    /// The path of the host's copy, or the URL of the archive; empty if the host keeps no copy.
+    pub source: String,
+    /// The archive's restore point.
+    pub txid: Option<u64>,
+}
+
+/// The applications of the cluster; empty without a leader.
+pub fn list(cluster: &Cluster) -> Vec<Application> {
+    from_leader(cluster, "applications")
+        .and_then(|it| Vec::deserialize(it).ok())
+        .unwrap_or_default()
+}
+
+fn from_leader<'a>(cluster: &'a Cluster, key: &str) -> Option<&'a Value> {
+    cluster.leader()?.state.as_ref().ok()?.document.get(key)
+}
+
+pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for application in list(cluster) {
+        problems.extend(application.older_data());
+        problems.extend(application.outage());
+        problems.extend(application.risks());
+    }
+    problems.extend(from_leader(cluster, "directory_space_warning").and_then(Value::as_str).map(
+        |warning| {
+            let (what, advice) =
+                warning.split_once("; ").unwrap_or((warning, "see rqctl app list"));
+            Problem::new(what, advice).rated(Check::Disk, Severity::Warning)
+        },
+    ));
+    problems
+}
+
+impl Application {
+    fn subject(&self) -> String {
+        match self.name.as_str() {
+            "" => "the application of the exclusive mounts".to_owned(),
+            name => format!("application {name}"),
+        }
+    }
+
+    fn command(&self, verb: &str) -> String {
+        format!("rqctl app {verb} {}", self.name).trim_end().to_owned()
+    }
+
+    fn host_command(&self) -> String {
+        if self.name.is_empty() {
+            "rqctl mount --exclusive".to_owned()
+        } else {
+            self.command("run")
+        }
+    }
+
+    fn outage(&self) -> Option<Problem> {
+        let start = format!(
+            "start {} on a host, or read its log if it runs. If the application is no longer needed: {}",
+            self.host_command(),
+            self.command("forget")
+        );
+        let repair = "correct the cause; the host's log has the command's output".to_owned();
+        let wait = "check again; if this lasts, read the log of its host".to_owned();
+        let (what, advice, severity) = match self.state.as_str() {
+            "running" | "disabled" | "forgotten" | "waiting" => return None,
+            "starting" => ("is starting", wait, Severity::Note),
+            "stopping" => ("is stopping", wait, Severity::Note),
+            "stopped" => ("is stopped", start, Severity::Warning),
+            "restoring" => {
+                let advice = format!(
+                    "wait for the restore. If it was interrupted: {}",
+                    self.command("start")
+                );
+                ("is stopped for a restore", advice, Severity::Warning)
+            }
+            "down" if self.standbys.is_empty() => ("runs nowhere", start, Severity::Critical),
+            "down" => (
+                "runs nowhere",
+                "wait: a standby takes over when the lease ends".to_owned(),
+                Severity::Critical,
+            ),
+            "restarting" => ("restarts in a loop", repair, Severity::Critical),
+            _ => ("does not work", repair, Severity::Critical),
+        };
+        let separator = if self.cause.is_empty() { "" } else { ": " };
+        let what = format!("{} {what}{separator}{}", self.subject(), self.cause);
+        Some(Problem::new(what, advice).rated(Check::Health, severity))
+    }
+
+    fn older_data(&self) -> Option<Problem> {
+        let MissingWrites { host, source, txid } =
+            self.missing_writes.as_ref().filter(|_| self.state != "forgotten")?;
+        let source = source.replace(char::is_control, "?");
+        let restore = command_line(&["rqctl", "restore", "run", &source]);
+        let (place, remedy) = match txid {
+            Some(txid) => (
+                format!("the archive {source} has"),
+                format!("to take them back: {restore} --at tx{txid}"),
+            ),
+            None if source.is_empty() => (
+                format!("the host {host} has seen"),
+                "hosts keep no copy, so restore a newer backup if there is one".to_owned(),
+            ),
+            None => (
+                format!("the cache {source} on {host} may have"),
+                format!("to take them back, on {host}: {restore}"),
+            ),
+        };
+        let (state, caution) = match self.active {
+            Some(_) => (
+                "runs, but will not start again",
+                "a restore discards the newer writes, so compare first; ",
+            ),
+            None => ("waits", ""),
+        };
+        let what =
+            format!("{} {state}, because {place} writes that the cluster lacks", self.subject());
+        let advice = format!(
+            "{caution}{remedy}. To continue without them: {} --accept-loss",
+            self.command("start")
+        );
+        Some(Problem::new(what, advice).rated(Check::Health, Severity::Critical))
+    }
+
+    fn risks(&self) -> Vec<Problem> {
+        let subject = self.subject();
+        let fault = |(host, fault): &(String, String)| {
+            Problem::new(
+                format!("{host} is no standby for {subject}: {fault}"),
+                format!("correct that on {host}"),
+            )
+        };
+        let mut problems: Vec<_> = self.faults.iter().map(fault).collect();
+        if self.state == "running" && self.standbys.is_empty() && problems.is_empty() {
+            let advice = format!("run the same {} on another host", self.host_command());
+            problems.push(Problem::new(format!("{subject} has no standby"), advice));
+        }
+        if let Some((used, limit)) = self.used_bytes.zip(self.limit_bytes)
+            && used >= limit / 100 * NEARLY_FULL_PERCENT
+        {
+            let what =
+                format!("{subject} uses {} of its {}", friendly_bytes(used), friendly_bytes(limit));
+            let size = used.max(limit).div_ceil(1_000_000) * 2;
+            let advice =
+                format!("delete files, or raise the limit: {} {size}MB", self.command("resize"));
+            problems.push(Problem::new(what, advice).rated(Check::Disk, Severity::Warning));
+        }
+        problems
+    }
+}
