@@ -141,6 +141,7 @@ impl Shared {
             return;
         }
         state.last_sent = sent;
+        state.cached_writes.take_if(|it| it.are_missing && !leases.lacks_known_writes);
         // A node of 0.3.0 omits the time.
         state.decision_ms = state.decision_ms.max(leases.decision_ms);
         state.last_contact = clock::now();

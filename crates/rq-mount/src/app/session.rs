@@ -99,14 +99,17 @@ impl Session {
 
     pub(super) fn renew(&mut self, renewal: Renewal) {
         let SeenState { cluster, term, index, decision_ms, .. } = self.seen.clone();
+        let is_ready = self.continuity == Continuity::Confirmed;
+        // The stored index may be an estimate, which must never stop a running command.
+        let position =
+            if is_ready { self.renewed.leases.applied } else { Position { term, index } };
         let known = (!cluster.is_empty()).then(|| KnownWrites {
             cluster,
-            position: Position { term, index },
+            position,
             decision_ms,
             are_missing: self.continuity == Continuity::Broken,
             path: String::new(),
         });
-        let is_ready = self.continuity == Continuity::Confirmed;
         let action =
             LeaseAction::Renew(Renewal { is_ready, known_writes: known.map(Box::new), ..renewal });
         self.renewals.send(
@@ -183,7 +186,7 @@ impl Session {
         }
     }
 
-    /// Records the batches that this host has committed since the last renewal. Each has a log entry of its own.
+    /// Records the batches that this host has committed since the last renewal. The index assumes one log entry for each.
     pub(super) fn record_serial(&mut self, serial: u64) {
         if let Some(batches @ 1..) = serial.checked_sub(self.seen.serial) {
             self.store(SeenState {

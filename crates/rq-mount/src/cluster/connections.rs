@@ -34,7 +34,7 @@ pub(crate) struct Connections {
 struct NodeState {
     /// `None` after a failure. A new client reads the certificates again.
     client: Option<Client>,
-    /// The password that the node last accepted. During a rotation, the nodes differ in that.
+    /// The password to try first. During a rotation, the nodes differ in that.
     password: Option<String>,
 }
 
@@ -91,13 +91,17 @@ impl Connections {
         loop {
             let result =
                 self.send(host, node.clone(), repeatable(path, body.clone(), timeout)).await;
-            if !result.as_ref().is_err_and(|error| error.kind == ErrorKind::Unauthorized) {
-                return result;
+            match (result.as_ref().err().map(|error| error.kind), &self.password_source) {
+                (Some(ErrorKind::Unauthorized), _) => {}
+                // A node hashes every wrong password, so a busy node may never get to reject an outdated one.
+                (Some(_), Some(PasswordSource::File(_))) => {
+                    self.choose_password(host, &rejected, timeout).await;
+                    return result;
+                }
+                _ => return result,
             }
             rejected.extend(node.password);
-            let recent =
-                tokio::time::timeout(timeout, self.recent_passwords()).await.unwrap_or_default();
-            let password = recent.into_iter().find(|it| !rejected.contains(it));
+            let password = self.choose_password(host, &rejected, timeout).await;
             if password.is_none() || rejected.len() > 2 {
                 return result;
             }
@@ -125,6 +129,23 @@ impl Connections {
             lock(&self.nodes).insert(host.clone(), NodeState { client: Some(client), password });
         }
         response
+    }
+
+    /// Makes all further requests to a node use the newest password that it has not rejected.
+    async fn choose_password(
+        &self,
+        host: &Host,
+        rejected: &[String],
+        timeout: Duration,
+    ) -> Option<String> {
+        let recent = tokio::time::timeout(timeout, self.recent_passwords()).await.ok()?;
+        let password = Some(recent.into_iter().find(|it| !rejected.contains(it))?);
+        let mut nodes = lock(&self.nodes);
+        let node = nodes.entry(host.clone()).or_default();
+        if node.password != password {
+            *node = NodeState { client: None, password: password.clone() };
+        }
+        password
     }
 
     async fn recent_passwords(&self) -> Vec<String> {

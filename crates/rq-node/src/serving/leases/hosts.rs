@@ -26,6 +26,8 @@ pub(super) struct Hosts {
     /// A time after the election of that leader.
     start: Instant,
     pub(super) records: BTreeMap<u64, HostRecord>,
+    /// When this leader last granted the lease.
+    last_grant: Option<Instant>,
     /// Whether a grant has ended in this term.
     has_seen_end: bool,
     /// How many commands in a row have crashed.
@@ -66,6 +68,7 @@ impl Hosts {
         Self {
             start,
             records: BTreeMap::new(),
+            last_grant: None,
             has_seen_end: false,
             crashes: 0,
             backoff_end: start,
@@ -108,6 +111,12 @@ impl Hosts {
     /// How long this leader has not heard from a host.
     pub(super) fn silence(&self, id: u64) -> Duration {
         self.records.get(&id).map_or(self.start, |it| it.last_contact).elapsed()
+    }
+
+    /// The time since the last grant. The wall clock, which may jump, is used only for a grant of a former leader.
+    pub(super) fn run_ms(&self, application: &Application, now_ms: i64) -> i64 {
+        let measured = self.last_grant.and_then(|at| at.elapsed().as_millis().try_into().ok());
+        measured.unwrap_or(now_ms.saturating_sub(application.granted_ms).max(0))
     }
 
     /// The matching ready host that has waited longest. A host with a fault is the last resort.
@@ -158,7 +167,7 @@ impl Hosts {
         };
         application.has_left = departure.is_some_and(|it| it.failure.is_empty());
         application.grant = None;
-        application.last_run_ms = now_ms.saturating_sub(application.granted_ms);
+        application.last_run_ms = self.run_ms(application, now_ms);
         application.restarts = match application.last_run_ms {
             _ if is_requested => 0,
             LONG_RUN_MS.. => 1,
@@ -174,7 +183,7 @@ impl Hosts {
     }
 
     /// Grants the lease with this epoch, if the lease is free and a host may have it.
-    pub(super) fn grant(&self, application: &mut Application, epoch: u64, now_ms: i64) {
+    pub(super) fn grant(&mut self, application: &mut Application, epoch: u64, now_ms: i64) {
         if application.grant.is_some()
             || application.intent() != Intent::Run
             || application.is_suspended
@@ -194,12 +203,14 @@ impl Hosts {
         let Some(holder) = self.standby(|id, _| chosen.is_none_or(|it| it == id)) else { return };
         let Renewal { host, exclusive_ms: lease_ms, .. } = &self.records[&holder].renewal;
         // A cluster that was restored from a backup does not know who was active in its predecessor.
-        if self.has_seen_end || self.start.elapsed() >= lease(*lease_ms) {
+        // The successor of a handover has been a standby of this cluster.
+        if self.has_seen_end || chosen.is_some() || self.start.elapsed() >= lease(*lease_ms) {
             application.grant =
                 Some(Grant { holder, epoch, lease_ms: *lease_ms, is_revoked: false });
             application.host = stored_text(host);
             application.granted_ms = now_ms;
             application.successor = None;
+            self.last_grant = Some(Instant::now());
         }
     }
 }

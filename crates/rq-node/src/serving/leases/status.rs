@@ -133,7 +133,7 @@ impl LeaseTable {
         standbys.sort();
         let missing_writes = self.missing_writes(name);
         let is_looping = application.restarts >= LOOP_RESTARTS
-            && now_ms - application.granted_ms < STABLE_RUN_MS + 2 * application.last_run_ms;
+            && hosts.run_ms(&application, now_ms) < STABLE_RUN_MS + 2 * application.last_run_ms;
         let last_end = application.last_end.clone();
         let (state, cause) =
             match (holder.map(|id| active_state(&application, hosts, id)), application.intent()) {

@@ -5,7 +5,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rq_mount_protocol::{Action, Departure, Outcome, READ_LEASE, RENEWAL_INTERVAL};
+use rq_mount_protocol::{
+    Action, Control, Departure, KnownWrites, Outcome, READ_LEASE, RENEWAL_INTERVAL,
+};
 use rq_sync::lock;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -242,6 +244,55 @@ fn a_former_holder_of_the_exclusive_lease_never_commits_again() {
         let fenced = first.commit(&target, &first.draft("")).await;
         assert!(fenced.unwrap().unwrap_err().contains("exclusive lease"));
         second.commit(&target, &second.draft("")).await.unwrap().unwrap();
+    });
+}
+
+#[test]
+fn a_handover_survives_an_election_and_waits_for_its_successor() {
+    with_tables(keep_log, &async |story, leader| {
+        let [mut active, mut other, mut chosen] =
+            [1, 2, 3].map(|id| SimulatedMount::new(id, &story.ledger));
+        story.activate(&mut active, leader).await;
+        for standby in [&mut other, &mut chosen] {
+            standby.renewal.exclusive_ms = 5000;
+            standby.renew(&story.target(leader)).await.unwrap();
+        }
+        let outcome = other.call(&story.target(leader), Action::HandOver("host3".to_owned())).await;
+        assert_eq!(outcome, Some(Outcome::Done(())));
+        let leader = (leader + 1) % 3;
+        story.lead(leader).await;
+        let target = story.target(leader);
+        assert!(active.renew(&target).await.unwrap().must_hand_over);
+        active.renewal.ended_epoch = active.epoch;
+        for _ in 0..4 {
+            active.renew(&target).await.unwrap();
+            assert_eq!(other.renew(&target).await.unwrap().epoch, 0);
+            sleep(RENEWAL_INTERVAL).await;
+        }
+        assert!(story.activate(&mut chosen, leader).await < READ_LEASE);
+    });
+}
+
+#[test]
+fn no_mount_starts_while_writes_are_missing_although_their_host_and_the_leader_are_gone() {
+    with_tables(keep_log, &async |story, leader| {
+        let [mut ahead, mut fresh] = [1, 2].map(|id| SimulatedMount::new(id, &story.ledger));
+        let known =
+            KnownWrites { cluster: "lost".to_owned(), are_missing: true, ..KnownWrites::default() };
+        (ahead.renewal.exclusive_ms, fresh.renewal.exclusive_ms) = (5000, 5000);
+        ahead.renewal.known_writes = Some(Box::new(known));
+        assert!(ahead.renew(&story.target(leader)).await.unwrap().lacks_known_writes);
+        seconds(1).await;
+        let leader = (leader + 1) % 3;
+        story.lead(leader).await;
+        assert!(
+            timeout(Duration::from_secs(12), story.activate(&mut fresh, leader)).await.is_err()
+        );
+        fresh
+            .call(&story.target(leader), Action::Control(Control::AcceptLoss.into()))
+            .await
+            .unwrap();
+        assert!(story.activate(&mut fresh, leader).await < READ_LEASE);
     });
 }
 
