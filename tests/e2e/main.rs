@@ -30,6 +30,9 @@ mod desk;
 /// Following the tools' advice, and undoing a restore.
 mod advice;
 
+/// Creating, exporting, restoring and removing the directories of applications, without mounting them.
+mod app_data;
+
 /// Restoring single tables.
 mod table_restore;
 

@@ -73,6 +73,8 @@ impl Tally {
         self.terms += other.terms;
         self.transactions += other.transactions;
         self.mount_commits += other.mount_commits;
+        self.batches += other.batches;
+        self.fenced_hosts += other.fenced_hosts;
         self.clients.acknowledged += other.clients.acknowledged;
         self.clients.refused += other.clients.refused;
         self.clients.unknown += other.clients.unknown;
@@ -91,6 +93,7 @@ impl Tally {
         assert!(self.terms > self.schedules * 2, "{self:?}");
         assert!(self.transactions > self.schedules, "{self:?}");
         assert!(self.mount_commits > self.schedules / 2, "{self:?}");
+        assert!(self.batches > self.schedules && self.fenced_hosts > 0, "{self:?}");
         assert!(self.upgrades >= self.schedules && self.last_resorts > 0, "{self:?}");
         let clients = self.clients;
         assert!(clients.acknowledged > self.schedules * 20, "{self:?}");

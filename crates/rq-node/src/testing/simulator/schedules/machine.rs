@@ -91,7 +91,7 @@ impl Machine {
         }
     }
 
-    fn options(&self) -> Options {
+    pub(crate) fn options(&self) -> Options {
         let options = options(&self.directory.path().join("data"));
         let log = LogOptions { segment_bytes: 32 << 10, cache_bytes: 8 << 10, ..options.log };
         let snapshots = match self.purges_often {

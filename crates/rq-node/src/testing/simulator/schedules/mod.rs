@@ -10,6 +10,7 @@
 //! - linearizable and strong reads see everything acknowledged before they began, and what earlier ones saw;
 //! - interactive transactions are strictly serializable ([`appends`]);
 //! - mounts read nothing stale, and their commits take effect at most once ([`mounts`]);
+//! - each host of a directory continues from all acknowledged batches, and from no other state ([`hosts`]);
 //! - no entry is both applied and skipped;
 //! - no entry runs on a second version of SQLite while a member holds its effect;
 //! - all members agree on the membership, and each node ID appears once;
@@ -19,6 +20,8 @@
 pub(crate) mod appends;
 pub(crate) mod checks;
 pub(crate) mod clients;
+pub(crate) mod directories;
+pub(crate) mod hosts;
 pub(crate) mod machine;
 pub(crate) mod mounts;
 pub(crate) mod network;
@@ -40,6 +43,9 @@ use crate::testing::simulator::{
         trace::Trace,
     },
 };
+
+/// One of this many schedules runs a cluster of directories instead of SQL.
+const DIRECTORY_SEEDS: u64 = 6;
 
 thread_local! {
     static PANICKED: Cell<bool> = const { Cell::new(false) };
@@ -70,7 +76,11 @@ pub(crate) fn run(seed: u64, trace: Trace) -> Tally {
     let ran = catch_unwind(AssertUnwindSafe(|| {
         runtime.block_on(async {
             let mut story = Story::new(seed, trace);
-            story.run().await;
+            if seed % DIRECTORY_SEEDS == 2 {
+                Box::pin(story.run_directories()).await;
+            } else {
+                story.run().await;
+            }
             story.tally
         })
     }));

@@ -54,7 +54,7 @@ pub(crate) struct Story {
     pub(crate) history: History,
     pub(crate) reference: Reference,
     pub(crate) trace: Trace,
-    clients: Vec<JoinHandle<()>>,
+    pub(super) clients: Vec<JoinHandle<()>>,
     /// Administrative requests in progress.
     admin_requests: Vec<JoinHandle<()>>,
     /// Whether a member is being removed or has lost its disk in this round.
@@ -89,6 +89,9 @@ pub(crate) struct Tally {
     /// The number of interactive transactions that committed writes.
     pub(crate) transactions: u64,
     pub(crate) mount_commits: u64,
+    /// The number of acknowledged batches of directories, and of hosts that were fenced.
+    pub(crate) batches: u64,
+    pub(crate) fenced_hosts: u64,
     pub(crate) clients: clients::Tally,
 }
 
@@ -121,7 +124,7 @@ impl Story {
         self.chance.next() % limit
     }
 
-    fn index_below(&self, limit: usize) -> usize {
+    pub(super) fn index_below(&self, limit: usize) -> usize {
         usize::try_from(self.below(limit as u64)).unwrap()
     }
 
@@ -175,6 +178,13 @@ impl Story {
 
     /// Bootstraps a cluster of this many nodes.
     pub(crate) async fn found(&mut self, nodes: usize, together: bool) {
+        self.found_empty(nodes, together).await;
+        let Life { node, host, .. } = self.machines[0].life.as_ref().expect("it was started");
+        execute(node, host, Workload::tables(), 10_000).await.expect("a calm cluster takes writes");
+    }
+
+    /// Like [`Self::found`], without creating tables.
+    pub(crate) async fn found_empty(&mut self, nodes: usize, together: bool) {
         self.trace.step(&format!("{nodes} nodes, founding together: {together}"));
         self.air.heal();
         for name in NAMES.iter().take(nodes) {
@@ -195,8 +205,6 @@ impl Story {
         }
         self.whole().await;
         self.settled = nodes;
-        let Life { node, host, .. } = self.machines[0].life.as_ref().expect("it was started");
-        execute(node, host, Workload::tables(), 10_000).await.expect("a calm cluster takes writes");
     }
 
     /// Starts the clients.
@@ -297,7 +305,7 @@ impl Story {
     }
 
     /// Injects one random event.
-    async fn step(&mut self) {
+    pub(super) async fn step(&mut self) {
         let some = self.index_below(self.machines.len());
         let name = self.machines[some].name.clone();
         match self.below(25) {
@@ -633,7 +641,7 @@ impl Story {
         self.tally.clients = lock(&self.ledger).tally;
     }
 
-    async fn close(&mut self) {
+    pub(super) async fn close(&mut self) {
         for position in 0..self.machines.len() {
             self.stop(position, true).await;
             self.machines[position].tell(&self.trace);
