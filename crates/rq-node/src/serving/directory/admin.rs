@@ -39,7 +39,11 @@ impl Directories {
         let leases = &self.mounts.leases;
         match action {
             AdminAction::Stage(staging) => self.stage(name, staging).await?,
-            AdminAction::Publish(publication) => self.publish(name, publication).await?,
+            AdminAction::Publish(publication) => {
+                self.publish(name, publication).await?;
+                // Hosts that remember an earlier directory of this name must not take this one for a loss of writes.
+                leases.resume(name, true).await?;
+            }
             AdminAction::Resize(limit) => self.resize(name, limit).await?,
             AdminAction::Remove(id) => {
                 if let Some(row) = self.find(name, |it| it.id == id) {

@@ -24,8 +24,9 @@ use crate::{
 const WORKING_BYTES: u64 = 96 << 20;
 /// How much all directories together may take from the reserve.
 const OVERDRAFT_BYTES: i128 = 32 << 20;
-/// How much each directory may still grow after that, so that its accepted writes do not block its deletions.
-const GRACE_BYTES: u64 = 2 << 20;
+/// How much each directory may still grow after that, so that its deletions never wait: the writes that its host has
+/// accepted, and the 8 MiB that hosts always grant to a journal.
+const GRACE_BYTES: u64 = 10 << 20;
 /// How long a voter may take to report its free space.
 const CONTACT_TIMEOUT: Duration = Duration::from_millis(400);
 /// The maximum number of directories, including staged and removed ones.
