@@ -283,8 +283,8 @@ fn full_voters_stop_growth_but_not_deletions_takeovers_or_other_directories() {
         story.machines.iter().for_each(|it| it.disks.files.set_free_space(Some(0)));
         wait(host, 3).await;
         assert_eq!(host.renew().await.unwrap().space.available, 0);
-        send(host, "Committed", |it| it.inodes.push(file(3, 3 << 19))).await;
-        send(host, "None", |it| it.inodes.push(file(4, 3 << 19))).await;
+        send(host, "Committed", |it| it.inodes.push(file(3, 9 << 20))).await;
+        send(host, "None", |it| it.inodes.push(file(4, 9 << 20))).await;
         send(host, "Committed", |it| it.truncations.push(Truncation { inode: 2, size: 0 })).await;
         other.take_over().await;
         other.write().await.unwrap();

@@ -23,7 +23,7 @@ pub(crate) fn admin(action: AdminAction) -> Operation {
 impl Story {
     pub(crate) async fn found_for_directories(&mut self, nodes: usize) {
         self.adjust = |options| options.snapshots.log_bytes_max = 16 << 20;
-        self.found_empty(nodes, false).await;
+        Box::pin(self.found_empty(nodes, false)).await;
     }
 
     /// Creates an empty directory, sending each call twice, and returns a host for it.
@@ -56,6 +56,8 @@ impl Story {
                     }
                 }));
             }
+            // The lease of the previous round expires first.
+            sleep(Duration::from_secs(2)).await;
             for _ in 0..=self.below(12) {
                 sleep(Duration::from_millis(self.below(1500))).await;
                 self.start_maintenance().await;
@@ -134,7 +136,7 @@ impl Story {
         let peers =
             format!(r#"[{{"id": "{}", "address": "{}"}}]"#, machine.name, machine.address());
         fs::write(machine.options().directory.join("raft/peers.json"), peers).unwrap();
-        self.start_only(0).await;
+        Box::pin(self.start_only(0)).await;
         self.whole().await;
         assert!(
             !loses_batch || (host.write().await.is_none() && host.state.is_none()),

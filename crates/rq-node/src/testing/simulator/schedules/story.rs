@@ -178,7 +178,7 @@ impl Story {
 
     /// Bootstraps a cluster of this many nodes.
     pub(crate) async fn found(&mut self, nodes: usize, together: bool) {
-        self.found_empty(nodes, together).await;
+        Box::pin(self.found_empty(nodes, together)).await;
         let Life { node, host, .. } = self.machines[0].life.as_ref().expect("it was started");
         execute(node, host, Workload::tables(), 10_000).await.expect("a calm cluster takes writes");
     }
@@ -612,6 +612,8 @@ impl Story {
         self.end_clients().await;
         self.whole().await;
         self.discard_unwanted().await;
+        // A lease may have expired meanwhile, which is an entry.
+        self.serve_again(true).await;
         self.compare().await;
         self.reduced = false;
         self.settled = self.machines.len();
