@@ -121,6 +121,11 @@ fn an_interrupted_create_leaves_the_original_and_can_be_repeated() {
     }
     desk.ok("rm data/large; rqctl app create x --from data");
     assert_eq!(node.value("SELECT count(*) FROM directory WHERE state = 'staged'"), 0);
+    // This name has no space for the suffix, so the run ends between publishing and moving.
+    let (directory, command) = ("d".repeat(250), "rqctl app create y --from ddd*");
+    desk.expect(&format!("cp -a data.before-rq {directory}; {command}"), 3, "y was created, but");
+    desk.expect(command, 3, "could not be moved aside");
+    desk.expect(&format!("echo lost > {directory}/file; {command}"), 11, "already exists");
 }
 
 #[test]

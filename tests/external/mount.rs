@@ -1,5 +1,6 @@
 //! `rqctl mount` through FUSE. Each test runs in namespaces of its own, so that nothing stays mounted or running.
 
+mod app_data;
 mod applications;
 mod exclusive;
 mod failures;
@@ -105,6 +106,8 @@ pub(crate) fn rule_suites() -> Vec<Suite> {
         suite!(safety::what_was_read_from_a_rejected_write_is_never_committed),
         suite!(safety::a_copy_under_the_write_lock_is_complete_or_reported),
         suite!(safety::a_failed_commit_that_may_appear_is_logged, libraries::need),
+        suite!(app_data::a_running_application_is_exported_restored_and_removed_alone),
+        suite!(app_data::create_handles_mount_points_and_processes_in_containers),
         suite!(safety::a_forked_child_writes),
         suite!(safety::ignored_attributes_are_logged),
         suite!(waits::a_waiting_checkpoint_stops_no_reader, libraries::need),
