@@ -28,8 +28,10 @@ const TTL: Duration = Duration::from_secs(365 * 24 * 3600);
 /// The kernel splits larger writes, so that no request overfills a batch by much.
 const WRITE_BYTES_MAX: u32 = 128 << 10;
 const BLOCK_BYTES: u32 = 4096;
-/// A handle says only whether the file was opened for writing.
-const WRITABLE: FileHandle = FileHandle(1);
+/// A handle is only the access mode with which the file was opened.
+const READ_ONLY: FileHandle = FileHandle(0);
+const WRITE_ONLY: FileHandle = FileHandle(1);
+const READ_WRITE: FileHandle = FileHandle(2);
 
 /// The function that sends a result. The replies of `fuser` have no common trait for errors.
 macro_rules! respond {
@@ -192,7 +194,7 @@ impl Filesystem for Dispatcher {
         let create = |state: &mut State| {
             let file = new_file(mode | libc::S_IFREG, owner);
             let new = attributes(state.rules.create(place(parent, name), file)?);
-            state.rules.open(id(new.ino), handle == WRITABLE).map(|()| new)
+            state.rules.open(id(new.ino), handle == READ_WRITE).map(|()| new)
         };
         let respond =
             respond!(reply, new => reply.created(&TTL, &new, Generation(0), handle, caching));
@@ -235,7 +237,7 @@ impl Filesystem for Dispatcher {
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let (handle, caching) = handle(flags.0);
-        let open = |state: &mut State| state.rules.open(id(ino), handle == WRITABLE);
+        let open = |state: &mut State| state.rules.open(id(ino), handle == READ_WRITE);
         self.server.serve(0, open, respond!(reply, () => reply.opened(handle, caching)));
     }
 
@@ -287,7 +289,7 @@ impl Filesystem for Dispatcher {
         _: LockOwner,
         reply: ReplyEmpty,
     ) {
-        let is_own = |writer| fh == WRITABLE && may_share_process(request.pid(), writer);
+        let is_own = |writer| fh != READ_ONLY && may_share_process(request.pid(), writer);
         self.serve_empty(request, reply, |state| state.rules.close(id(ino), is_own));
     }
 
@@ -301,7 +303,7 @@ impl Filesystem for Dispatcher {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        self.serve_empty(request, reply, |state| state.rules.release(id(ino), fh == WRITABLE));
+        self.serve_empty(request, reply, |state| state.rules.release(id(ino), fh == READ_WRITE));
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
@@ -370,10 +372,11 @@ fn new_file(mode: u32, Owner { uid, gid }: Owner) -> NewFile<'static> {
 }
 
 fn handle(flags: i32) -> (FileHandle, FopenFlags) {
-    if flags & libc::O_ACCMODE == libc::O_RDONLY {
-        (FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE | FopenFlags::FOPEN_NOFLUSH)
-    } else {
-        (WRITABLE, FopenFlags::FOPEN_KEEP_CACHE)
+    let caching = FopenFlags::FOPEN_KEEP_CACHE;
+    match flags & libc::O_ACCMODE {
+        libc::O_RDONLY => (READ_ONLY, caching | FopenFlags::FOPEN_NOFLUSH),
+        libc::O_RDWR => (READ_WRITE, caching),
+        _ => (WRITE_ONLY, caching),
     }
 }
 

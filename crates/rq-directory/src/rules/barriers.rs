@@ -11,9 +11,9 @@
 //!
 //! SQLite syncs to order its writes, and batches keep that order anyway. So a transaction waits once, at its commit
 //! point, while SQLite still holds its locks. A name suffices to add a barrier. An upload can have any name, so a
-//! barrier is omitted only beside a file that has SQLite's header and is open for writing.
+//! barrier is omitted only beside a file that has SQLite's header and is open for reading and writing.
 
-use super::{Errno, Rules, is_local};
+use super::{Errno, Node, Rules, is_local};
 
 const DATABASE_HEADER: &[u8] = b"SQLite format 3\0";
 /// SQLite commits by zeroing this many bytes of a journal that it keeps.
@@ -43,17 +43,17 @@ impl Companion {
 }
 
 impl Rules {
-    pub(crate) fn open(&mut self, id: u32, is_writable: bool) -> Result<(), Errno> {
-        self.handles(id, is_writable).map(|count| *count += 1)
+    pub(crate) fn open(&mut self, id: u32, is_read_write: bool) -> Result<(), Errno> {
+        self.handles(id, is_read_write).map(|count| *count += 1)
     }
 
-    pub(crate) fn release(&mut self, id: u32, is_writable: bool) -> Result<(), Errno> {
-        self.handles(id, is_writable).map(|count| *count = count.saturating_sub(1))
+    pub(crate) fn release(&mut self, id: u32, is_read_write: bool) -> Result<(), Errno> {
+        self.handles(id, is_read_write).map(|count| *count = count.saturating_sub(1))
     }
 
-    fn handles(&mut self, id: u32, is_writable: bool) -> Result<&mut u32, Errno> {
+    fn handles(&mut self, id: u32, is_read_write: bool) -> Result<&mut u32, Errno> {
         let node = self.tree.get_mut(id)?;
-        Ok(if is_writable { &mut node.write_handles } else { &mut node.read_handles })
+        Ok(if is_read_write { &mut node.read_write_handles } else { &mut node.other_handles })
     }
 
     pub(crate) fn sync(&mut self, id: u32) -> Result<(), Errno> {
@@ -88,10 +88,10 @@ impl Rules {
         }
     }
 
-    /// The database of which this name is the WAL or the journal, if that database is open for writing.
+    /// The database of which this name is the WAL or the journal, if that database is open for reading and writing.
     pub(super) fn database_beside(&self, parent: u32, name: &[u8]) -> Option<u32> {
         let id = self.tree.child(parent, Companion::of(name)?.1)?;
-        (self.tree[id].is_database && self.tree[id].write_handles > 0).then_some(id)
+        (self.tree[id].is_database && self.tree[id].read_write_handles > 0).then_some(id)
     }
 
     /// Like [`Self::database_beside`], for an existing file.
@@ -101,16 +101,17 @@ impl Rules {
         self.database_beside(node.parent, &node.name)
     }
 
-    /// Whether a file is a database whose companion of this kind is open for writing.
-    pub(super) fn has_open(&self, id: u32, companion: Companion) -> bool {
-        let node = &self.tree[id];
-        let find = || self.tree.child(node.parent, &[&node.name, companion.suffix()].concat());
-        node.is_database && find().is_some_and(|it| self.tree[it].write_handles > 0)
+    /// The companion of a database, if the companion is open for reading and writing.
+    pub(super) fn open_companion(&self, id: u32, kind: Companion) -> Option<&Node> {
+        let database = Some(&self.tree[id]).filter(|it| it.is_database)?;
+        let id = self.tree.child(database.parent, &[&database.name, kind.suffix()].concat())?;
+        Some(&self.tree[id]).filter(|it| it.read_write_handles > 0)
     }
 
     /// Whether SQLite's commit points make the changes of this file durable.
     pub(super) fn is_transactional(&self, id: u32) -> bool {
-        self.database_of(id).is_some() || Companion::ALL.iter().any(|it| self.has_open(id, *it))
+        self.database_of(id).is_some()
+            || Companion::ALL.iter().any(|it| self.open_companion(id, *it).is_some())
     }
 
     /// Whether a write, which has been applied, may have committed a transaction.

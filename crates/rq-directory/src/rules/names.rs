@@ -97,7 +97,7 @@ impl Rules {
             && self.database_beside(place.0, place.1).is_some();
         self.detach(place);
         let node = &self.tree[id];
-        if is_in_use && node.inode.links + node.read_handles + node.write_handles == 0 {
+        if is_in_use && node.inode.links + node.other_handles + node.read_write_handles == 0 {
             // The kernel forgets the inode only after the commit, which would have to carry the contents.
             self.truncate(id, 0);
         }

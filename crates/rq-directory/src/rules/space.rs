@@ -75,7 +75,11 @@ impl Rules {
                 size <= COMPANION_BYTES + pages + pages / 8
             }
             Some(_) => size <= COMPANION_BYTES,
-            None => self.has_open(id, Companion::Wal),
+            // A large checkpoint would exhaust the reserve of full nodes, and block deletions too.
+            None => self.open_companion(id, Companion::Wal).is_some_and(|wal| {
+                growth <= self.free_on_nodes()
+                    || size.max(wal.committed_size) <= self.tree[id].inode.size + COMPANION_BYTES
+            }),
         };
         require(is_exempt && self.may_overdraw(growth))
     }

@@ -32,8 +32,9 @@ pub(crate) struct Node {
     pub(super) name: Arc<[u8]>,
     /// How many references the kernel has.
     pub(super) lookups: u64,
-    pub(super) read_handles: u32,
-    pub(super) write_handles: u32,
+    /// How often the file is open for both reading and writing, as SQLite opens its files.
+    pub(super) read_write_handles: u32,
+    pub(super) other_handles: u32,
     /// Whether the cluster has the inode, once all sealed batches are applied.
     pub(super) is_stored: bool,
     /// The batch for which a sync of the inode waits.
