@@ -95,6 +95,9 @@ pub(crate) struct BenchArguments {
     /// For `mount`, also times commits to a new database at this path, such as on another replicated file system.
     #[arg(long, value_name = "PATH")]
     pub(crate) peer_database: Option<PathBuf>,
+    /// For `app`, what to measure, separated by commas. Default: all but `large`.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub(crate) rows: Vec<AppRow>,
     /// How long `endurance` and `requests` last.
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) minutes: u64,
@@ -108,7 +111,7 @@ pub(crate) struct BenchArguments {
     /// measurements, three failovers and a database of 100 MB.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// The size of the database for `data`, `pauses`, `mount` and `archive`.
+    /// The size of the database for `data`, `pauses`, `mount`, `app` and `archive`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
     /// For `writes`, puts the results into man/performance.md and draws their plot.
@@ -140,6 +143,8 @@ pub(crate) enum Benchmark {
     Transactions,
     /// A mount beside a plain file, an HTTP client and Postgres if it is installed; needs FUSE and sqlite3.
     Mount,
+    /// Replicated directories beside plain files and an HTTP client; needs FUSE and python3.
+    App,
     /// Write latency during snapshots, backups, long reads and a join, with one node and with three.
     Pauses,
     /// Ordered inserts into a table of 100 million rows, compared with one of a million.
@@ -158,6 +163,27 @@ pub(crate) enum Benchmark {
     Shell,
     /// A node that joins over a link of 10 MB/s while the leader takes 500 writes a second; needs root.
     SlowLink,
+}
+
+/// A part of the benchmark `app`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(crate) enum AppRow {
+    /// Cached point reads.
+    Read,
+    /// One-row commits, with a WAL and with a rollback journal.
+    Commit,
+    /// The commits of ten applications.
+    Ten,
+    /// Synced sequential writing.
+    Write,
+    /// Commits beside another application's bulk write.
+    Neighbor,
+    /// A scan and random queries after a takeover.
+    Cold,
+    /// A takeover with 100,000 files.
+    Takeover,
+    /// Commits and memory with 50 times --megabytes; by default 10 GB on each of three nodes.
+    Large,
 }
 
 /// Arguments of `soak`.

@@ -8,6 +8,7 @@
 pub(crate) mod load_report;
 pub(crate) mod samples;
 
+mod app;
 mod archive;
 mod awake;
 mod cluster;
@@ -131,6 +132,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Writes => writes::measure(&mut bench, arguments.update_page)?,
         Benchmark::Transactions => transactions::measure(&mut bench, arguments.quick)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
+        Benchmark::App => app::measure(&bench, arguments)?,
         Benchmark::Pauses => pauses::measure(&bench, arguments.megabytes)?,
         Benchmark::Growth => growth::measure(&mut bench, if arguments.quick { 3 } else { 100 })?,
         Benchmark::Endurance => endurance::measure(&bench, arguments.minutes)?,
@@ -169,6 +171,7 @@ impl Bench {
             Benchmark::Archive
             | Benchmark::Encryption
             | Benchmark::Mount
+            | Benchmark::App
             | Benchmark::Shell
             | Benchmark::Data
             | Benchmark::Pauses => {
