@@ -55,6 +55,9 @@ mod nemesis;
 /// Applications on mounts, through FUSE.
 mod mount;
 
+/// Applications in replicated directories.
+mod app;
+
 /// HTTPS, client certificates and certificate reload, tested with curl.
 mod https;
 
@@ -112,6 +115,7 @@ fn main() -> ExitCode {
         nemesis::suites(),
         mount::suites(),
         mount::rule_suites(),
+        app::suites(),
         upgrade::suites(),
         packages::suites(),
     ];

@@ -1,11 +1,11 @@
 //! `rqctl mount` through FUSE. Each test runs in namespaces of its own, so that nothing stays mounted or running.
 
 mod app_data;
-mod applications;
+pub(crate) mod applications;
 mod exclusive;
 mod failures;
 mod files;
-mod libraries;
+pub(crate) mod libraries;
 mod nemesis;
 mod safety;
 mod starting;
@@ -27,7 +27,7 @@ use rusqlite::Connection;
 use crate::{Suite, clients::tool, isolation::in_new_machine};
 
 /// For tests that need a stable leader: with this timeout, a stall of the machine does not cost the leader its lease.
-const STEADY: &str = "-raft-election-timeout=3s";
+pub(crate) const STEADY: &str = "-raft-election-timeout=3s";
 /// A mount whose agent is stopped has no read lease after this long.
 const READ_LEASE: Duration = Duration::from_secs(1);
 
@@ -122,28 +122,28 @@ pub(crate) fn rule_suites() -> Vec<Suite> {
     ]
 }
 
-fn need_fuse() -> Result<(), String> {
+pub(crate) fn need_fuse() -> Result<(), String> {
     File::options().write(true).open("/dev/fuse").map_err(|error| format!("/dev/fuse: {error}"))?;
     tool(in_new_machine().args(["sqlite3", "-version"]))
 }
 
-fn hosts(node: &Node) -> [String; 1] {
+pub(crate) fn hosts(node: &Node) -> [String; 1] {
     [node.http_addr().to_owned()]
 }
 
 /// Opens a database as an application with a busy timeout does.
-fn connect(path: &Path) -> Connection {
+pub(crate) fn connect(path: &Path) -> Connection {
     let connection = Connection::open(path).unwrap();
     connection.busy_timeout(Duration::from_secs(30)).unwrap();
     connection
 }
 
-fn number(connection: &Connection, sql: &str) -> i64 {
+pub(crate) fn number(connection: &Connection, sql: &str) -> i64 {
     connection.query_row(sql, [], |row| row.get(0)).unwrap()
 }
 
 /// Runs SQL in the `sqlite3` shell, and returns its output or its error.
-fn shell(path: &Path, sql: &str) -> Result<String, String> {
+pub(crate) fn shell(path: &Path, sql: &str) -> Result<String, String> {
     text_of(
         &Command::new("sqlite3")
             .args(["-bail", "-cmd", ".timeout 30000"])
@@ -155,7 +155,7 @@ fn shell(path: &Path, sql: &str) -> Result<String, String> {
 }
 
 /// Runs `rqctl`, and returns its output, as an error if it fails.
-fn rqctl(hosts: &[String], arguments: &[&str]) -> Result<String, String> {
+pub(crate) fn rqctl(hosts: &[String], arguments: &[&str]) -> Result<String, String> {
     let home = tempfile::tempdir().unwrap();
     let mut command = Command::new(binaries::rqctl());
     command
@@ -173,14 +173,14 @@ fn wait_for_output(hosts: &[String], arguments: &[&str], text: &str) {
     });
 }
 
-fn text_of(output: &Output) -> Result<String, String> {
+pub(crate) fn text_of(output: &Output) -> Result<String, String> {
     let text =
         String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).trim().to_owned();
     if output.status.success() { Ok(text) } else { Err(text) }
 }
 
 #[track_caller]
-fn assert_fails<T: std::fmt::Debug>(result: Result<T, impl ToString>, cause: &str) {
+pub(crate) fn assert_fails<T: std::fmt::Debug>(result: Result<T, impl ToString>, cause: &str) {
     let error = result.map_err(|error| error.to_string()).unwrap_err();
     assert!(error.contains(cause), "{error:?} does not contain {cause:?}");
 }

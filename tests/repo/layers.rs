@@ -135,6 +135,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-client",
             "rq-discovery",
             "rq-hrana",
+            "rq-mount-protocol",
             "rq-node",
             "rq-security",
             "rq-sql",

@@ -23,7 +23,7 @@ pub(super) fn need_django() -> Result<(), String> {
     need_python("mount_django")
 }
 
-pub(super) fn need_pocketbase() -> Result<(), String> {
+pub(crate) fn need_pocketbase() -> Result<(), String> {
     need_fuse()?;
     install("mount_pocketbase", "main.go", |directory| {
         let mut go = Command::new("go");

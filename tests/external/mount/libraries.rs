@@ -16,11 +16,11 @@ use serde_json::Value;
 use crate::clients::{place, source, tool};
 
 /// Only a hang reaches this timeout.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A version of SQLite.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Version {
+pub(crate) enum Version {
     /// 3.9.2, which checkpoints through its mapping.
     Oldest,
     /// 3.40.1 on Debian 12.
@@ -47,7 +47,7 @@ fn installed(name: &str) -> PathBuf {
 }
 
 /// Installs the libraries and builds the application, unless they are current.
-pub(super) fn need() -> Result<(), String> {
+pub(crate) fn need() -> Result<(), String> {
     super::need_fuse()?;
     fs::create_dir_all(installed("")).unwrap();
     let lock = File::create(installed("lock")).unwrap();
@@ -99,18 +99,18 @@ fn bundled_source() -> Option<PathBuf> {
 
 /// The response to a line of SQL.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Response {
-    pub(super) is_ok: bool,
-    pub(super) is_in_transaction: bool,
+pub(crate) struct Response {
+    pub(crate) is_ok: bool,
+    pub(crate) is_in_transaction: bool,
     /// The number of system calls since `STOP`.
-    pub(super) calls: usize,
+    pub(crate) calls: usize,
     /// The last value, or the error message.
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 /// What the application does next.
 #[derive(Debug)]
-pub(super) enum Progress {
+pub(crate) enum Progress {
     Done(Response),
     /// The application has stopped before the system call with this name.
     Stopped(String),
@@ -118,13 +118,13 @@ pub(super) enum Progress {
 }
 
 /// A running application, which is killed when dropped.
-pub(super) struct Application {
+pub(crate) struct Application {
     process: Child,
     lines: Receiver<String>,
 }
 
 impl Application {
-    pub(super) fn start(version: Version, database: &Path) -> Self {
+    pub(crate) fn start(version: Version, database: &Path) -> Self {
         let mut command = Command::new(installed("application"));
         command.arg(version.library()).arg(database).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().unwrap();
@@ -138,11 +138,11 @@ impl Application {
         application
     }
 
-    pub(super) fn send(&mut self, line: &str) {
+    pub(crate) fn send(&mut self, line: &str) {
         self.process.stdin.as_mut().unwrap().write_all(format!("{line}\n").as_bytes()).unwrap();
     }
 
-    pub(super) fn progress(&self, timeout: Duration) -> Progress {
+    pub(crate) fn progress(&self, timeout: Duration) -> Progress {
         let line = match self.lines.recv_timeout(timeout) {
             Err(RecvTimeoutError::Timeout) => return Progress::Waiting,
             result => result.expect("the application does not crash"),
@@ -161,7 +161,7 @@ impl Application {
 
     /// Waits for a successful response, and returns its value.
     #[track_caller]
-    pub(super) fn value(&self) -> String {
+    pub(crate) fn value(&self) -> String {
         match self.progress(TIMEOUT) {
             Progress::Done(Response { is_ok: true, text, .. }) => text,
             progress => panic!("{progress:?}"),
@@ -169,14 +169,14 @@ impl Application {
     }
 
     #[track_caller]
-    pub(super) fn run(&mut self, line: &str) -> String {
+    pub(crate) fn run(&mut self, line: &str) -> String {
         self.send(line);
         self.value()
     }
 
     /// Starts a statement, and waits until it reaches its first system call with this name.
     #[track_caller]
-    pub(super) fn run_until(&mut self, sql: &str, call: &str) {
+    pub(crate) fn run_until(&mut self, sql: &str, call: &str) {
         self.run(&format!("STOP 1 {call}"));
         self.send(sql);
         let progress = self.progress(TIMEOUT);
