@@ -161,15 +161,13 @@ impl BackupInput {
                 Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}{advice}"))
             })?;
         }
-        let is_empty = catalog::is_empty_database(&head);
         Ok(Self {
             reader,
             kind,
             length,
             name,
-            is_empty,
-            stores_directories: kind == Kind::Sqlite
-                && head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes()),
+            is_empty: catalog::is_empty_database(&head),
+            stores_directories: stores_directories(&head),
             time: None,
             database,
             position: None,
@@ -255,6 +253,11 @@ async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<Backup
         return Ok(Some(copy));
     }
     Err(copy.with_advice(damaged("damaged: its SHA-256 does not match its manifest")).await)
+}
+
+/// Whether `head` is the header of a database of directories.
+fn stores_directories(head: &[u8]) -> bool {
+    head.starts_with(SQLITE_MAGIC) && head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes())
 }
 
 /// Whether `head` is valid UTF-8 text, allowing a truncated last character.

@@ -85,30 +85,13 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
                 .ok_or_else(|| remote.name_taken());
         }
         let copy = staged.upload(limit, args.local.clone()).await?;
-        if let Some(original) = &original
-            && original.scan()?.tree != files.tree
-        {
-            return Err(refusal(
-                &original.path,
-                "the files changed while they were copied; stop the application, and try again",
-            ));
-        }
-        remote
-            .administer(AdminAction::Publish(Publication { copy, replaces: None }))
-            .await
-            .map(drop)
+        original.as_ref().map_or(Ok(()), |it| it.check_unchanged(&files))?;
+        let publication = Publication { copy, replaces: None };
+        remote.administer(AdminAction::Publish(publication)).await.map(drop)
     };
     let result = unless_stopped(copying, "no local file was changed; run the command again").await;
     staged.discard_if_failed(result).await?;
-    if let Some(original) = &original
-        && let Err(error) = original.move_aside()
-    {
-        let message = format!(
-            "{name} was created, but {} could not be moved aside: {error}; move its files elsewhere before you run the application",
-            original.path.display()
-        );
-        return Err(Failure::new(Exit::Sql, message));
-    }
+    original.as_ref().map_or(Ok(()), |it| it.retire(name))?;
     remote.warn_about_space().await;
     let directory = original.map_or("DIR".to_owned(), |it| it.path.display().to_string());
     let text = format!(
@@ -193,6 +176,23 @@ impl Original {
     fn scan(&self) -> Result<LocalFiles, Failure> {
         let files = LocalFiles::scan(&self.path, &self.local)?;
         files.check_unused().map(|()| files)
+    }
+
+    fn check_unchanged(&self, copied: &LocalFiles) -> Result<(), Failure> {
+        if self.scan()?.tree == copied.tree {
+            return Ok(());
+        }
+        Err(refusal(
+            &self.path,
+            "the files changed while they were copied; stop the application, and try again",
+        ))
+    }
+
+    /// Moves the original aside after the application `name` was created.
+    fn retire(&self, name: &str) -> Result<(), Failure> {
+        self.move_aside().map_err(|error| {
+let message = format!("{name} was created, but {} could not be moved aside: {error}; move its files elsewhere before you run the application", self.path.display());
+Failure::new(Exit::Sql, message) })
     }
 
     /// Leaves an empty directory without write permission, so that an application that is started by mistake fails.

@@ -1,11 +1,7 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
 use rq_mount_protocol::directory::{AdminAction, DirectoryOutcome, Publication};
-use rq_terminal::{
-    failure::{Exit, Failure},
-    progress::WaitIndicator,
-    terminal::Danger,
-};
+use rq_terminal::{failure::Failure, progress::WaitIndicator, terminal::Danger};
 use serde_json::json;
 
 use super::{
@@ -55,24 +51,16 @@ pub(super) async fn restore(
     let preparing = async {
         let copy = staged.upload(limit, stored.local_patterns.clone()).await?;
         let Some(plan) = plan else {
-            return Ok((
-                Publication { copy, replaces: None },
-                Some(context.command(&["app", "remove", name])),
-            ));
+            let undo = context.command(&["app", "remove", name]);
+            return Ok((Publication { copy, replaces: None }, Some(undo)));
         };
         is_suspended = true;
         stop(context, &remote).await?;
         // The swap fails if anything is written after this, so the kept state is complete.
         let replaces = Some(remote.existing().await?.version);
-        let undo = Box::pin(plan.execute_for(
-            context,
-            &remote.client,
-            &danger,
-            &["app", "restore", name, "--from"],
-            &[],
-        ))
-        .await?;
-        Ok((Publication { copy, replaces }, undo))
+        let command = ["app", "restore", name, "--from"];
+        let keeping = plan.execute_for(context, &remote.client, &danger, &command, &[]);
+        Ok((Publication { copy, replaces }, Box::pin(keeping).await?))
     };
     let result = match unless_stopped(preparing, "nothing was restored").await {
         Ok((publication, undo)) => {
@@ -80,24 +68,10 @@ pub(super) async fn restore(
         }
         Err(failure) => Err(failure),
     };
-    let result = staged.discard_if_failed(result).await;
-    if is_suspended
-        && let Err(failure) = remote.administer(AdminAction::Resume(result.is_ok())).await
-    {
-        let (exit, outcome) = result.map_or_else(
-            |it| (it.exit, it.message),
-            |_| (Exit::Sql, format!("{name} was restored")),
-        );
-        let start = context.command(&["app", "start", name]);
-        return Err(Failure::new(
-            exit,
-            format!(
-                "{outcome}. The application may still be stopped ({}); run {start}",
-                failure.message
-            ),
-        ));
-    }
-    let undo = result?;
+    let undo = match staged.discard_if_failed(result).await {
+        Err(failure) if is_suspended => return Err(resume(context, &remote, failure).await),
+        result => result?,
+    };
     remote.warn_about_space().await;
     let (text, data) = (
         format!("restored {name} with {what}"),
@@ -122,4 +96,13 @@ async fn stop(context: &Context, remote: &Remote<'_>) -> Result<(), Failure> {
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Lets the application start again after a failed restore. Publishing does so after a successful one.
+async fn resume(context: &Context, remote: &Remote<'_>, mut failure: Failure) -> Failure {
+    if remote.administer(AdminAction::Resume(false)).await.is_err() {
+        let start = context.command(&["app", "start", remote.name]);
+        failure.message += &format!(". The application may still be stopped; run {start}");
+    }
+    failure
 }
