@@ -147,3 +147,25 @@ groups:
         annotations:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires within two weeks"
           description: "See rqctl runbook certificates. No restart is needed."
+      - alert: RqApplicationDown
+        # Only the leader reports applications. The average also catches one that keeps restarting.
+        expr: avg_over_time((max by (job, application) (rq_app_up))[2m:10s]) < 0.6
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The application {{ $labels.application }} does not run or does not work"
+          description: "rqctl status names the cause and the remedy. To stop it on purpose, use rqctl app stop."
+      - alert: RqApplicationNoStandby
+        expr: max by (job, application) (rq_app_standbys and rq_app_up == 1) == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "No healthy host can take over the application {{ $labels.application }}"
+          description: "Start another host, or correct the fault that rqctl status names."
+      - alert: RqApplicationNearlyFull
+        expr: max by (job, application) (rq_app_used_bytes / rq_app_limit_bytes) > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The application {{ $labels.application }} is near its size limit"
+          description: "Delete files, or use rqctl app resize."

@@ -100,3 +100,20 @@ tests:
         eval_time: 75m
         exp_samples:
           - { labels: "{}", value: 2 }
+  - name: one application is down across a failover, and another is alone and nearly full
+    interval: 1m
+    input_series:
+      - { series: 'rq_app_up{job="rq",instance="a",application="down"}', values: 0+0x19 stale }
+      - { series: 'rq_app_up{job="rq",instance="b",application="down"}', values: _x20 0 }
+      - { series: 'rq_app_up{job="rq",instance="a",application="up"}', values: 1+0x20 }
+      - { series: 'rq_app_standbys{job="rq",instance="a",application="up"}', values: 0+0x20 }
+      - { series: 'rq_app_standbys{job="rq",instance="a",application="disabled"}', values: 0+0x20 }
+      - { series: 'rq_app_used_bytes{job="rq",instance="a",application="up"}', values: 95+0x20 }
+      - { series: 'rq_app_limit_bytes{job="rq",instance="a",application="up"}', values: 100+0x20 }
+    promql_expr_test:
+      - expr: count by (alertname, application) (ALERTS{alertname=~"RqApp.*",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="RqApplicationDown",application="down"}', value: 1 }
+          - { labels: '{alertname="RqApplicationNoStandby",application="up"}', value: 1 }
+          - { labels: '{alertname="RqApplicationNearlyFull",application="up"}', value: 1 }

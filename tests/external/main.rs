@@ -116,6 +116,7 @@ fn main() -> ExitCode {
         mount::suites(),
         mount::rule_suites(),
         app::suites(),
+        mount::host_suites(),
         upgrade::suites(),
         packages::suites(),
     ];

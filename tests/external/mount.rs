@@ -5,6 +5,7 @@ pub(crate) mod applications;
 mod exclusive;
 mod failures;
 mod files;
+mod hosts;
 pub(crate) mod libraries;
 mod nemesis;
 mod safety;
@@ -94,6 +95,25 @@ pub(crate) fn suites() -> Vec<Suite> {
         ),
         suite!(applications::the_documented_shell_commands_survive_a_failover),
         suite!(nemesis::bank_transfers, nemesis::need),
+    ]
+}
+
+/// The tests of supervision and status, for exclusive mounts and directories.
+pub(crate) fn host_suites() -> Vec<Suite> {
+    use hosts::{app_run, older_data, rotation, stops, verdicts};
+    vec![
+        suite!(app_run::the_mount_point_never_holds_files),
+        suite!(app_run::a_host_needs_no_root),
+        suite!(app_run::mappings_are_synced_and_a_load_restarts_the_command),
+        suite!(older_data::after_a_lost_quorum),
+        suite!(older_data::after_old_disks_are_put_back),
+        suite!(older_data::after_a_total_loss),
+        suite!(rotation::the_runbooks_rotations_stop_nothing),
+        suite!(stops::the_stop_command_runs_at_every_end),
+        suite!(stops::a_container_is_stopped_or_cut_off),
+        suite!(verdicts::every_outage_is_reported_with_a_remedy),
+        suite!(verdicts::a_host_that_cannot_work_gives_way),
+        suite!(verdicts::an_operator_stops_starts_and_forgets),
     ]
 }
 

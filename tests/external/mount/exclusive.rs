@@ -22,9 +22,7 @@ fn host(cluster: &Cluster, name: &str, lease: &str) -> Mount {
         "mnt/app.db",
         name,
     ];
-    let mut mount = Mount::new(&cluster.http_addrs(), &flags);
-    let words = ["unshare", "--uts", "sh", "-c", r#"hostname "$0" && exec "$@""#, name];
-    mount.launcher.splice(..0, words.map(str::to_owned));
+    let mut mount = Mount::new(&cluster.http_addrs(), &flags).named(name);
     mount.launch().wait_for("Standby");
     mount
 }
@@ -88,11 +86,10 @@ pub(super) fn the_command_moves_only_when_it_must() {
     wait_for_standby(&cluster, "second");
     drop(rqctl(&hosts, &["leader", "stepdown", "--yes"]));
     wait_for_output(&hosts, &["handover", "--to", "third"], "no standby is ready on third");
-    // An election cancels a handover, or delays it beyond the timeout.
-    wait_until("the second host takes over", || {
-        let result = rqctl(&hosts, &["handover", "--to", "second", "--timeout=10s"]);
-        result.inspect(|output| assert_eq!(output, "The mount on second is active now")).is_ok()
-            || second.log().contains("Mounted")
+    thread::scope(|scope| {
+        scope.spawn(|| rqctl(&hosts, &["leader", "stepdown", "--yes"]));
+        let output = rqctl(&hosts, &["handover", "--to", "second"]);
+        assert_eq!(output.unwrap(), "The mount on second is active now");
     });
     wait_for_writes(&second);
     assert_eq!(first.children().len(), 1);
