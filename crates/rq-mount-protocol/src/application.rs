@@ -38,7 +38,7 @@ pub struct KnownWrites {
     /// The ID of the cluster that committed the writes.
     #[prost(string, tag = "1")]
     pub cluster: String,
-    /// The entry of the last write, or a later one. The term is 0 if it is unknown.
+    /// The entry of the last write, or a later one.
     #[prost(message, required, tag = "2")]
     pub position: Position,
     /// The value of [`Leases::decision_ms`](crate::Leases::decision_ms) at that time.

@@ -340,6 +340,9 @@ pub struct Renewed {
     /// The directory's serial number, which covers every batch that was acknowledged before the request.
     #[prost(uint64, tag = "3")]
     pub serial: u64,
+    /// The directory's random ID, which tells it from an earlier directory of the same name.
+    #[prost(fixed64, tag = "4")]
+    pub id: u64,
 }
 
 /// The response to a [`DirectoryCall`].

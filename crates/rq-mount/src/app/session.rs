@@ -37,6 +37,8 @@ struct SeenState {
     cluster: String,
     term: u64,
     index: u64,
+    /// The ID of the directory.
+    id: u64,
     serial: u64,
     decision_ms: i64,
 }
@@ -157,11 +159,13 @@ impl Session {
     }
 
     fn record_renewal(&mut self, application: &mut Application) {
-        let Renewed { leases, serial, .. } = &self.renewed;
+        let Renewed { leases, serial, id, .. } = &self.renewed;
         let is_older = *serial < self.seen.serial && leases.decision_ms <= self.seen.decision_ms;
         match (self.continuity, leases.lacks_known_writes) {
             (Continuity::Confirmed, true) => self.continuity = Continuity::Lost,
-            (_, true) if is_older => {
+            (Continuity::Unchecked | Continuity::Broken, lacks)
+                if is_older && (lacks || *id == self.seen.id) =>
+            {
                 self.continuity = Continuity::Broken;
                 let message = "the cluster was recovered or replaced, and lacks writes to this directory. The command \
                                waits until you restore them or accept the loss; see rqctl status";
@@ -175,6 +179,7 @@ impl Session {
                     cluster: leases.cluster.clone(),
                     term,
                     index,
+                    id: *id,
                     serial: *serial,
                     decision_ms: leases.decision_ms,
                 });
@@ -189,20 +194,15 @@ impl Session {
     /// Records the batches that this host has committed since the last renewal. The index assumes one log entry for each.
     pub(super) fn record_serial(&mut self, serial: u64) {
         if let Some(batches @ 1..) = serial.checked_sub(self.seen.serial) {
-            self.store(SeenState {
-                term: 0,
-                index: self.seen.index + batches,
-                serial,
-                ..self.seen.clone()
-            });
+            self.store(SeenState { index: self.seen.index + batches, serial, ..self.seen.clone() });
         }
     }
 
     fn store(&mut self, seen: SeenState) {
         let old = std::mem::replace(&mut self.seen, seen);
         let new = &self.seen;
-        if (&old.cluster, old.term, old.serial, old.decision_ms)
-            != (&new.cluster, new.term, new.serial, new.decision_ms)
+        if (&old.cluster, old.id, old.serial, old.decision_ms)
+            != (&new.cluster, new.id, new.serial, new.decision_ms)
         {
             // With a fixed length, a full disk cannot fail the write.
             let text = format!("{:255}\n", serde_json::to_string(new).unwrap_or_default());

@@ -97,8 +97,11 @@ impl<T: Copy + Send + 'static> Renewals<T> {
             hosts.extend(self.members.first().cloned());
         }
         for (at, host) in hosts.iter().enumerate() {
+            // Nodes that are only slow must not get much more work.
+            let limit =
+                if self.current.as_ref() == Some(host) { IN_FLIGHT_MAX } else { IN_FLIGHT_MAX / 2 };
             if hosts[..at].contains(host)
-                || self.in_flight.iter().filter(|it| *it == host).count() >= IN_FLIGHT_MAX
+                || self.in_flight.iter().filter(|it| *it == host).count() >= limit
             {
                 continue;
             }

@@ -212,6 +212,7 @@ impl Directories {
             leases,
             space: catalog.space(&row),
             serial: row.version.serial,
+            id: row.id,
         }))
     }
 

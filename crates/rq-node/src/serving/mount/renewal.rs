@@ -77,9 +77,7 @@ impl Mounts {
             return table.continues(&known.cluster, term, index);
         }
         let own = self.state.engine.readers.page_history(|history| history.id_at(index));
-        index <= commit_index
-            && term <= table.term
-            && (term == 0 || own.is_none_or(|it| it.term == term))
+        index <= commit_index && term <= table.term && own.is_none_or(|it| it.term == term)
     }
 
     /// Renews the leases that can be granted soon. The exclusive lease does not wait for a slow entry to be applied.
@@ -138,10 +136,10 @@ impl Mounts {
             );
             table.confirm(mount, if is_current { applied.index } else { position.index });
             let commit_index = read_index.max(applied.index);
-            let unknown = renewal
-                .known_writes
-                .as_deref()
-                .filter(|it| !self.includes(table, it, commit_index));
+            let unknown = renewal.known_writes.as_deref().filter(|it| {
+                // The serial number of a directory shows a loss even where the log has reused its terms.
+                (it.are_missing && name != MOUNTED) || !self.includes(table, it, commit_index)
+            });
             if renewal.exclusive_ms > 0 {
                 table.record_unknown_writes(name, mount, unknown);
             }
