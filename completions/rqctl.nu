@@ -394,6 +394,10 @@ module completions {
     --owner: string           # Owner of the files [default: that of --run-as, or the current user]
     --mode: string            # Permissions of the files, in octal
     --allow-other             # Let other users use the files, as far as --mode permits. Implied by another owner
+    --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
+    --health-grace: string    # How long the application may take to pass its first health check
+    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -466,6 +470,630 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl app tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Replicate an application's data directory, so that the application survives the loss of its host
+  export extern "rqctl app" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl app create tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app create output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app create progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app create log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Create an application's directory, empty or from existing files
+  export extern "rqctl app create" [
+    --from: directory         # Copy this directory, verify the copy, and move the original to DIR.before-rq
+    --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
+    --local: string           # Keep matching paths on the host, without replication: cache, '*.log' or data/tmp; may be repeated
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app create tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app create output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app create progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app create log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app resize tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app resize output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app resize progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app resize log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Change the size limit of a directory, also while its application runs
+  export extern "rqctl app resize" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app resize tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app resize output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app resize progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app resize log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+    size: string              # New size limit, like 500MB or 2GiB
+  ]
+
+  def "nu-complete rqctl app export tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app export output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app export progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app export log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Write one consistent state of a directory to local files, also while its application runs
+  export extern "rqctl app export" [
+    --at: string              # Restore point: a time like 2026-11-20T10:00Z or "10m ago", an ID like tx5012, or the name of a hold
+    --from: path              # Backup, directory of backups, or archive; a path or a URL [default with --at: the cluster's archive]
+    --to: path                # New or empty directory, or a new file whose name ends with .tar
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app export tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app export output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app export progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app export log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app restore tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app restore output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app restore progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app restore log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Restore one application's directory, and restart that application
+  export extern "rqctl app restore" [
+    --at: string              # Restore point: a time like 2026-11-20T10:00Z or "10m ago", an ID like tx5012, or the name of a hold
+    --from: path              # Backup, directory of backups, or archive; a path or a URL [default with --at: the cluster's archive]
+    --as: string              # Create a new application with this name, and leave the original unchanged
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app restore tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app restore output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app restore progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app restore log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app remove tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app remove output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app remove progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app remove log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Stop an application and delete its directory
+  export extern "rqctl app remove" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app remove tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app remove output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app remove progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app remove log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app run tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app run output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app run progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app run log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Run an application on its directory, or wait as a standby
+  export extern "rqctl app run" [
+    --lease: string           # How long after a failure of the active host a standby takes over
+    --run-as: string          # Run all commands as this user. Needs root
+    --cache-dir: directory    # Directory of this host's local files and state [default: below ~/.cache/rq/mounts]
+    --allow-other             # Let other users use the files, as far as their modes permit. Implied for root
+    --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
+    --health-grace: string    # How long the application may take to pass its first health check
+    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app run tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app run output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app run progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app run log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+    directory: directory      # Empty directory in which the files appear; created if absent. It rejects writes while nothing is mounted
+  ]
+
+  def "nu-complete rqctl app list tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app list output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app list progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app list log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # List the applications, with their hosts and their space
+  export extern "rqctl app list" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app list tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app list output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app list progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app list log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Show only this application, with its largest paths
+  ]
+
+  def "nu-complete rqctl app handover tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app handover output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app handover progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app handover log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Move an application to a standby
+  export extern "rqctl app handover" [
+    --to: string              # Host name of the standby [default: the one that has waited longest]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app handover tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app handover output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app handover progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app handover log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Name of the application [default: the command of the exclusive mounts]
+  ]
+
+  def "nu-complete rqctl app stop tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app stop output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app stop progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app stop log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Stop an application until "app start"; its hosts wait as standbys
+  export extern "rqctl app stop" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app stop tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app stop output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app stop progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app stop log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Name of the application [default: the command of the exclusive mounts]
+  ]
+
+  def "nu-complete rqctl app start tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app start output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app start progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app start log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Let a stopped or waiting application run
+  export extern "rqctl app start" [
+    --accept-loss             # Continue without the writes that the cluster has lost
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app start tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app start output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app start progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app start log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Name of the application [default: the command of the exclusive mounts]
+  ]
+
+  def "nu-complete rqctl app forget tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app forget output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app forget progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app forget log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Stop reporting an application that has no hosts; its data stays
+  export extern "rqctl app forget" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app forget tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app forget output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app forget progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app forget log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Name of the application [default: the command of the exclusive mounts]
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl app help" [
+  ]
+
+  # Create an application's directory, empty or from existing files
+  export extern "rqctl app help create" [
+  ]
+
+  # Change the size limit of a directory, also while its application runs
+  export extern "rqctl app help resize" [
+  ]
+
+  # Write one consistent state of a directory to local files, also while its application runs
+  export extern "rqctl app help export" [
+  ]
+
+  # Restore one application's directory, and restart that application
+  export extern "rqctl app help restore" [
+  ]
+
+  # Stop an application and delete its directory
+  export extern "rqctl app help remove" [
+  ]
+
+  # Run an application on its directory, or wait as a standby
+  export extern "rqctl app help run" [
+  ]
+
+  # List the applications, with their hosts and their space
+  export extern "rqctl app help list" [
+  ]
+
+  # Move an application to a standby
+  export extern "rqctl app help handover" [
+  ]
+
+  # Stop an application until "app start"; its hosts wait as standbys
+  export extern "rqctl app help stop" [
+  ]
+
+  # Let a stopped or waiting application run
+  export extern "rqctl app help start" [
+  ]
+
+  # Stop reporting an application that has no hosts; its data stays
+  export extern "rqctl app help forget" [
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl app help help" [
   ]
 
   def "nu-complete rqctl init tls" [] {
@@ -3742,7 +4370,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user add grant" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
   }
 
   def "nu-complete rqctl user add tls" [] {
@@ -3892,7 +4520,7 @@ module completions {
   ]
 
   def "nu-complete rqctl user grant permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
   }
 
   def "nu-complete rqctl user grant tls" [] {
@@ -3940,11 +4568,11 @@ module completions {
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # User name
-    ...permissions: string@"nu-complete rqctl user grant permissions" # Permissions, separated by commas or spaces
+    ...permissions: string@"nu-complete rqctl user grant permissions" # Permissions, separated by commas or spaces; app:NAME is for one application
   ]
 
   def "nu-complete rqctl user revoke permissions" [] {
-    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" ]
+    [ "all" "join" "join-read-only" "join-read-replica" "remove" "execute" "query" "status" "ready" "backup" "load" "snapshot" "leader-ops" "ui" "mount" "app" ]
   }
 
   def "nu-complete rqctl user revoke tls" [] {
@@ -3992,7 +4620,7 @@ module completions {
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # User name
-    ...permissions: string@"nu-complete rqctl user revoke permissions" # Permissions, separated by commas or spaces
+    ...permissions: string@"nu-complete rqctl user revoke permissions" # Permissions, separated by commas or spaces; app:NAME is for one application
   ]
 
   # Print this message or the help of the given subcommand(s)
@@ -4821,6 +5449,54 @@ module completions {
 
   # Move the command of an exclusive mount to a standby
   export extern "rqctl help handover" [
+  ]
+
+  # Replicate an application's data directory, so that the application survives the loss of its host
+  export extern "rqctl help app" [
+  ]
+
+  # Create an application's directory, empty or from existing files
+  export extern "rqctl help app create" [
+  ]
+
+  # Change the size limit of a directory, also while its application runs
+  export extern "rqctl help app resize" [
+  ]
+
+  # Write one consistent state of a directory to local files, also while its application runs
+  export extern "rqctl help app export" [
+  ]
+
+  # Restore one application's directory, and restart that application
+  export extern "rqctl help app restore" [
+  ]
+
+  # Stop an application and delete its directory
+  export extern "rqctl help app remove" [
+  ]
+
+  # Run an application on its directory, or wait as a standby
+  export extern "rqctl help app run" [
+  ]
+
+  # List the applications, with their hosts and their space
+  export extern "rqctl help app list" [
+  ]
+
+  # Move an application to a standby
+  export extern "rqctl help app handover" [
+  ]
+
+  # Stop an application until "app start"; its hosts wait as standbys
+  export extern "rqctl help app stop" [
+  ]
+
+  # Let a stopped or waiting application run
+  export extern "rqctl help app start" [
+  ]
+
+  # Stop reporting an application that has no hosts; its data stays
+  export extern "rqctl help app forget" [
   ]
 
   # Write the configuration, certificates and users of a secure cluster

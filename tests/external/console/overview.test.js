@@ -39,11 +39,17 @@ test("the overview follows a cluster through its failures", async (t) => {
       since: "2020-01-01T00:00:00Z",
       gaps: [{ since: "2021-01-01T00:00:00Z", until: "2022-01-01T00:00:00Z" }],
     };
+    const hosts = { active: "web1", standbys: ["web2"] };
+    const takeover = { last_takeover_ms: 1000, reason: "a handover", used_bytes: 0, limit_bytes: 1e9 };
+    json.members.n1.status.applications = [{ name: "kuma", state: "running", ...hosts, ...takeover }];
     await route.fulfill({ json });
   });
   await page.getByText("1 gap without restore points").getByRole("button", { name: "Details" }).press("Enter");
   await page.getByRole("dialog").getByText("between 2021-01-01T00:00:00Z and 2022-01-01T00:00:00Z").waitFor();
   await page.keyboard.press("Escape");
+  await page.getByRole("link", { name: "Cluster" }).click();
+  await page.getByRole("row", { name: /^kuma running web1 web2 1970-01-01T00:00:01Z a handover 0 B of 1/ }).waitFor();
+  await page.getByRole("link", { name: "Overview" }).click();
   await page.unrouteAll({ behavior: "wait" });
 
   await makeLeader(address, "n2");

@@ -68,7 +68,7 @@ pub(crate) fn a_host_needs_no_root() {
 pub(crate) fn mappings_are_synced_and_a_load_restarts_the_command() {
     let site = Site::start(Kind::Directory, false);
     // The program overwrites the first text long before the kernel would write it back.
-    let script = r#"[ -e done ] && exec sleep 1000; printf ------ > mnt/map; exec python3 -c "if True:
+    let script = r#"[ -e done ] && exec sleep 1000; printf before > mnt/map; exec python3 -c "if True:
         import mmap, time
         file = open('mnt/map', 'r+b'); data = mmap.mmap(file.fileno(), 0)
         data[:] = b'mapped'; time.sleep(20); data[:] = b'missed'; time.sleep(1000)""#;

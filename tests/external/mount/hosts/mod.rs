@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use super::{rqctl, shell, text_of};
 
 /// Long enough for a loaded machine. The first grant of a leader takes as long.
-const LEASE: &str = "--lease=6s";
+const LEASE: &str = "--lease=8s";
 /// An application that only waits. The tests use its database themselves.
 const IDLE: &str = "exec sleep 1000";
 
@@ -100,7 +100,7 @@ impl Site {
     fn wait_for(&self, text: &str) -> String {
         let mut last = String::new();
         wait_until(&format!("the verdict contains {text:?}"), || {
-            thread::sleep(Duration::from_millis(150));
+            thread::sleep(Duration::from_millis(300));
             let verdict = self.node.get("/status?members&key=verdict").json();
             let problems = verdict["problems"]
                 .as_array()

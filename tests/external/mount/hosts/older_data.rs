@@ -112,7 +112,10 @@ fn the_log_has_passed_the_host(kind: Kind) {
     let end = applied(&site);
     site.replace_files(PUT_BACK);
     site.node.restart();
-    site.node.restart();
+    // A mount can tell only by the term, which is not reused after a second start.
+    if kind == Kind::Mount {
+        site.node.restart();
+    }
     wait_until("the log is longer", || {
         site.node.get("/db/query?level=strong&q=SELECT%201");
         applied(&site) > end

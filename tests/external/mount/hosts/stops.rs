@@ -20,7 +20,7 @@ pub(crate) fn the_stop_command_runs_at_every_end() {
         let site = Site::start(kind, false);
         let stubborn = "trap 'echo term >> events' TERM; echo start >> events; until [ -e quit ]; do sleep 0.2; done";
         // The timeout is longer than the lease, which must be renewed meanwhile.
-        let flags = ["--stop-command=sleep 0.3; echo stop >> events", "--stop-timeout=7s"];
+        let flags = ["--stop-command=sleep 0.3; echo stop >> events", "--stop-timeout=9s"];
         let mut host = site.host("web1", &flags, stubborn);
         wait_for_events(&host, "start");
         site.app(&["stop"]).unwrap();

@@ -7,7 +7,7 @@ use rq_tests::Mount;
 use super::{
     IDLE, Kind, LEASE, Site, cut_power, for_both, insert, sh, starts, touch, wait_for_start,
 };
-use crate::mount::{assert_fails, rqctl, shell};
+use crate::mount::{assert_fails, shell, wait_for_output};
 
 /// An application that exits while the file `crash` exists, and is unhealthy while `sick` does.
 const FRAGILE: &str = "until [ -e crash ]; do sleep 0.2; done; exit 3";
@@ -64,7 +64,7 @@ const OUTAGES: [Outage; 6] = [
         findings: ["does not work: on web1, commits fail", "raise the limit"],
         remedy: |site, host, verdict| match site.kind {
             Kind::Mount => assert!(verdict.contains("split the transaction") && insert(host) > 0),
-            Kind::Directory => site.follow(verdict, "rqctl app resize"),
+            Kind::Directory => site.follow(verdict, "rqctl app resize shop"),
         },
     },
 ];
@@ -80,7 +80,7 @@ fn crash(host: &mut Mount, times: usize) {
 
 fn start_host(site: &Site, host: &mut Mount, verdict: &str) {
     assert!(verdict.contains(&format!("start rqctl {}", host.subcommand.join(" "))), "{verdict}");
-    assert_fails(rqctl(&site.nodes(), &["doctor"]), "web1");
+    wait_for_output(&site.nodes(), &["doctor"], "web1");
     assert_eq!(up_metric(site).as_deref(), Some("0"));
     host.launch();
 }
