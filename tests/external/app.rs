@@ -34,7 +34,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(files::a_full_directory_can_delete_rows_and_files, need_fuse),
         suite!(files::without_a_quorum_commits_wait_and_stay_invisible, need_fuse),
         suite!(files::unsynced_and_mapped_writes_arrive, need_fuse),
-        suite!(files::an_unprivileged_user_mounts, files::need_fusermount),
+        suite!(files::a_leader_failover_is_a_pause, need_fuse),
         suite!(prefixes::old_sqlite, libraries::need),
         suite!(prefixes::new_sqlite, libraries::need),
         suite!(prefixes::write_and_rename, need_fuse),

@@ -3,20 +3,20 @@
 use std::{
     fs::{self, File},
     io::{ErrorKind, Write as _},
-    os::unix::{fs::PermissionsExt as _, net::UnixListener},
+    os::unix::net::UnixListener,
     path::Path,
     process::Command,
     thread,
     time::Duration,
 };
 
-use rq_tests::{Mount, Node, app, binaries, wait_until};
+use rq_tests::{Mount, Node, app, cluster::Cluster, wait_until};
 use rustix::process::Signal;
 
 use super::recorder::Recorder;
 use crate::{
     clients::tool,
-    mount::{STEADY, assert_fails, connect, hosts, need_fuse, number, rqctl, shell, text_of},
+    mount::{STEADY, assert_fails, connect, hosts, number, rqctl, shell, text_of},
 };
 
 const IDLE: [&str; 4] = ["--lease=8s", "--", "sleep", "1000"];
@@ -166,30 +166,25 @@ pub(super) fn unsynced_and_mapped_writes_arrive() {
     recorder.host.wait_for("shared mapping");
 }
 
-pub(super) fn need_fusermount() -> Result<(), String> {
-    need_fuse()?;
-    tool(Command::new("fusermount3").arg("-V"))
-}
-
-pub(super) fn an_unprivileged_user_mounts() {
-    let node = Node::builder().flags([STEADY]).start();
-    let script = "sqlite3 mnt/app.db 'PRAGMA journal_mode = WAL; CREATE TABLE IF NOT EXISTS t (x); INSERT INTO t VALUES (1)' && \
-                  exit $(sqlite3 mnt/app.db 'SELECT count(*) - 1 FROM t')";
-    let mut host = app::host(&hosts(&node), "own", &["--lease=8s", "--", "sh", "-c", script]);
-    // The user may be unable to reach the build directory.
-    fs::copy(binaries::rqctl(), host.path("rqctl")).unwrap();
-    fs::set_permissions(host.path("."), fs::Permissions::from_mode(0o755)).unwrap();
-    // Without udev, only root may open the device. The test's namespace gets one with the usual mode.
-    sh(
-        &host.path("."),
-        "mkdir dev files; chown -R 65534:65534 .; mount -t tmpfs none dev; mknod -m 666 dev/fuse c 10 229
-         mount --bind dev/fuse /dev/fuse; umount dev",
-    );
-    app::create(&hosts(&node), "own", &["--from", host.path("files").to_str().unwrap()]);
-    let launcher = "setpriv --reuid=65534 --regid=65534 --clear-groups ./rqctl";
-    host.launcher = launcher.split(' ').map(str::to_owned).collect();
-    for code in [0, 1] {
-        assert_eq!(host.launch().wait(), Some(code));
-        assert!(host.log().contains("Mounted") && !host.database().exists());
-    }
+pub(super) fn a_leader_failover_is_a_pause() {
+    let mut cluster = Cluster::builder(3).errors_expected().start();
+    app::create(&cluster.http_addrs(), "files", &[]);
+    let mut host =
+        app::host(&cluster.http_addrs(), "files", &["--lease=20s", "--", "sleep", "1000"]);
+    host.launch().wait_for("Mounted");
+    sh(&host.path("mnt"), "echo uncached > file");
+    remount(&mut host);
+    let database = connect(&host.database());
+    database.execute_batch("PRAGMA journal_mode = WAL; CREATE TABLE t (x)").unwrap();
+    let leader = cluster.wait_leader();
+    cluster.pause(leader);
+    let path = host.path("mnt/file");
+    let read = thread::spawn(|| fs::read_to_string(path).unwrap());
+    database.execute_batch("INSERT INTO t VALUES (1)").unwrap();
+    assert_eq!(read.join().unwrap(), "uncached\n");
+    cluster.resume(leader);
+    cluster.wait_all_ready();
+    cluster.kill(cluster.wait_leader());
+    database.execute_batch("INSERT INTO t VALUES (2)").unwrap();
+    assert_eq!(number(&database, "SELECT sum(x) FROM t"), 3);
 }

@@ -46,6 +46,8 @@ const FAULTS: [Fault; 9] = [
 struct World {
     /// The supervisors of each application on each host.
     hosts: [[Mount; 3]; 2],
+    /// The host that runs. The other starts only for a fault of this host, which keeps the test's load low.
+    active: usize,
     cluster: Cluster,
     disks: [Disk; NODES],
     /// Has a file `NAME-HOST` with what each application was told is stored.
@@ -59,14 +61,14 @@ pub(super) fn no_commit_or_synced_file_is_lost() {
     for _ in 0..env::var("RQ_NEMESIS_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap()) {
         let mut faults = FAULTS.to_vec();
         while !faults.is_empty() {
-            let host = *random.pick(&world.wait_for_progress());
+            world.wait_for_progress();
             let fault = faults.swap_remove(random.index(faults.len()));
-            println!("{fault:?}, host {host}");
-            world.inject(fault, host);
+            println!("{fault:?}");
+            world.inject(fault);
         }
     }
     world.wait_for_progress();
-    (0..2).for_each(|host| world.kill(host));
+    world.kill(world.active);
     NAMES.into_iter().for_each(|name| world.check(name));
     world.cluster.assert_equal_images();
 }
@@ -78,30 +80,35 @@ impl World {
             .forming(Forming::Expect)
             .network(Network::create(NODES + 2, seed).unwrap())
             .directories(disks.iter().map(|disk| disk.path().join("data")).collect())
-            .flags(["-limit-free-space=8MiB", "-limit-log-bytes=16MiB"])
+            .flags([
+                "-limit-free-space=8MiB",
+                "-limit-log-bytes=16MiB",
+                "-raft-election-timeout=2s",
+            ])
             .errors_expected()
             .start();
         let (addresses, acknowledgements) = (cluster.http_addrs(), tempfile::tempdir().unwrap());
         for name in NAMES {
             app::create(&addresses, name, &["--size=80MB"]);
         }
-        let launch = |host, name| {
+        let prepare = |host, name| {
             let paths = [
                 source("app_python/uploads.py"),
                 acknowledgements.path().join(format!("{name}-{host}")),
             ];
             let [script, file] = paths.each_ref().map(|it| it.to_str().unwrap());
             let mut mount =
-                app::host(&addresses, name, &["--lease=3s", "--", "python3", script, name, file]);
+                app::host(&addresses, name, &["--lease=5s", "--", "python3", script, name, file]);
             let namespace = cluster.network().unwrap().namespace(NODES + host);
             mount
                 .launcher
                 .splice(..0, ["nsenter".to_owned(), format!("--net=/run/netns/{namespace}")]);
-            mount.launch();
             mount
         };
-        let hosts = [0, 1].map(|host| NAMES.map(|name| launch(host, name)));
-        Self { hosts, cluster, disks, acknowledgements }
+        let hosts = [0, 1].map(|host| NAMES.map(|name| prepare(host, name)));
+        let mut world = Self { hosts, active: 1, cluster, disks, acknowledgements };
+        world.start_other_host();
+        world
     }
 
     fn acknowledged(&self, name: &str, host: usize) -> String {
@@ -109,14 +116,41 @@ impl World {
             .unwrap_or_default()
     }
 
-    /// Waits until each application has committed twice, and returns its host.
-    fn wait_for_progress(&self) -> [usize; 3] {
-        let rows = |name, host| self.acknowledged(name, host).matches("row").count();
-        NAMES.map(|name| (name, [rows(name, 0), rows(name, 1)])).map(|(name, before)| {
-            let active = || (0..2).find(|host| rows(name, *host) > before[*host] + 1);
-            wait_until(&format!("the application {name} works"), || active().is_some());
-            active().unwrap()
-        })
+    /// Waits until each application has committed twice on the active host.
+    fn wait_for_progress(&self) {
+        let rows = |name| self.acknowledged(name, self.active).matches("row").count();
+        for (name, before) in NAMES.map(|name| (name, rows(name))) {
+            wait_until(&format!("the application {name} works"), || rows(name) > before + 1);
+        }
+    }
+
+    fn start_other_host(&mut self) {
+        self.active = 1 - self.active;
+        for mount in &mut self.hosts[self.active] {
+            mount.launch().wait_for("Standby");
+        }
+    }
+
+    /// Cuts the active host off until the other has taken over, and lets the former host find that out.
+    fn replace_host(&mut self, set_cut_off: impl Fn(&Self, usize, bool)) {
+        let former = self.active;
+        self.start_other_host();
+        set_cut_off(self, former, true);
+        self.wait_for_progress();
+        set_cut_off(self, former, false);
+        for mount in &self.hosts[former] {
+            wait_until("the former host stops its application", || mount.children().is_empty());
+        }
+        self.kill(former);
+    }
+
+    fn set_isolated(&self, member: usize, is_isolated: bool) {
+        let network = self.cluster.network().unwrap();
+        if is_isolated {
+            network.isolate(&[member]);
+        } else {
+            network.heal();
+        }
     }
 
     fn signal(&self, host: usize, signal: Signal) {
@@ -132,23 +166,21 @@ impl World {
     }
 
     /// Injects a fault, waits until all applications work in spite of the fault if they can, and undoes the fault.
-    fn inject(&mut self, fault: Fault, host: usize) {
+    fn inject(&mut self, fault: Fault) {
         let leader = self.cluster.wait_leader();
         match fault {
             Fault::KillHost | Fault::KillHostAndLeader => {
-                self.kill(host);
+                self.start_other_host();
+                self.kill(1 - self.active);
                 if matches!(fault, Fault::KillHostAndLeader) {
-                    self.inject(Fault::KillLeader, host);
-                }
-                self.wait_for_progress();
-                for mount in &mut self.hosts[host] {
-                    mount.launch().wait_for("Standby");
+                    self.inject(Fault::KillLeader);
                 }
             }
-            Fault::FreezeHost => {
-                self.signal(host, Signal::STOP);
-                self.wait_for_progress();
-                self.signal(host, Signal::CONT);
+            Fault::FreezeHost => self.replace_host(|world, host, is_frozen| {
+                world.signal(host, if is_frozen { Signal::STOP } else { Signal::CONT });
+            }),
+            Fault::IsolateHost => {
+                self.replace_host(|world, host, is_cut| world.set_isolated(NODES + host, is_cut))
             }
             Fault::KillLeader => {
                 self.cluster.kill(leader);
@@ -160,12 +192,10 @@ impl World {
                 self.wait_for_progress();
                 self.cluster.resume(leader);
             }
-            Fault::IsolateHost | Fault::IsolateLeader => {
-                let victim =
-                    if matches!(fault, Fault::IsolateHost) { NODES + host } else { leader };
-                self.cluster.network().unwrap().isolate(&[victim]);
+            Fault::IsolateLeader => {
+                self.set_isolated(leader, true);
                 self.wait_for_progress();
-                self.cluster.network().unwrap().heal();
+                self.set_isolated(leader, false);
             }
             Fault::FillLeaderDisk | Fault::FillAllDisks => {
                 let disks = if matches!(fault, Fault::FillAllDisks) {

@@ -29,7 +29,8 @@ fn program(name: &str) -> String {
 }
 
 pub(super) fn pjdfstest() {
-    let (_node, host) = start(&[]);
+    // One test makes a sparse file of 2 GiB.
+    let (_node, host) = start(&["--size=3GB"]);
     fs::write(host.path("settings.toml"), PJDFSTEST).unwrap();
     let script = format!(
         r#"chmod 755 .; '{}' -c settings.toml -p "$PWD/mnt" || true"#,

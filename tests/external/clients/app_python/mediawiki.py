@@ -57,7 +57,7 @@ class MediaWiki(Scenario):
 
     def maintain(self) -> None:
         options = ["--vacuum", "--integrity", f"--backup-to={DATA}/backup.sqlite"]
-        assert "\nok" in run("php", WIKI / "maintenance/sqlite.php", *options)
+        assert "\nok" in run("php", WIKI / "maintenance/SqliteMaintenance.php", *options)
         assert run("sqlite3", DATA / "backup.sqlite", "PRAGMA integrity_check") == "ok\n"
         assert "item9000" in run("php", WIKI / "maintenance/dumpBackup.php", "--full", "--quiet")
 

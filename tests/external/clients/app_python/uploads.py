@@ -36,7 +36,7 @@ def main() -> None:
         except sqlite3.OperationalError as error:
             if "full" not in str(error):
                 raise
-        time.sleep(0.1)
+        time.sleep(0.2)
 
 
 main()
