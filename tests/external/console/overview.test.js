@@ -48,7 +48,9 @@ test("the overview follows a cluster through its failures", async (t) => {
   await page.getByRole("dialog").getByText("between 2021-01-01T00:00:00Z and 2022-01-01T00:00:00Z").waitFor();
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Cluster" }).click();
-  await page.getByRole("row", { name: /^kuma running web1 web2 1970-01-01T00:00:01Z a handover 0 B of 1/ }).waitFor();
+  await page
+    .getByRole("row", { name: /^kuma running web1 web2 1970-01-01T00:00:01Z a handover 0 bytes of 1/ })
+    .waitFor();
   await page.getByRole("link", { name: "Overview" }).click();
   await page.unrouteAll({ behavior: "wait" });
 
