@@ -16,6 +16,7 @@
 //! After [`CallError::NotSent`], no byte of the request can have reached the peer. After [`CallError::NoResponse`], the
 //! peer may have executed it. This crate never sends a call twice.
 
+pub mod handoff;
 mod tcp;
 
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc, time::Duration};
@@ -105,6 +106,11 @@ pub enum CallError {
 }
 
 impl Lane {
+    /// Runs a connection of this lane. Appends are steps of every write, and never block.
+    async fn run(self, connection: BoxFuture<'static, ()>) {
+        if self == Self::Append { handoff::task(connection).await } else { connection.await }
+    }
+
     /// All lanes.
     pub const ALL: [Self; 4] = [Self::Control, Self::Append, Self::Service, Self::Bulk];
 

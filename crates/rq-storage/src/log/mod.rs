@@ -343,6 +343,19 @@ impl Log {
         }
     }
 
+    /// Whether the records in a range are in memory, and have at most `bytes_max` together.
+    pub fn is_cached(&self, range: Range<u64>, bytes_max: usize) -> bool {
+        let state = self.inner.shared.lock();
+        let Some(Ok(skipped)) = range.start.checked_sub(state.tail_first).map(usize::try_from)
+        else {
+            return false;
+        };
+        let mut records = state.tail.iter().skip(skipped).take_while(|it| it.index < range.end);
+        records
+            .try_fold(bytes_max, |left, record| left.checked_sub(record.stored_bytes()))
+            .is_some()
+    }
+
     /// Returns the log's current extent and size.
     pub fn state(&self) -> LogState {
         let state = self.inner.shared.lock();

@@ -170,7 +170,7 @@ impl Link {
         {
             state.workers += 1;
             state.is_dialling = true;
-            drop(shared.runtime.spawn(this.work(Arc::clone(shared))));
+            drop(shared.runtime.spawn(self.lane.run(Box::pin(this.work(Arc::clone(shared))))));
         }
     }
 

@@ -5,10 +5,11 @@
 //! - Calls on one connection start in the order in which they arrive: each handler future is polled once before the
 //!   next request is read.
 //! - The resources one connection can use are bounded: calls, their bytes, and the time in each state.
-//! - Unfinished calls are cancelled when their connection ends, or when the caller revokes them.
+//! - Unfinished calls are cancelled when their connection ends, or when the caller revokes them. Appends cannot be revoked.
 
 use std::{
     collections::{HashMap, VecDeque},
+    convert::identity,
     future::poll_fn,
     net::SocketAddr,
     sync::{
@@ -19,7 +20,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
 use rq_sync::lock;
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, split},
@@ -158,7 +159,9 @@ fn admit(
             let handshake = timeout(HANDSHAKE_TIMEOUT, accepting).await;
             forget(&handshakes, number);
             match handshake {
-                Ok(Ok((stream, slot))) => serve(&shared, stream, peer, slot).await,
+                Ok(Ok((stream, slot))) => {
+                    slot.lane.run(Box::pin(serve(shared, stream, peer, slot))).await
+                }
                 Ok(Err(rejection)) => rejected(&shared, peer, &rejection),
                 Err(_) => {
                     shared.counters.handshakes_failed.add(1);
@@ -241,7 +244,7 @@ impl ConnectionCounts {
 
 /// Serves one connection whose handshake is complete.
 async fn serve(
-    shared: &Arc<Shared>,
+    shared: Arc<Shared>,
     stream: Box<dyn PeerSocket>,
     peer: SocketAddr,
     slot: ConnectionSlot,
@@ -250,11 +253,17 @@ async fn serve(
     let meter = Meter::new(shared.counters.lane(lane).clone());
     let (source, sink) = split(stream);
     let (responses, to_write) = mpsc::channel(in_flight_max(lane) + PONGS_MAX);
+    let (appends, mut to_finish) = mpsc::unbounded_channel();
+    let finish_appends = stream::poll_fn(|context| to_finish.poll_recv(context))
+        .for_each_concurrent(None, identity)
+        .boxed();
     let liveness = Liveness { read_timeout: SERVER_READ_TIMEOUT, writes_prove_liveness: true };
     let end_reason = tokio::select! {
         end_reason = async {
             tokio::try_join!(
-                read(shared, lane, source, responses, &meter),
+                biased;
+                read(&shared, lane, source, responses, appends, &meter),
+                finish_appends.map(Ok),
                 write(sink, to_write, &meter),
             )
         } => end_reason.map(|_| ()),
@@ -266,12 +275,14 @@ async fn serve(
     }
 }
 
-/// Reads requests and runs their handlers until shutdown, then waits for the last response.
+/// Reads requests and runs their handlers until shutdown, then waits for the last response. Unfinished calls of
+/// [`Lane::Append`] go to `appends`: they only wait for the disk, which is not worth a task.
 async fn read(
     shared: &Shared,
     lane: Lane,
     source: impl AsyncRead + Unpin,
     responses: mpsc::Sender<QueuedFrame>,
+    appends: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
     meter: &Meter,
 ) -> Result<(), CloseReason> {
     let mut stop = shared.stop.subscribe();
@@ -322,12 +333,16 @@ async fn read(
             }
             Poll::Pending => {
                 let responses = responses.clone();
-                let task = tasks.spawn(async move {
+                let finish = async move {
                     let frame = response_frame(lane, call, response.await);
                     // Sending fails only if the connection has closed.
                     drop(responses.send((frame, Some(permit))).await);
-                });
-                in_progress.insert(call, task);
+                };
+                if lane == Lane::Append {
+                    drop(appends.send(Box::pin(finish)));
+                } else {
+                    in_progress.insert(call, tasks.spawn(finish));
+                }
             }
         }
     }

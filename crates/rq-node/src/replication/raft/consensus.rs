@@ -26,6 +26,7 @@ use openraft::{
 };
 use rq_sqlite::{Applied, EntryId};
 use rq_storage::Log;
+use rq_transport::handoff;
 #[cfg(not(test))]
 use tokio::sync::watch;
 
@@ -316,7 +317,7 @@ impl Consensus {
         if let Some(term) = term {
             write = write.with_leader(CommittedLeaderId::new(term));
         }
-        if let Err(fatal) = write.await {
+        if let Err(fatal) = handoff::scoped(write.into_future()).await {
             tracing::debug!(component = "raft", "proposal refused: {fatal}");
         }
         receiver

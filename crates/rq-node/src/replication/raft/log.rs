@@ -27,6 +27,7 @@ use openraft::{
 use rq_sqlite::EntryId;
 use rq_storage::{Log, Position, Record};
 use rq_sync::lock;
+use rq_transport::handoff;
 use tokio::sync::oneshot;
 
 use super::{LogId, TypeConfig, divergence, entry_id, log_id, membership};
@@ -40,6 +41,9 @@ use crate::{
 
 /// The maximum size of one read, for replication or for applying. A larger entry is read alone.
 const READ_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// Entries of up to this size are encoded or decoded so quickly that any thread may do it.
+const QUICK_BYTES_MAX: usize = 64 * 1024;
 
 /// At most this many entries are searched for the last one that may have changed the database.
 const IDLE_ENTRIES_MAX: usize = 1024;
@@ -177,6 +181,17 @@ impl LogStore {
         read.map_err(io::Error::other)?.into_iter().map(|record| self.entry(record)).collect()
     }
 
+    /// Like [`Self::read_range`], for a task of openraft. A slow disk or a large entry delays only that task.
+    async fn read_in_task(&self, start: u64, end: u64) -> io::Result<Vec<EntryOf<TypeConfig>>> {
+        if start >= end {
+            return Ok(Vec::new());
+        }
+        if !self.log.is_cached(start..end, QUICK_BYTES_MAX) {
+            handoff::leave().await;
+        }
+        self.read_range(start, end)
+    }
+
     /// The bytes of payloads kept until they are applied.
     #[cfg(test)]
     pub(crate) fn unapplied_bytes(&self) -> usize {
@@ -260,6 +275,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         Range: RangeBounds<u64> + Clone + Debug + Send,
     {
         let (start, end) = bounds(&range);
+        handoff::leave().await;
         let records = self.log.read(start..end).map_err(io::Error::other)?;
         records.into_iter().map(|record| self.entry(record)).collect()
     }
@@ -272,13 +288,12 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         Range: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let (log, (start, end)) = (self.clone(), bounds(&range));
-        let parts = stream::try_unfold(start, move |next| {
-            let part = if next < end { log.read_range(next, end) } else { Ok(Vec::new()) };
-            std::future::ready(part.map(|entries| {
+        let (log, (start, end)) = (&*self, bounds(&range));
+        let parts = stream::try_unfold(start, move |next| async move {
+            log.read_in_task(next, end).await.map(|entries| {
                 let reached = entries.last()?.log_id.index();
                 Some((stream::iter(entries.into_iter().map(Ok::<_, io::Error>)), reached + 1))
-            }))
+            })
         });
         Box::pin(parts.try_flatten())
     }
@@ -288,7 +303,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<EntryOf<TypeConfig>>, io::Error> {
-        if start < end { self.read_range(start, end) } else { Ok(Vec::new()) }
+        self.read_in_task(start, end).await
     }
 
     async fn read_vote(&mut self) -> Result<Option<VoteOf<TypeConfig>>, io::Error> {
@@ -346,7 +361,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let (began, metrics) = (Instant::now(), Arc::clone(&self.metrics));
         let done = move |result: Result<(), rq_storage::Error>| {
             metrics.write_times.log.observe(began.elapsed());
-            callback.io_completed(result.map_err(io::Error::other));
+            handoff::scope(|| callback.io_completed(result.map_err(io::Error::other)));
         };
         self.log.append(records, Box::new(done)).map_err(io::Error::other)
     }

@@ -1,7 +1,8 @@
 //! openraft's runtime: tokio, with a seedable random number generator and a minimum for request timeouts.
 //!
 //! openraft draws its election timeouts from the generator of its runtime. Each generator is seeded with the machine's
-//! randomness, or in a simulation by `seed_this_thread`, so that a run can be repeated. Everything else is
+//! randomness, or in a simulation by `seed_this_thread`, so that a run can be repeated. Tasks run on the thread
+//! that wakes them ([`rq_transport::handoff`]). Everything else is
 //! tokio's. In tests a task belongs to the node that spawned it and is suspended while that node is paused, and the
 //! watchers of a value are woken in order.
 
@@ -55,7 +56,7 @@ impl AsyncRuntime for Runtime {
     {
         #[cfg(test)]
         let future = crate::testing::simulator::pause::inherited(future);
-        TokioRuntime::spawn(future)
+        TokioRuntime::spawn(rq_transport::handoff::task(future))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

@@ -3,6 +3,7 @@
 use std::sync::{Arc, mpsc};
 
 use rq_sqlite::{Applied, ApplyError, Entry, Operation, Replacer, RequestOutcome, Writer};
+use rq_transport::handoff;
 
 use super::{
     ApplierParts, ApplyEvent, Borrower, Message,
@@ -115,14 +116,23 @@ impl Worker {
         match message {
             Message::Apply(jobs, reports) => {
                 // Sending fails if the runtime was shut down; then nobody waits any more.
-                let report = &mut |progress| drop(reports.send(progress));
+                let send = |event| drop(reports.send(event));
+                // With a single job, nothing waits for this thread, so it delivers the outcome itself.
+                let (is_single, mut last_outcome) = (jobs.len() == 1, None);
+                let report = &mut |event| match event {
+                    ApplyEvent::Applied(..) if is_single => last_outcome = Some(event),
+                    event => send(event),
+                };
                 if self.health.is_ok() {
                     self.health = self.apply(jobs, FaultPolicy::Retry, report);
                 }
                 if let Err(reason) = &self.health {
                     self.progress.set_stopped(reason.clone());
                 }
-                drop(reports.send(ApplyEvent::Finished(self.health.clone())));
+                handoff::scope(|| {
+                    last_outcome.into_iter().for_each(send);
+                    send(ApplyEvent::Finished(self.health.clone()));
+                });
             }
             Message::DeferredEntries(entries) => {
                 self.run_unless_failed(|worker| worker.apply_later(entries, FaultPolicy::Retry));
