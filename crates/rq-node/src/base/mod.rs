@@ -11,6 +11,7 @@ pub(crate) mod log_limit;
 pub(crate) mod observe;
 pub(crate) mod options;
 pub(crate) mod protobuf;
+pub(crate) mod read_demand;
 pub(crate) mod request;
 pub(crate) mod sqlite_version;
 pub(crate) mod threads;

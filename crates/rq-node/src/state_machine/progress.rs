@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
-    base::{command::Command, disk_state::DiskState},
+    base::{command::Command, disk_state::DiskState, read_demand::ReadDemand},
     state_machine::{current_entry::CurrentEntry, parking::fence::Fence},
 };
 
@@ -44,6 +44,7 @@ pub(crate) struct Progress {
     free_bytes_min: u64,
     stopping: AtomicBool,
     rejects_reads: AtomicBool,
+    pub(crate) demand: ReadDemand,
     is_outvoted: AtomicBool,
     awaits_copy: AtomicBool,
     health: Mutex<Health>,
@@ -158,6 +159,7 @@ impl Progress {
             free_bytes_min,
             stopping: AtomicBool::new(false),
             rejects_reads: AtomicBool::new(false),
+            demand: ReadDemand::default(),
             is_outvoted: AtomicBool::new(false),
             awaits_copy: AtomicBool::new(false),
             health: Mutex::default(),
@@ -273,6 +275,7 @@ impl Progress {
         if self.applied().index >= index {
             return Ok(());
         }
+        self.demand.record();
         let mut watch = self.applied.subscribe();
         let reached = watch.wait_for(|applied| applied.index >= index);
         match tokio::time::timeout(timeout, reached).await {
@@ -408,6 +411,7 @@ impl Progress {
     /// # Errors
     /// The reason why it may not.
     pub(crate) fn admit_read(&self) -> Result<(), Error> {
+        self.demand.record();
         if !self.rejects_reads.load(Ordering::Acquire) {
             return Ok(());
         }

@@ -127,6 +127,7 @@ fn responses() -> Vec<Bytes> {
     [
         RaftResponse::Append(AppendEntriesResponse::Success),
         RaftResponse::Append(AppendEntriesResponse::PartialSuccess(Some(at(3, 7)))),
+        RaftResponse::AppendedUnread,
         RaftResponse::Append(AppendEntriesResponse::Conflict),
         RaftResponse::Append(AppendEntriesResponse::HigherVote(sample_vote())),
         RaftResponse::Vote(VoteResponse::new(sample_vote(), Some(at(3, 7)), true)),

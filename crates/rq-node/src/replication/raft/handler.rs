@@ -16,7 +16,10 @@ use bytes::Bytes;
 use openraft::{
     EntryPayload,
     errors::{Infallible, RaftError},
-    raft::{AppendEntriesRequest, AppendEntriesResponse::HigherVote},
+    raft::{
+        AppendEntriesRequest,
+        AppendEntriesResponse::{HigherVote, Success},
+    },
     rt::WatchReceiver as _,
     type_config::alias::EntryOf,
 };
@@ -113,7 +116,12 @@ impl RaftHandler {
                 if is_accepted && leads {
                     self.progress.record_leader_contact(entries_last, committed);
                 }
-                response.map_or_else(refusal_response, RaftResponse::Append)
+                match response {
+                    Ok(Success) if self.progress.demand.count_append() => {
+                        RaftResponse::AppendedUnread
+                    }
+                    response => response.map_or_else(refusal_response, RaftResponse::Append),
+                }
             }
             RaftRequest::Vote(request) => {
                 self.raft.vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)

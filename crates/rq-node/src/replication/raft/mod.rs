@@ -27,6 +27,7 @@ use crate::base::{command::Payload, sqlite_version::SqliteVersion};
 
 pub(crate) mod acknowledged;
 pub(crate) mod change;
+mod commit_notices;
 pub(crate) mod consensus;
 mod divergence;
 #[cfg(feature = "testing")]

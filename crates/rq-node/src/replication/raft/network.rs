@@ -10,7 +10,10 @@
 use std::{
     collections::VecDeque,
     io,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -38,6 +41,7 @@ use rq_transport::{Call, CallError, Lane, Network};
 use super::{
     Peer, TypeConfig,
     acknowledged::Acknowledgements,
+    commit_notices::CommitNotices,
     latency::Latencies,
     state_machine::DurableFile,
     wire::{Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
@@ -99,6 +103,8 @@ pub(crate) struct Connection {
     peer: Peer,
     /// The lane for append requests: the ordered lane for log entries, or the control lane for heartbeats.
     append_lane: Lane,
+    /// Whether the member has reported that nobody reads from it.
+    is_unread: Arc<AtomicBool>,
 }
 
 impl Connector {
@@ -154,7 +160,13 @@ impl RaftNetworkFactory<TypeConfig> for Connector {
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Connection {
         let (connector, peer) = (self.clone(), node.clone());
-        Connection { connector, to: target, peer, append_lane: Lane::Append }
+        Connection {
+            connector,
+            to: target,
+            peer,
+            append_lane: Lane::Append,
+            is_unread: Arc::default(),
+        }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Connection {
@@ -271,6 +283,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             input: input.fuse(),
             in_flight: FuturesOrdered::new(),
             bytes: VecDeque::new(),
+            notices: CommitNotices::new(),
             confirmed_index: None,
             has_ended: false,
         };
@@ -421,6 +434,7 @@ fn append(
         .acknowledged(term)
         .filter(|acknowledged_index| previous.is_some_and(|at| at <= *acknowledged_index));
     let (to, connector) = (connection.to, connection.connector.clone());
+    let is_unread = Arc::clone(&connection.is_unread);
     let may_apply = request.entries.is_empty() || connector.incoming_loads.unlogged.permits(to);
     let response = may_apply.then(|| connection.call(lane, RaftRequest::Append(request), timeout));
     async move {
@@ -431,7 +445,13 @@ fn append(
             connector.log_limit.log_info("snapshot", &reason);
             return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
         };
-        let RaftResponse::Append(response) = response.await? else { return Err(mismatch(&peer)) };
+        let response = response.await?;
+        is_unread.store(matches!(response, RaftResponse::AppendedUnread), Ordering::Relaxed);
+        let response = match response {
+            RaftResponse::Append(response) => response,
+            RaftResponse::AppendedUnread => AppendEntriesResponse::Success,
+            _ => return Err(mismatch(&peer)),
+        };
         let confirmed_index = match &response {
             AppendEntriesResponse::Success => last,
             AppendEntriesResponse::PartialSuccess(matched) => matched.map(|id| id.index()),
@@ -482,6 +502,7 @@ struct Pipeline<'s, S> {
     >,
     /// The bytes of each request in flight.
     bytes: VecDeque<u64>,
+    notices: CommitNotices<AppendEntriesRequest<TypeConfig>>,
     /// The last entry that the follower has confirmed.
     confirmed_index: Option<u64>,
     /// Set after any response other than success: nothing more is sent, and the stream ends.
@@ -514,12 +535,26 @@ where
                     return Some(self.in_order(response));
                 }
                 request = self.input.next(), if has_capacity => {
-                    if let Some(request) = request {
+                    if let Some(request) = self.unless_held(request) {
                         self.send(request);
                     }
                 }
+                Some(notice) = self.notices.due() => self.send(notice),
             }
         }
+    }
+
+    /// What to send now, given openraft's next request or the end of its requests.
+    fn unless_held(
+        &mut self,
+        request: Option<AppendEntriesRequest<TypeConfig>>,
+    ) -> Option<AppendEntriesRequest<TypeConfig>> {
+        let Some(request) = request else { return self.notices.take() };
+        if request.entries.is_empty() {
+            return self.notices.offer(request, self.connection.is_unread.load(Ordering::Relaxed));
+        }
+        self.notices.record_entry();
+        Some(request)
     }
 
     /// Handles a request that overtook an earlier one. The follower reports a gap, which is filled by the time the

@@ -77,6 +77,9 @@ pub(crate) enum RaftRequest {
 #[derive(Debug)]
 pub(crate) enum RaftResponse {
     Append(AppendEntriesResponse<TypeConfig>),
+    /// An append has succeeded on a node that nobody reads from; see `commit_notices`. To an older version, this is a
+    /// plain success.
+    AppendedUnread,
     Vote(VoteResponse<TypeConfig>),
     /// Whether a leadership transfer was accepted, or why not.
     Transfer(Result<(), String>),
@@ -178,6 +181,10 @@ impl RaftResponse {
     pub(crate) fn encode(self) -> Bytes {
         let body = match self {
             Self::Append(response) => ResponseBody::Append(write_appended(&response)),
+            Self::AppendedUnread => ResponseBody::Append(AppendResponseMessage {
+                is_unread: true,
+                ..write_appended(&AppendEntriesResponse::Success)
+            }),
             Self::Vote(response) => ResponseBody::Vote(VoteResponseMessage {
                 vote: Some(write_vote(&response.vote)),
                 granted: response.vote_granted,
@@ -197,6 +204,9 @@ impl RaftResponse {
     pub(crate) fn decode(bytes: Bytes) -> Result<Self, String> {
         let message = ResponseMessage::decode(bytes).map_err(|error| error.to_string())?;
         Ok(match message.body.ok_or("empty response")? {
+            ResponseBody::Append(AppendResponseMessage {
+                end: APPENDED, is_unread: true, ..
+            }) => Self::AppendedUnread,
             ResponseBody::Append(message) => Self::Append(read_appended(message)?),
             ResponseBody::Vote(message) => Self::Vote(VoteResponse::new(
                 read_vote(message.vote)?,
@@ -270,7 +280,12 @@ fn write_appended(response: &AppendEntriesResponse<TypeConfig>) -> AppendRespons
         AppendEntriesResponse::Conflict => (APPEND_CONFLICT, None, None),
         AppendEntriesResponse::HigherVote(vote) => (APPEND_HIGHER_VOTE, None, Some(vote)),
     };
-    AppendResponseMessage { end, reached: reached.map(write_id), vote: vote.map(write_vote) }
+    AppendResponseMessage {
+        end,
+        reached: reached.map(write_id),
+        vote: vote.map(write_vote),
+        is_unread: false,
+    }
 }
 
 fn read_appended(
@@ -446,6 +461,8 @@ struct AppendResponseMessage {
     reached: Option<IdMessage>,
     #[prost(message, optional, tag = "3")]
     vote: Option<VoteMessage>,
+    #[prost(bool, tag = "4")]
+    is_unread: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
