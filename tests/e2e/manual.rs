@@ -101,7 +101,7 @@ fn production() {
     // The guide's own `init` runs as shown, and is then repeated for addresses that exist here.
     session.run_document("man/production.md", |session, command| {
         if command.starts_with("export RQ_PROFILE") {
-            session.run("rm -r prod; for p in prod prod-backup prod-mount; do rqctl profile remove $p; done");
+            session.run("rm -r prod; for p in prod prod-app-host prod-backup prod-mount; do rqctl profile remove $p; done");
             session.run(&format!(
                 "rqctl init {} --archive s3://my-bucket/prod --encrypt",
                 hosts.join(" ")

@@ -283,7 +283,9 @@ fn installed_used_upgraded_removed(
     assert_eq!(machine.run("rqctl api GET /status --jq .http.allow_origin"), "kept");
 
     run_application_on_mount(&machine);
+    run_application_in_directory(&machine);
     machine.run(remove);
+    machine.run("! systemctl is-active rq-app@kuma rqd@apps && test ! -e /var/lib/kuma/events");
     machine.run("! systemctl is-active rq-mount@app && test ! -e /run/rq-mount/app/app.db-shm");
     assert_eq!(machine.run("systemctl is-active rqd || true"), "inactive");
     machine.run("test -f /var/lib/rq/db.sqlite");
@@ -317,6 +319,37 @@ fn run_application_on_mount(machine: &SystemContainer) {
         let query = "SELECT group_concat(name, '-') FROM events";
         machine.wait_for(&format!("rqsh -c \"{query}\" | grep -x {events}"));
     }
+}
+
+/// Starts a second cluster with the commands that `init` prints, configures `rq-app@kuma` as the manual does, and leaves
+/// both running.
+fn run_application_in_directory(machine: &SystemContainer) {
+    let rqctl = "cd /root && env -i HOME=/root rqctl";
+    let advice = machine.run(&format!("{rqctl} init localhost:4011 --name apps --instance"));
+    let install =
+        advice.lines().find(|line| line.contains("ssh")).unwrap().split('\'').nth(1).unwrap();
+    machine.run(&format!(
+        "cd /root && cp -rp apps/localhost rq-init && {}",
+        install.replace("sudo ", "")
+    ));
+    let settings = rq_tests::manual::block_with("apps", "ini", "RUN_AS").join("\n");
+    let script = "#!/bin/sh\ncd /var/lib/kuma; trap 'echo stop >> events; exit' TERM; id -un >> events; sync events; \
+                  cp events /tmp/events; sleep infinity & wait";
+    machine.run(&format!(
+        "cat > /etc/rq/app-kuma.env <<'END'\n{settings}\nCOMMAND=/usr/bin/kuma\nEND"
+    ));
+    machine.run(&format!("cat > /usr/bin/kuma <<'END'\n{script}\nEND"));
+    machine.run("chmod 755 /usr/bin/kuma && useradd kuma && install -d -o kuma /var/lib/kuma");
+    machine.run(&format!("{rqctl} app create kuma --from /var/lib/kuma --profile apps --yes"));
+    for (action, events) in [
+        ("enable --now", "kuma"),
+        ("restart", "kuma-stop-kuma"),
+        ("kill --signal=KILL", "kuma-stop-kuma-kuma"),
+    ] {
+        machine.run(&format!("systemctl {action} rq-app@kuma"));
+        machine.wait_for(&format!("paste -sd- /tmp/events | grep -x {events}"));
+    }
+    assert_eq!(machine.run(READ), "kept");
 }
 
 /// The files of an image, and a data volume for a container.

@@ -30,7 +30,8 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A cluster is upgraded one node at a time, so the restart is left to the operator.
-  if systemctl --quiet is-active rqd; then
-    echo "rqd is still running the previous version; to start the new one: systemctl restart rqd"
-  fi
+  systemctl list-units --state=active --plain --no-legend rqd.service 'rqd@*.service' | while read -r unit _; do
+    unit=${unit%.service}
+    echo "$unit is still running the previous version; to start the new one: systemctl restart $unit"
+  done
 fi

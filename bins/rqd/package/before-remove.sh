@@ -5,8 +5,9 @@ set -e
 case "$1" in
   remove | 0) # Debian passes "remove"; RPM passes the number of versions that remain installed.
     if [ -d /run/systemd/system ]; then
-      systemctl stop 'rq-mount@*.service'
-      systemctl --quiet disable rq-mount@.service
+      systemctl stop 'rq-app@*.service' 'rq-mount@*.service'
+      systemctl stop 'rqd@*.service'
+      systemctl --quiet disable rq-app@.service rq-mount@.service rqd@.service
       systemctl --quiet disable --now rqd
     fi
     ;;

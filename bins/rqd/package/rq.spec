@@ -27,8 +27,7 @@ cp -a %{tree}/. %{buildroot}
 %config(noreplace) /etc/default/rqd
 %config(noreplace) %verify(not group) /etc/rq/rqd.toml
 /usr/bin/*
-/usr/lib/systemd/system/rq-mount@.service
-/usr/lib/systemd/system/rqd.service
+/usr/lib/systemd/system/*.service
 /usr/share/bash-completion/completions/*
 /usr/share/doc/rq
 /usr/share/fish/vendor_completions.d/*

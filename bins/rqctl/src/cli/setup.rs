@@ -83,6 +83,9 @@ pub struct Init {
     /// are loopback addresses]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data_dir: Option<String>,
+    /// Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts; give them other ports
+    #[arg(long, conflicts_with_all = ["add", "data_dir"])]
+    pub instance: bool,
     /// Add the hosts to the directory of an earlier init, with the settings of its first host
     #[arg(long, conflicts_with_all = ["archive", "data_dir", "encrypt"])]
     pub add: bool,

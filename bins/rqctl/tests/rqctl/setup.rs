@@ -95,6 +95,21 @@ fn init_keeps_secrets_private_and_off_the_nodes() {
 }
 
 #[test]
+fn the_commands_for_an_instance_leave_the_other_cluster_alone() {
+    let home = home();
+    for line in [
+        "init db1:4011 --name apps --instance",
+        "init --add db2:4011 --name apps",
+        "tls renew --dir apps",
+    ] {
+        let ended = succeed(&home, line);
+        let said = ended.stdout + &ended.stderr;
+        assert!(said.contains("-t /etc/rq/apps/ ") && !said.contains("--now rqd'"), "{said}");
+    }
+    assert!(read(&home, "apps/db2/rqd.toml").contains("/var/lib/rq-instances/apps"));
+}
+
+#[test]
 fn init_adds_hosts_and_overwrites_nothing() {
     let home = home();
     succeed(&home, "init db1 db2 db3");
@@ -285,7 +300,8 @@ fn changes_leave_complete_host_directories_and_say_how_to_distribute_them() {
     fs::write(home.path().join(profiles), format!("# mine\n{}", read(profiles))).unwrap();
     ok("profile set cron --host https://db1 --ca prod/ca.pem");
     assert!(
-        ok("init --add db4").contains("the profile prod (also to cron, prod-backup, prod-mount)")
+        ok("init --add db4")
+            .contains("the profile prod (also to cron, prod-app-host, prod-backup, prod-mount)")
     );
     assert!(read(profiles).starts_with("# mine\n"));
     assert_eq!(read("prod/db4/backup.key"), read("prod/backup.key"));

@@ -14,9 +14,10 @@ use super::{PROGRAMS, VERSION, read, tool, write};
 use crate::{cli::Processor, failure::Failure};
 
 /// The source, destination and mode of the installed files, other than programs, man pages and completions.
-const FILES: [(&str, &str, u32); 5] = [
+const FILES: [(&str, &str, u32); 6] = [
     ("bins/rqd/package/rqd.service", "usr/lib/systemd/system/rqd.service", 0o644),
     ("bins/rqd/package/rq-mount@.service", "usr/lib/systemd/system/rq-mount@.service", 0o644),
+    ("bins/rqd/package/rq-app@.service", "usr/lib/systemd/system/rq-app@.service", 0o644),
     // These two may hold secrets. `after-install.sh` gives the second to the group `rq`.
     ("bins/rqd/package/rqd.env", "etc/default/rqd", 0o600),
     ("bins/rqd/package/rqd.toml", "etc/rq/rqd.toml", 0o640),
@@ -136,6 +137,7 @@ fn stage(programs: &Path, root: &Path, zsh: &str) -> Result<(), Failure> {
     for (source, name, mode) in FILES {
         copy(&workspace_root().join(source), &root.join(name), mode)?;
     }
+    put(instance_unit()?.as_bytes(), &root.join("usr/lib/systemd/system/rqd@.service"), 0o644)?;
     for (topic, text) in manual_pages()? {
         put(
             &man_page(&topic, &text)?,
@@ -144,6 +146,15 @@ fn stage(programs: &Path, root: &Path, zsh: &str) -> Result<(), Failure> {
         )?;
     }
     Ok(())
+}
+
+/// The unit `rqd@`, for further clusters on one host: the unit `rqd` with paths of its own.
+fn instance_unit() -> Result<String, Failure> {
+    Ok(String::from_utf8_lossy(&read(&workspace_root().join("bins/rqd/package/rqd.service"))?)
+        .replace("Description=rq,", "Description=rq cluster %i,")
+        .replace("/etc/default/rqd", "/etc/default/rqd-%i")
+        .replace("/etc/rq/", "/etc/rq/%i/")
+        .replace("StateDirectory=rq", "StateDirectory=rq-instances/%i"))
 }
 
 /// The topic and text of each guide in `man/`. Runbooks are not installed as man pages.

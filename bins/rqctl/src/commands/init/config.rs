@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use rq_terminal::failure::{Exit, Failure};
 use toml::{Table, Value};
 
+use super::service::Service;
 use crate::setup::{files, host::NewHost};
 
 /// The settings that are the same on every host. The names are those of the files in a host directory.
@@ -58,6 +59,11 @@ impl ExistingHost {
         let is_forming = |key: &str| key == "join" || key.starts_with("bootstrap-expect");
         shared.retain(|key, _| !IDENTITY.contains(&key) && !is_forming(key));
         Ok(Self { advertised, shared, directory: directory.to_owned() })
+    }
+
+    /// The service that runs the node.
+    pub(super) fn service(&self) -> Service<'_> {
+        Service::of(self.shared.get("data-dir").and_then(Value::as_str).unwrap_or_default())
     }
 
     /// Copies the files and directories that the settings name to a new host directory, unless it has its own.

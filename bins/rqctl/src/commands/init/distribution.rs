@@ -20,7 +20,8 @@ pub(crate) fn commands(changed: &[PathBuf]) -> String {
 }
 
 fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
-    let [address, _] = ExistingHost::read(directory).ok()?.advertised;
+    let existing = ExistingHost::read(directory).ok()?;
+    let [address, _] = &existing.advertised;
     // A local node runs from its host directory.
     let host =
         format!("node={address}").parse::<NewHost>().ok().filter(|host| !host.is_loopback())?;
@@ -29,7 +30,7 @@ fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
     let target = format!("{}:", address.rsplit_once(':')?.0);
     let sources = paths.iter().filter_map(|path| path.to_str());
     let copy: Vec<_> = ["scp", "-p"].into_iter().chain(sources).chain([target.as_str()]).collect();
-    let install = format!("sudo install -o rq -g rq -m 600 {names} /etc/rq/ && rm {names}");
+    let install = format!("{} && rm {names}", existing.service().install_command(&names));
     Some(format!(
         "\n   {} && {}",
         command_line(&copy),

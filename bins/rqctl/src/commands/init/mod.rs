@@ -5,6 +5,7 @@
 mod backups;
 mod config;
 pub(super) mod distribution;
+mod service;
 
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -24,7 +25,10 @@ use rq_terminal::{
 use serde_json::json;
 use tempfile::TempDir;
 
-use self::config::{ExistingHost, KEY_FILES};
+use self::{
+    config::{ExistingHost, KEY_FILES},
+    service::Service,
+};
 use crate::{
     cli::Init,
     setup::{
@@ -36,9 +40,10 @@ use crate::{
 };
 
 /// The users that get a password, and their permissions.
-const ACCOUNTS: [(&str, &[&str]); 6] = [
+const ACCOUNTS: [(&str, &[&str]); 7] = [
     ("admin", &["all"]),
     ("app", &["query", "execute"]),
+    ("app-host", &["app", "status"]),
     ("backup", &["backup", "status"]),
     ("monitor", &["status"]),
     ("mount", &["mount", "status"]),
@@ -67,7 +72,8 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     check_distinct(nodes, Vec::new())?;
     files::refuse_existing(directory, "use --add for more hosts, or another --name or --dir")?;
     let existing = Profiles::load()?.profiles;
-    if let Some(name) = [name.clone(), backups::profile_name(name), format!("{name}-mount")]
+    if let Some(name) = new_profiles(args, None, directory)
+        .map(|(name, _)| name)
         .iter()
         .find(|name| existing.contains_key(*name))
     {
@@ -99,12 +105,17 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     if nodes.len() < 3 {
         terminal::warn(&format!("a cluster of {count} cannot tolerate a failure; that takes 3"));
     }
+    if args.instance && nodes.iter().any(|host| host.advertised()[0].ends_with(":4001")) {
+        terminal::warn(
+            "the service rqd uses the ports 4001 and 4002 too; beside it, name the hosts as HOST:4011",
+        );
+    }
     if archive.is_none() {
         terminal::warn("no --archive: the cluster will have no point-in-time recovery");
     }
     let mut text = format!(
         "Created {shown}/ with a directory for each node, and the profile {name}.\n\
-         Passwords are in {shown}/USER.password, for the users admin, app, backup, monitor and mount.\n\
+         Passwords are in {shown}/USER.password, for the users admin, app, app-host, backup, monitor and mount.\n\
          Keep {shown}/ safe and off the nodes: its ca.key can issue certificates for the cluster.\n"
     );
     if let Some(archive) = &archive {
@@ -119,7 +130,16 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
             KEY_FILES[0]
         ));
     }
-    print(context, args, directory, text)
+    print(context, args, &new_service(args), directory, text)
+}
+
+fn new_service(args: &Init) -> Service<'_> {
+    Service { instance: args.instance.then_some(&args.name) }
+}
+
+/// Whether the nodes run from their host directories on this machine, without the packages.
+fn runs_in_place(args: &Init, service: &Service<'_>) -> bool {
+    service.instance.is_none() && args.nodes.iter().all(NewHost::is_loopback)
 }
 
 /// Writes all files into `root`, which will be renamed to the absolute path `directory`.
@@ -133,8 +153,13 @@ fn write_cluster(
     let authority = Authority::create(root, &format!("{name}-ca"), CA_DAYS)?;
     write_credentials(root)?;
     backups::write(args, root, directory)?;
-    let is_local = nodes.iter().all(NewHost::is_loopback);
-    let data = args.data_dir.as_deref().unwrap_or(if is_local { "data" } else { "/var/lib/rq" });
+    let service = new_service(args);
+    let packaged = service.data_directory();
+    let data = args.data_dir.as_deref().unwrap_or(if runs_in_place(args, &service) {
+        "data"
+    } else {
+        &packaged
+    });
     for host in nodes {
         let path = root.join(&host.id);
         write_host(
@@ -206,7 +231,7 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         args.name.clone_from(name);
         profiles.save()?;
     }
-    print(context, &args, directory, text)
+    print(context, &args, &first.service(), directory, text)
 }
 
 /// Checks that no two nodes share an ID or an address. `taken` are the addresses of existing nodes.
@@ -316,7 +341,7 @@ fn url(host: &NewHost) -> String {
 }
 
 /// The profiles of a new cluster, with their names. `directory` is absolute.
-fn new_profiles(args: &Init, archive: Option<&str>, directory: &Path) -> [(String, Settings); 3] {
+fn new_profiles(args: &Init, archive: Option<&str>, directory: &Path) -> [(String, Settings); 4] {
     let Init { nodes, name, .. } = args;
     // Only the nodes can expand a variable in the URL.
     let store = archive.filter(|url| !url.contains("${")).map(str::to_owned);
@@ -329,6 +354,7 @@ fn new_profiles(args: &Init, archive: Option<&str>, directory: &Path) -> [(Strin
         (name.clone(), Settings { store, identity, ..encrypting("admin") }),
         (backups::profile_name(name), encrypting("backup")),
         (format!("{name}-mount"), profile(nodes, directory, "mount")),
+        (format!("{name}-app-host"), profile(nodes, directory, "app-host")),
     ]
 }
 
@@ -348,12 +374,13 @@ fn profile(nodes: &[NewHost], directory: &Path, user: &str) -> Settings {
 fn print(
     context: &Context,
     args: &Init,
+    service: &Service<'_>,
     directory: &Path,
     mut text: String,
 ) -> Result<(), Failure> {
     let Init { nodes, name, .. } = args;
     let quoted = |path: PathBuf| command_line(&[path.display().to_string()]);
-    if nodes.iter().all(NewHost::is_loopback) {
+    if runs_in_place(args, service) {
         text.push_str("\n1. Start each node in a terminal of its own:\n");
         for host in nodes {
             let config = quoted(directory.join(&host.id).join(files::CONFIG));
@@ -367,8 +394,10 @@ fn print(
             let (source, name) = (quoted(directory.join(&host.id)), &host.name);
             let target = if name.contains(':') { format!("[{name}]") } else { name.clone() };
             text.push_str(&format!(
-                "   scp -rp {source} {target}:rq-init && ssh -t {name} 'sudo install -o rq -g rq -m 600 rq-init/* /etc/rq/ \
-                 && rm -r rq-init && sudo systemctl enable --now rqd'\n"
+                "   scp -rp {source} {target}:rq-init && ssh -t {name} '{} \
+                 && rm -r rq-init && sudo systemctl enable --now {}'\n",
+                service.install_command("rq-init/*"),
+                service.unit()
             ));
         }
     }
