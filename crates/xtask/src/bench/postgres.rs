@@ -1,8 +1,11 @@
-//! A temporary Postgres server with default settings, so with durable commits, as the baseline for TPC-B.
+//! A temporary Postgres server with default settings, so with durable commits, as a baseline.
 
 use std::{
     env, fs,
-    os::unix::{fs::chown, process::CommandExt as _},
+    os::unix::{
+        fs::{DirBuilderExt as _, chown},
+        process::CommandExt as _,
+    },
     path::{Path, PathBuf},
     process::Command,
     thread,
@@ -33,8 +36,33 @@ impl Postgres {
     /// installed.
     pub(super) fn start(directory: &Path) -> Result<Option<Self>, Failure> {
         let Some(programs) = find_programs() else { return Ok(None) };
+        let flags = ["--auth=trust", "--username=postgres", "--no-sync"];
+        let this = Self::create(programs, directory, "initdb", &flags)?;
+        run(this.client("pgbench").args(["--initialize", "--scale=1"]))?;
+        Ok(Some(this))
+    }
+
+    /// Starts a standby in a new directory. From then on, each commit waits until any one standby has synced it.
+    pub(super) fn add_standby(&self, directory: &Path) -> Result<Self, Failure> {
+        let source = format!("--dbname=postgresql://postgres@{}", self.address);
+        let flags = [&source, "--write-recovery-conf", "--checkpoint=fast"];
+        let standby = Self::create(self.programs.clone(), directory, "pg_basebackup", &flags)?;
+        self.execute("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")?;
+        self.execute("SELECT pg_reload_conf()")?;
+        Ok(standby)
+    }
+
+    /// Has `initializer` fill a new directory, and starts a server there.
+    fn create(
+        programs: PathBuf,
+        directory: &Path,
+        initializer: &str,
+        flags: &[&str],
+    ) -> Result<Self, Failure> {
         let user = geteuid().is_root().then_some(NOBODY);
-        fs::create_dir(directory)
+        fs::DirBuilder::new()
+            .mode(0o700)
+            .create(directory)
             .and_then(|()| chown(directory, user, user))
             .map_err(Failure::system("a directory for PostgreSQL"))?;
         let server_command = |name: &str| {
@@ -45,7 +73,7 @@ impl Postgres {
             }
             command
         };
-        run(server_command("initdb").args(["--auth=trust", "--username=postgres", "--no-sync"]))?;
+        run(server_command(initializer).args(flags))?;
         let (address, _) = free_addresses();
         let (host, port) = address.rsplit_once(':').unwrap_or_default();
         let mut server = server_command("postgres");
@@ -58,8 +86,13 @@ impl Postgres {
             }
             thread::sleep(Duration::from_millis(100));
         }
-        run(this.client("pgbench").args(["--initialize", "--scale=1"]))?;
-        Ok(Some(this))
+        Ok(this)
+    }
+
+    /// Runs a statement, and returns its result without headings.
+    pub(super) fn execute(&self, sql: &str) -> Result<String, Failure> {
+        let printed = run(self.client("psql").args(["-XAtc", sql]))?;
+        Ok(String::from_utf8_lossy(&printed).trim().to_owned())
     }
 
     /// Puts later clients at this round-trip time from the server. They need the returned proxy.
@@ -71,8 +104,12 @@ impl Postgres {
 
     /// Runs pgbench's TPC-B-like workload over TCP, and returns the transactions per second.
     pub(super) fn tpcb(&self, clients: &str, seconds: u64) -> Result<f64, Failure> {
-        let printed =
-            run(self.client("pgbench").args(["-c", clients, "-T", &seconds.to_string()]))?;
+        self.pgbench(&["-c", clients], seconds)
+    }
+
+    /// Runs pgbench over TCP, and returns the transactions per second.
+    pub(super) fn pgbench(&self, flags: &[&str], seconds: u64) -> Result<f64, Failure> {
+        let printed = run(self.client("pgbench").args(flags).args(["-T", &seconds.to_string()]))?;
         let printed = String::from_utf8_lossy(&printed);
         let rate = printed.lines().find_map(|line| line.strip_prefix("tps = ")?.split(' ').next());
         let rate = rate.and_then(|rate| rate.parse().ok());
@@ -108,6 +145,9 @@ fn find_programs() -> Option<PathBuf> {
     debian.sort();
     let path = env::var_os("PATH").unwrap_or_default();
     let mut candidates = env::split_paths(&path).chain(debian.into_iter().rev());
-    candidates
-        .find(|it| ["initdb", "postgres", "pgbench"].iter().all(|name| it.join(name).is_file()))
+    candidates.find(|it| {
+        ["initdb", "postgres", "pgbench", "pg_basebackup", "psql"]
+            .iter()
+            .all(|name| it.join(name).is_file())
+    })
 }

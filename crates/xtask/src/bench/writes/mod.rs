@@ -3,6 +3,7 @@
 //! A proxy in front of each internode port adds the round-trip time. strace delays the syncs, which works for any
 //! program. No durable write can be faster than one round trip plus one sync, so that sum is shown as the limit.
 
+mod costs;
 mod failovers;
 mod plot;
 mod report;
@@ -104,6 +105,7 @@ pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failu
         peer: bench.programs.peer.as_deref().map(peer_name),
         sync_ms: sync.median_us / 1000.0,
         rows,
+        costs: costs::measure(bench, &programs)?,
         tails: measure_tails(bench, &programs)?,
         failovers: failovers::measure(bench, &programs),
         rounds: bench.scale.rounds,

@@ -26,6 +26,8 @@ pub(super) struct Results {
     /// How long a sync of the disk takes.
     pub(super) sync_ms: f64,
     pub(super) rows: Vec<Row>,
+    /// The comparison with PostgreSQL, as Markdown.
+    pub(super) costs: String,
     /// The latencies of one client, in milliseconds.
     pub(super) tails: Vec<Samples>,
     pub(super) failovers: Vec<Outage>,
@@ -51,11 +53,12 @@ impl Results {
     pub(super) fn tables(&self) -> String {
         let cores = thread::available_parallelism().map_or(0, usize::from);
         format!(
-            "{}\n\nMedians of {} × {} s on {cores} cores. A sync takes {} ms, and a slow one {SYNC_DELAY_MS} ms more.\n\n{}",
+            "{}\n\nMedians of {} × {} s on {cores} cores. A sync takes {} ms, and a slow one {SYNC_DELAY_MS} ms more.\n\n{}\n\n{}",
             self.rates(),
             self.rounds,
             self.seconds,
             milliseconds(self.sync_ms),
+            self.costs,
             self.tails_and_failovers()
         )
     }
@@ -188,6 +191,7 @@ mod tests {
         Results {
             peer: None,
             sync_ms: 0.5,
+            costs: String::new(),
             rows: vec![row(0, 0.456), row(160, 170.2)],
             tails: vec![[1.0, 2.0].into_iter().collect()],
             failovers: vec![Outage::default()],
