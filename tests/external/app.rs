@@ -5,6 +5,7 @@ mod files;
 mod nemesis;
 mod posix;
 mod prefixes;
+mod readme;
 mod recorder;
 
 use std::env;
@@ -35,6 +36,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(files::without_a_quorum_commits_wait_and_stay_invisible, need_fuse),
         suite!(files::unsynced_and_mapped_writes_arrive, need_fuse),
         suite!(files::a_leader_failover_is_a_pause, need_fuse),
+        suite!(readme::the_second_host_continues_the_count, need_fuse),
         suite!(prefixes::old_sqlite, libraries::need),
         suite!(prefixes::new_sqlite, libraries::need),
         suite!(prefixes::write_and_rename, need_fuse),

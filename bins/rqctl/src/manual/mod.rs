@@ -16,9 +16,10 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 36] = documents! { "man":
+pub const PAGES: [(&str, &str); 37] = documents! { "man":
     "tutorial"
     "install"
+    "apps"
     "mount"
     "connecting"
     "production"
