@@ -27,7 +27,7 @@ macro_rules! suite {
     }};
 }
 
-/// The tests of this module. `RQ_TEST_APPS=all` adds those whose programs take long to install.
+/// The tests of this module. `RQ_TEST_APPS=all` adds those that take long to install or to run.
 pub(crate) fn suites() -> Vec<Suite> {
     let mut suites = vec![
         suite!(files::every_kind_of_file_reaches_the_successor, need_fuse),
@@ -43,10 +43,10 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(prefixes::git, need_fuse),
         suite!(nemesis::no_commit_or_synced_file_is_lost, need_fuse),
         suite!(applications::pocketbase, need_pocketbase),
-        suite!(applications::gitea, applications::need_gitea),
     ];
     if env::var("RQ_TEST_APPS").is_ok_and(|it| it == "all") {
         suites.extend([
+            suite!(applications::gitea, applications::need_gitea),
             suite!(applications::mediawiki, applications::need_mediawiki),
             suite!(applications::chroma, || applications::need_python("chroma")),
             suite!(applications::home_assistant, || applications::need_python("home_assistant")),

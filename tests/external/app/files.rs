@@ -49,7 +49,7 @@ pub(super) fn every_kind_of_file_reaches_the_successor() {
     let directory = host.path("mnt");
     sh(
         &directory,
-        r#"mkdir -p a/b many; chown 7:8 a; chmod 2750 a; mkdir a/inherits; mkfifo fifo
+        r#"umask 022; mkdir -p a/b many; chown 7:8 a; chmod 2750 a; mkdir a/inherits; mkfifo fifo
         cp /bin/true program; ./program; ln program a/hard; ln -s ../program a/soft
         head -c 3000000 /dev/urandom > large; truncate -s 2500001 large; truncate -s 4M large; echo end >> large
         touch -d '1960-01-01 00:00:00.5' "$(printf 'old\377\n.')" "$(printf %255s x)"

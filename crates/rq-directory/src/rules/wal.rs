@@ -65,7 +65,8 @@ impl Rules {
     /// If a write begins a frame, the offset in the database at which the frame's page ends.
     pub(super) fn end_of_page(&mut self, id: u32, offset: u64, data: &[u8]) -> Option<u64> {
         let page_size = page_size(&self.cached(id, 0..HEADER_BYTES)?)?;
-        let is_start = offset.checked_sub(HEADER_BYTES)? % (FRAME_HEADER_BYTES + page_size) == 0;
+        let is_start =
+            offset.checked_sub(HEADER_BYTES)?.is_multiple_of(FRAME_HEADER_BYTES + page_size);
         is_start.then_some(u64::from(field(data, 0)?) * page_size)
     }
 }

@@ -33,12 +33,12 @@ class PocketBase(Scenario):
         assert send(f"/api/files/documents/{record['id']}/{record['file']}") == contents(number)
 
     def maintain(self) -> None:
-        send("/api/crons/__pbDBOptimize__", {})
         send("/api/backups", {"name": "all.zip"})
         with zipfile.ZipFile(DATA / "backups/all.zip") as backup:
             backup.extractall("backup")
         sql = "PRAGMA integrity_check; SELECT max(title) FROM documents"
         assert run("sqlite3", "backup/data.db", sql).split() == ["ok", "item9000"]
+        send("/api/crons/__pbDBOptimize__", {})
 
 
 PocketBase().main()
