@@ -1,7 +1,7 @@
 //! Stores the contents of the files that stay on the host, each under its inode number.
 //!
-//! Their metadata is saved at a clean unmount, under the name of the epoch. The next epoch keeps the files only if it
-//! directly follows that epoch. Otherwise a cache could describe other data than the directory has.
+//! Their metadata is saved at a clean unmount, under the name of the directory's version. The next epoch keeps the files
+//! only if it starts from that version. Otherwise a cache could describe other data than the directory has.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -12,7 +12,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_mount_protocol::{Message as _, directory::Metadata};
+use rq_mount_protocol::{
+    Message as _,
+    directory::{Metadata, Version},
+};
 
 use crate::rules::Tree;
 
@@ -24,11 +27,11 @@ pub(crate) struct LocalFiles {
 }
 
 impl LocalFiles {
-    /// Adds the files that `previous_epoch` has saved to the tree, and deletes all others.
-    pub(crate) fn open(directory: &Path, previous_epoch: u64, tree: &mut Tree) -> io::Result<Self> {
+    /// Adds the files that were saved at the version `previous` to the tree, and deletes all others.
+    pub(crate) fn open(directory: &Path, previous: Version, tree: &mut Tree) -> io::Result<Self> {
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let files = Self { directory: directory.to_owned(), open: HashMap::new() };
-        let saved = fs::read(files.metadata_path(previous_epoch)).unwrap_or_default();
+        let saved = fs::read(files.metadata_path(previous)).unwrap_or_default();
         let metadata = Metadata::decode(&saved[..]).ok().filter(|it| files.has_contents(it));
         tree.load(metadata.unwrap_or_default()).map_err(io::Error::other)?;
         for entry in fs::read_dir(directory)? {
@@ -47,7 +50,7 @@ impl LocalFiles {
         files.all(|inode| fs::metadata(self.path(inode.id)).map_or(0, |it| it.len()) == inode.size)
     }
 
-    pub(crate) fn save(&self, epoch: u64, metadata: &Metadata) -> io::Result<()> {
+    pub(crate) fn save(&self, version: Version, metadata: &Metadata) -> io::Result<()> {
         if metadata.inodes.is_empty() {
             return Ok(());
         }
@@ -55,7 +58,7 @@ impl LocalFiles {
         let mut file = File::create(&temporary)?;
         file.write_all(&metadata.encode_to_vec())?;
         file.sync_all()?;
-        fs::rename(temporary, self.metadata_path(epoch))
+        fs::rename(temporary, self.metadata_path(version))
     }
 
     pub(crate) fn read(&mut self, id: u32, range: Range<u64>) -> io::Result<Vec<u8>> {
@@ -97,7 +100,7 @@ impl LocalFiles {
         self.directory.join(id.to_string())
     }
 
-    fn metadata_path(&self, epoch: u64) -> PathBuf {
-        self.directory.join(format!("epoch-{epoch:016x}"))
+    fn metadata_path(&self, Version { epoch, serial }: Version) -> PathBuf {
+        self.directory.join(format!("epoch-{epoch:016x}-{serial}"))
     }
 }

@@ -74,10 +74,11 @@ impl Server {
         let ownership = link.take_over().await?;
         let mut tree = link.read_tree(ownership.version).await?;
         let path = &link.config.local;
-        let local =
-            LocalFiles::open(path, ownership.previous_epoch, &mut tree).map_err(|error| {
-                Error::Local(format!("cannot keep local files in {}: {error}", path.display()))
-            })?;
+        // A restore of the cluster can return to an earlier serial number of the same epoch.
+        let previous = Version { epoch: ownership.previous_epoch, ..ownership.version };
+        let local = LocalFiles::open(path, previous, &mut tree).map_err(|error| {
+            Error::Local(format!("cannot keep local files in {}: {error}", path.display()))
+        })?;
         let state = State {
             rules: Rules::new(tree, &ownership),
             local,
@@ -173,8 +174,7 @@ impl Server {
         state.reads.clear();
         let State { rules, local, .. } = &*state;
         if rules.is_clean()
-            && let Err(error) =
-                local.save(rules.acknowledged().epoch, &rules.tree().local_metadata())
+            && let Err(error) = local.save(rules.acknowledged(), &rules.tree().local_metadata())
         {
             let path = self.link.config.local.display();
             (self.link.config.warn)(format!(

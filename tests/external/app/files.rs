@@ -82,6 +82,13 @@ pub(super) fn local_files_last_until_another_host_runs() {
         sh(&directory, "cat data/cache/x/y data/a.log; sqlite3 data/cache/db .tables"),
         "1\n2\nt"
     );
+    // A restore within one epoch must not keep a cache of later data.
+    let backup = node.get("/db/backup").body;
+    sh(&directory, "echo 4 > later; echo 4 > later.log");
+    host.stop();
+    assert_eq!(node.post("/db/load", backup).status, 200);
+    host.launch().wait_for("Mounted");
+    assert_eq!(sh(&directory, "find * -type f; echo 5 > c.log"), "moved");
     host.stop();
     let mut other = app::host(&hosts(&node), "files", &IDLE);
     for host in [&mut other, &mut host] {
