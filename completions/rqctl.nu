@@ -537,7 +537,7 @@ module completions {
   export extern "rqctl app create" [
     --from: directory         # Copy this directory, verify the copy, and move the original to DIR.before-rq
     --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
-    --local: string           # Keep matching paths on the host, without replication: cache, '*.log' or data/tmp; may be repeated
+    --local: string           # Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input

@@ -78,6 +78,8 @@ fn create_checks_its_source_and_never_overwrites() {
         ("a/b", 2, "letters"),
         ("x --size 5", 2, "1MB"),
         ("x --local '*'", 2, "every file"),
+        ("x --from data --local $(pwd -P)/data/a", 2, "relative to"),
+        ("x --from data --local '*.log' --local cache --dry-run", 0, "contents: a.log, a/cache"),
         ("x --from missing", 9, "missing"),
         ("x --from data/file", 11, "not a directory"),
         ("x --from data --size 1MB", 11, "larger --size"),

@@ -94,6 +94,7 @@ pub(super) fn create_handles_mount_points_and_processes_in_containers() {
         assert_fails(run(create), &format!("process {} (sh) uses this file", process.id()));
     }
     run(create).unwrap();
+    assert_fails(run(create), "move the remaining files into data/.before-rq");
     assert_eq!(run("LC_ALL=C ls -A data").unwrap(), ".before-rq\nlost+found");
     run("rqctl app run x data -- cmp data/sh /bin/dash; rqctl app export x --to data; cmp data/sh data/.before-rq/sh; umount data").unwrap();
 }

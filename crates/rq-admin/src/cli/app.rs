@@ -70,7 +70,7 @@ pub struct AppCreate {
     /// Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
     #[arg(long, value_parser = size)]
     pub size: Option<u64>,
-    /// Keep matching paths on the host, without replication: cache, '*.log' or data/tmp; may be repeated
+    /// Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
     #[arg(long, value_name = "PATTERN", value_parser = |it: &str| check_pattern(it).map(|()| it.to_owned()))]
     pub local: Vec<String>,
 }

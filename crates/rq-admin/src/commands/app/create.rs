@@ -31,7 +31,7 @@ use super::{
 use crate::{Context, backup::catalog, cli::AppCreate, signals::unless_stopped};
 
 const DEFAULT_LIMIT: u64 = 1_000_000_000;
-/// How many links that leave the directory are named.
+/// How many excluded paths, and how many links that leave the directory, are named.
 const WARNINGS_MAX: usize = 10;
 
 /// `app create`.
@@ -44,7 +44,7 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     }
     let original = args.from.as_deref().map(|path| Original::new(path, &args.local)).transpose();
     let original = original
-        .map_err(|failure| if existing.is_some() { remote.name_taken() } else { failure })?;
+        .map_err(|failure| if existing.is_some() { name_taken(&remote, args) } else { failure })?;
     let files = original.as_ref().map_or_else(|| Ok(empty()), Original::scan)?;
     warn_about(&files);
     let used = files.tree.used();
@@ -106,6 +106,18 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     )
 }
 
+/// The failure for an existing application whose original may have been moved aside only in part.
+fn name_taken(remote: &Remote<'_>, args: &AppCreate) -> Failure {
+    let mut failure = remote.name_taken();
+    if let Some(aside) = args.from.as_ref().map(|it| it.join(ASIDE)).filter(|it| it.is_dir()) {
+        failure.message += &format!(
+            ". If an interrupted run of this command created the application, the copy is complete: move the remaining files into {}",
+            aside.display()
+        );
+    }
+    failure
+}
+
 /// A directory without files, which belongs to this user.
 fn empty() -> LocalFiles {
     let (mut files, now) =
@@ -132,6 +144,17 @@ fn warn_about(files: &LocalFiles) {
     if files.warnings.len() > WARNINGS_MAX {
         warn(&format!("{} links in all leave the directory", files.warnings.len()));
     }
+    if !files.excluded.is_empty() {
+        let mut names: Vec<_> =
+            files.excluded.iter().take(WARNINGS_MAX).map(|it| it.display().to_string()).collect();
+        if files.excluded.len() > WARNINGS_MAX {
+            names.push(format!("and {} more", files.excluded.len() - WARNINGS_MAX));
+        }
+        warn(&format!(
+            "--local excludes these paths, so the application must be able to start without their contents: {}",
+            names.join(", ")
+        ));
+    }
     let sees_owners =
         geteuid().is_root() || files.tree.inodes.values().all(|it| it.uid == geteuid().as_raw());
     if !(files.tree.entries.is_empty() || sees_owners && cfg!(target_os = "linux")) {
@@ -152,6 +175,18 @@ struct Original {
 impl Original {
     fn new(path: &Path, local: &[String]) -> Result<Self, Failure> {
         let path = path.canonicalize().map_err(failed_at(path))?;
+        if let Some(pattern) = local.iter().find(|it| {
+            Path::new(it).starts_with(&path)
+                && !path.join(path.strip_prefix("/").unwrap_or(&path)).exists()
+        }) {
+            return Err(Failure::new(
+                Exit::Usage,
+                format!(
+                    "--local {pattern} matches nothing; write the pattern relative to {}",
+                    path.display()
+                ),
+            ));
+        }
         let is_writable = |path: &Path| access(path, Access::WRITE_OK).is_ok();
         let mut aside = path.clone();
         if !is_mount_point(&path)? && path.parent().is_some_and(is_writable) {

@@ -31,6 +31,8 @@ pub(super) struct LocalFiles {
     pub(super) tree: Tree,
     /// The links that leave the directory.
     pub(super) warnings: Vec<String>,
+    /// The files and subdirectories whose contents match a local pattern.
+    pub(super) excluded: Vec<PathBuf>,
     /// A path of each inode, in the order of their numbers.
     paths: Vec<PathBuf>,
     /// The numbers in the tree of all but directories, by local inode number and device.
@@ -98,6 +100,7 @@ impl LocalFiles {
                 let metadata = path.symlink_metadata().map_err(failed_at(&path))?;
                 let relative = path.strip_prefix(root).unwrap_or(&path);
                 let is_local = local.matches(relative.as_os_str().as_bytes());
+                files.excluded.extend(is_local.then(|| relative.to_owned()));
                 if (is_local && !metadata.is_dir())
                     || metadata.file_type().is_socket()
                     || relative == Path::new(LOST_AND_FOUND)
