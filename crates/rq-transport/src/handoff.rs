@@ -104,6 +104,8 @@ pub fn task<T: Send + 'static>(
 pub async fn leave() {
     poll_fn(|context| {
         if matches!(phase(), Phase::Outside | Phase::Collecting) {
+            // The tasks that the caller has woken must not wait while the caller blocks.
+            pass_to_tokio();
             return Poll::Ready(());
         }
         set_phase(Phase::Leaving);
@@ -111,6 +113,13 @@ pub async fn leave() {
         Poll::Pending
     })
     .await;
+}
+
+/// Lets Tokio poll the tasks that this thread has collected.
+fn pass_to_tokio() {
+    for task in SCOPE.with_borrow_mut(|scope| scope.woken.split_off(0)) {
+        task.owner.wake();
+    }
 }
 
 fn phase() -> Phase {
@@ -164,9 +173,7 @@ struct EndOfScope;
 impl Drop for EndOfScope {
     fn drop(&mut self) {
         set_phase(Phase::Outside);
-        while let Some(task) = SCOPE.with_borrow_mut(|scope| scope.woken.pop_front()) {
-            task.owner.wake();
-        }
+        pass_to_tokio();
     }
 }
 
@@ -195,6 +202,20 @@ mod tests {
             waker.join().unwrap();
             assert_eq!(threads.await.unwrap(), [if is_scoped { other } else { own }, own]);
         }
+    }
+
+    #[tokio::test]
+    async fn a_task_that_leaves_and_blocks_does_not_hold_the_tasks_that_it_has_woken() {
+        let ((wake, woken), (respond, response)) = (oneshot::channel(), std::sync::mpsc::channel());
+        tokio::spawn(task(woken.map(move |_| respond.send(()))));
+        yield_now().await;
+        let blocking = task(async move {
+            wake.send(()).unwrap();
+            leave().await;
+            response.recv_timeout(std::time::Duration::from_secs(20))
+        });
+        let result = tokio::task::spawn_blocking(|| Handle::current().block_on(blocking));
+        assert_eq!(result.await.unwrap(), Ok(()));
     }
 
     #[tokio::test]
