@@ -247,9 +247,9 @@ mod tests {
                     for _ in 0..2000 {
                         let send = || sender.send(response.clone()).unwrap();
                         if is_scoped {
-                            scope(send)
+                            scope(send);
                         } else {
-                            send()
+                            send();
                         }
                         responses.recv_timeout(std::time::Duration::from_secs(60)).unwrap();
                     }

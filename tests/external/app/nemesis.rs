@@ -180,7 +180,7 @@ impl World {
                 world.signal(host, if is_frozen { Signal::STOP } else { Signal::CONT });
             }),
             Fault::IsolateHost => {
-                self.replace_host(|world, host, is_cut| world.set_isolated(NODES + host, is_cut))
+                self.replace_host(|world, host, is_cut| world.set_isolated(NODES + host, is_cut));
             }
             Fault::KillLeader => {
                 self.cluster.kill(leader);

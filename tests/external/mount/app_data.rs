@@ -46,7 +46,7 @@ pub(super) fn a_running_application_is_exported_restored_and_removed_alone() {
     let names = shell(&one.path("out/db"), "SELECT name FROM t").unwrap();
     assert!(names.lines().count() >= commits, "{names}");
     names.lines().for_each(|name| {
-        assert_eq!(fs::read_to_string(one.path(&format!("out/{name}/file"))).unwrap().trim(), name)
+        assert_eq!(fs::read_to_string(one.path(&format!("out/{name}/file"))).unwrap().trim(), name);
     });
     assert_fails(run("rqctl app create copy --from mnt"), "is mounted here");
 

@@ -280,7 +280,7 @@ impl World {
         let end = range.end.min(self.expected.inodes[&id].size);
         match data {
             Some(data) => {
-                assert!(data == self.expected.read(id, range.start..end), "{id}: {range:?}")
+                assert!(data == self.expected.read(id, range.start..end), "{id}: {range:?}");
             }
             None if self.reads.len() < 2 => self.reads.push((id, range)),
             None => {}

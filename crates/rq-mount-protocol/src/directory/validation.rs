@@ -62,7 +62,7 @@ impl DirectoryCall {
             Some(Operation::Write(batch)) => batch.check()?,
             Some(Operation::Read(read)) => read.check()?,
             Some(Operation::Admin(AdminCall { action: Some(AdminAction::Resize(limit)) })) => {
-                check_limit(*limit)?
+                check_limit(*limit)?;
             }
             Some(Operation::Admin(AdminCall { action: Some(AdminAction::Stage(staging)) })) => {
                 let patterns = &staging.local_patterns;

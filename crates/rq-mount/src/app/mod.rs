@@ -266,11 +266,11 @@ impl DirectoryHost {
             Ok(mounted) => self.mounted = Some(mounted),
             Err(E::Fenced(reason)) => self.application.abandon(&reason),
             Err(E::Rejected(reason)) => {
-                self.application.fail(Error::new(ErrorKind::Refused, reason))
+                self.application.fail(Error::new(ErrorKind::Refused, reason));
             }
             Err(E::Local(reason)) => self.application.fail(Error::new(ErrorKind::Local, reason)),
             Err(E::Mount(cause)) => {
-                self.application.fail(mount_points::mount_failure(&self.directory, &cause))
+                self.application.fail(mount_points::mount_failure(&self.directory, &cause));
             }
         }
     }

@@ -160,7 +160,7 @@ fn admit(
             forget(&handshakes, number);
             match handshake {
                 Ok(Ok((stream, slot))) => {
-                    slot.lane.run(Box::pin(serve(shared, stream, peer, slot))).await
+                    slot.lane.run(Box::pin(serve(shared, stream, peer, slot))).await;
                 }
                 Ok(Err(rejection)) => rejected(&shared, peer, &rejection),
                 Err(_) => {

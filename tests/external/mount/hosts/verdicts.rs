@@ -58,7 +58,7 @@ const OUTAGES: [Outage; 6] = [
                 "full",
             ),
             Kind::Directory => {
-                assert_fails(sh(&host.path("mnt"), "head -c 2M /dev/zero > large"), "No space")
+                assert_fails(sh(&host.path("mnt"), "head -c 2M /dev/zero > large"), "No space");
             }
         },
         findings: ["does not work: on web1, commits fail", "raise the limit"],

@@ -229,7 +229,7 @@ impl Export<'_> {
                 Some(target)
                     if header.set_link_name_literal(target.as_os_str().as_bytes()).is_err() =>
                 {
-                    tar.append_link(&mut header, &path, target)?
+                    tar.append_link(&mut header, &path, target)?;
                 }
                 _ => tar.append_data(&mut header, &path, io::empty())?,
             }

@@ -141,7 +141,7 @@ impl<'a> StagedCopy<'a> {
                 ranges.iter().map(|it| self.contents.read(*it)).collect::<Result<_, _>>()?;
             match self.remote.call(Operation::Read(ReadRequest { version, ranges })).await? {
                 DirectoryOutcome::Contents(contents) if contents.ranges == expected => {
-                    progress.add(bytes.into())
+                    progress.add(bytes.into());
                 }
                 DirectoryOutcome::Contents(_) => return Ok(false),
                 _ => return Err(unexpected()),

@@ -1,4 +1,4 @@
-//! Inserts beside PostgreSQL, and what each costs the nodes. CPU time and wake-ups vary far less than rates.
+//! Inserts beside Postgres, and what each costs the nodes. CPU time and wake-ups vary far less than rates.
 
 use std::{fs, path::PathBuf};
 
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{failure::Failure, output};
 
-/// Measures each program and PostgreSQL in alternating rounds, and returns the table with its explanation.
+/// Measures each program and Postgres in alternating rounds, and returns the table with its explanation.
 pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Result<String, Failure> {
     let Some(postgres) = Postgres::start(&bench.directory.join("postgres"))? else {
         return Ok("PostgreSQL was not installed.".to_owned());

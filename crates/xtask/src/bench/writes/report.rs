@@ -26,7 +26,7 @@ pub(super) struct Results {
     /// How long a sync of the disk takes.
     pub(super) sync_ms: f64,
     pub(super) rows: Vec<Row>,
-    /// The comparison with PostgreSQL, as Markdown.
+    /// The comparison with Postgres, as Markdown.
     pub(super) costs: String,
     /// The latencies of one client, in milliseconds.
     pub(super) tails: Vec<Samples>,

@@ -164,7 +164,7 @@ fn invalid_calls_change_nothing_and_reach_no_other_directory() {
         expect(host, read(host.batch().base, u32::MAX), "too large").await;
         for name in ["", ".", "..", "a/b", "a\0", &"a".repeat(256)] {
             send(host, "name is invalid", |it| {
-                it.entries.push(Entry { parent: 1, name: name.to_owned().into(), inode: 2 })
+                it.entries.push(Entry { parent: 1, name: name.to_owned().into(), inode: 2 });
             })
             .await;
         }
@@ -180,7 +180,7 @@ fn invalid_calls_change_nothing_and_reach_no_other_directory() {
         }
         for extent in [extent(u64::MAX, 2), extent(9, 2), extent(0, 2 << 20)] {
             send(host, "Rejected", |it| {
-                (it.inodes, it.extents) = (vec![file(2, 10)], vec![extent])
+                (it.inodes, it.extents) = (vec![file(2, 10)], vec![extent]);
             })
             .await;
         }
@@ -209,12 +209,12 @@ fn a_large_file_is_freed_in_steps_while_its_number_is_reused() {
         let chunks = "SELECT count(*) FROM chunk_1";
         let fill = |it: &mut Batch| {
             (it.inodes, it.extents) =
-                (vec![file(2, 1000 << 14)], (0..1000).map(|it| extent(it << 14, 1)).collect())
+                (vec![file(2, 1000 << 14)], (0..1000).map(|it| extent(it << 14, 1)).collect());
         };
         send(host, "Committed", fill).await;
         send(host, "Committed", |it| {
             (it.removals, it.inodes, it.extents) =
-                (vec![2], vec![file(2, 20_000)], vec![extent(1, 1)])
+                (vec![2], vec![file(2, 20_000)], vec![extent(1, 1)]);
         })
         .await;
         assert_eq!(number(story, chunks).await, 999);

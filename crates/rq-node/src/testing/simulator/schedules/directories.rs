@@ -74,9 +74,9 @@ impl Story {
         // The reference engine can follow neither.
         History::default().listen();
         if self.below(2) == 0 {
-            self.load_backup(&mut hosts[0]).await
+            self.load_backup(&mut hosts[0]).await;
         } else {
-            self.recover_quorum(&mut hosts[0]).await
+            self.recover_quorum(&mut hosts[0]).await;
         }
         self.check_integrity().await;
         self.close().await;
