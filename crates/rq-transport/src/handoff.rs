@@ -103,23 +103,16 @@ pub fn task<T: Send + 'static>(
 /// Moves the calling [`task`] back to its own Tokio task, until it next waits.
 pub async fn leave() {
     poll_fn(|context| {
-        if matches!(phase(), Phase::Outside | Phase::Collecting) {
-            // The tasks that the caller has woken must not wait while the caller blocks.
-            pass_to_tokio();
-            return Poll::Ready(());
+        match phase() {
+            Phase::Polling | Phase::Leaving => set_phase(Phase::Leaving),
+            // The tasks that the caller has woken run first. Tokio would keep one of them for this thread.
+            Phase::Collecting if SCOPE.with_borrow(|scope| !scope.woken.is_empty()) => {}
+            Phase::Outside | Phase::Collecting => return Poll::Ready(()),
         }
-        set_phase(Phase::Leaving);
         context.waker().wake_by_ref();
         Poll::Pending
     })
     .await;
-}
-
-/// Lets Tokio poll the tasks that this thread has collected.
-fn pass_to_tokio() {
-    for task in SCOPE.with_borrow_mut(|scope| scope.woken.split_off(0)) {
-        task.owner.wake();
-    }
 }
 
 fn phase() -> Phase {
@@ -173,7 +166,9 @@ struct EndOfScope;
 impl Drop for EndOfScope {
     fn drop(&mut self) {
         set_phase(Phase::Outside);
-        pass_to_tokio();
+        while let Some(task) = SCOPE.with_borrow_mut(|scope| scope.woken.pop_front()) {
+            task.owner.wake();
+        }
     }
 }
 
@@ -214,8 +209,7 @@ mod tests {
             leave().await;
             response.recv_timeout(std::time::Duration::from_secs(20))
         });
-        let result = tokio::task::spawn_blocking(|| Handle::current().block_on(blocking));
-        assert_eq!(result.await.unwrap(), Ok(()));
+        assert_eq!(tokio::spawn(blocking).await.unwrap(), Ok(()));
     }
 
     #[tokio::test]
