@@ -60,14 +60,17 @@ impl Node {
     }
 }
 
+/// A file name, stored once for both indexes of the entries.
+type SharedName = Arc<[u8]>;
+
 #[derive(Default)]
 pub(crate) struct Tree {
     nodes: HashMap<u32, Box<Node>>,
     /// The inode and the position of each entry, by parent and name.
-    names: HashMap<(u32, Arc<[u8]>), (u32, u64)>,
+    names: HashMap<(u32, SharedName), (u32, u64)>,
     /// The inode and the name of each entry, by parent and position. Positions are never reused, so a listing can
     /// continue while its directory changes.
-    positions: BTreeMap<(u32, u64), (u32, Arc<[u8]>)>,
+    positions: BTreeMap<(u32, u64), (u32, SharedName)>,
     attachments: u64,
     /// The numbers of replicated and of local inodes.
     numbers: [Numbers; 2],

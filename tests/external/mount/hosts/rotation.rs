@@ -63,9 +63,7 @@ pub(crate) fn the_runbooks_rotations_stop_nothing() {
         wait_for_node();
         assert_eq!(insert(&host), 2);
 
-        let runbook =
-            fs::read_to_string(binaries::tests_root().join("../man/runbooks/certificates.md"))
-                .unwrap();
+        let runbook = rq_tests::manual::read("man/runbooks/certificates.md");
         let steps = runbook
             .split_once("## Change to a new CA")
             .unwrap()
