@@ -411,7 +411,6 @@ impl Progress {
     /// # Errors
     /// The reason why it may not.
     pub(crate) fn admit_read(&self) -> Result<(), Error> {
-        self.demand.record();
         if !self.rejects_reads.load(Ordering::Acquire) {
             return Ok(());
         }

@@ -142,6 +142,10 @@ impl Reads {
         wait_timeout: Duration,
     ) -> Result<ServiceReport, Error> {
         self.state.progress.admit_read()?;
+        // The query of `/readyz` and of other health checks reads no data.
+        if !matches!(&read.statements[..], [only] if only.sql == "SELECT 1") {
+            self.state.progress.demand.record();
+        }
         if let Some(archive_readers) = &self.archive_readers {
             return Box::pin(archive_readers.establish(read)).await;
         }

@@ -69,6 +69,7 @@ impl Reads {
         work: impl FnOnce(&ReadLimits) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.state.progress.admit_read()?;
+        self.state.progress.demand.record();
         let read = Request::query(statements, Level::Linearizable);
         let cancel = CancelFlag::new();
         let _guards = (self.running.add(&read, &cancel), CancelOnDrop(cancel.clone()));

@@ -314,3 +314,18 @@ fn calls_after_a_shutdown_that_timed_out_fail_without_a_panic() {
         story.stop(0, true).await;
     });
 }
+
+#[test]
+fn a_follower_asks_for_prompt_commit_notices_after_a_read_but_not_after_a_health_check() {
+    of_three(&async |story| {
+        let follower = (story.leader().unwrap() + 1) % 3;
+        let node = &story.life(follower).node;
+        let demand = &node.inner().state.progress.demand;
+        while !demand.count_append() {}
+        for (sql, is_unread) in [("SELECT 1", true), ("SELECT * FROM marks", false)] {
+            let read = crate::Request::query(vec![rq_sql::Statement::new(sql)], Level::None);
+            node.run(read, &crate::Route::HERE).await.unwrap().collect().await.unwrap();
+            assert_eq!(demand.count_append(), is_unread, "{sql}");
+        }
+    });
+}
