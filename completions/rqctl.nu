@@ -1119,6 +1119,7 @@ module completions {
     --archive: directory      # Bucket URL or shared directory of the continuous archive, for point-in-time recovery
     --encrypt                 # Create a key pair, and encrypt the archive and the nightly backups with it
     --data-dir: directory     # Data directory on the hosts; a relative path is relative to rqd.toml [default: /var/lib/rq, or data if all hosts are loopback addresses]
+    --instance                # Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts; give them other ports
     --add                     # Add the hosts to the directory of an earlier init, with the settings of its first host
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -4810,7 +4811,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "mount" "connecting" "production" "kubernetes" "multi-region" "clusters" "discovery" "backups" "archive" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "troubleshooting" "recovery" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "apps" "mount" "connecting" "production" "kubernetes" "multi-region" "clusters" "discovery" "backups" "archive" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "troubleshooting" "recovery" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
