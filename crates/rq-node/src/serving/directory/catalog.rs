@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use rq_mount_protocol::directory::{FORMAT_VERSION, Space, Version};
 use rq_sql::Statement;
 use rq_sync::lock;
+use tokio::time::Instant;
 
 use super::{
     CATCH_UP_TIMEOUT, CallError, CallResult, Directories,
@@ -29,6 +30,8 @@ const OVERDRAFT_BYTES: i128 = 32 << 20;
 const GRACE_BYTES: u64 = 10 << 20;
 /// How long a voter may take to report its free space.
 const CONTACT_TIMEOUT: Duration = Duration::from_millis(400);
+/// How long a report counts. A voter that has failed with a full disk must not stop the applications.
+const REPORT_LIFETIME: Duration = Duration::from_secs(5);
 /// The maximum number of directories, including staged and removed ones.
 pub(super) const DIRECTORIES_MAX: usize = 256;
 
@@ -47,8 +50,8 @@ pub(super) struct Catalog {
     /// The term of the last entry that was applied before the rows were read.
     pub(super) term: u64,
     pub(super) rows: Vec<ControlRow>,
-    /// The last reported free space of the other voters, by node ID.
-    free_bytes: BTreeMap<String, u64>,
+    /// The last reported free space of the other voters and its time, by node ID.
+    free_bytes: BTreeMap<String, (u64, Instant)>,
     /// The node ID of the voter with the least free space.
     pub(super) fullest: String,
     /// The free space and the reserve of that voter.
@@ -173,8 +176,9 @@ impl Directories {
             }
         }
         let own = (state.progress.free_bytes().unwrap_or(u64::MAX), &base.identity.name);
-        let (free, node) =
-            catalog.free_bytes.iter().map(|(node, free)| (*free, node)).fold(own, Ord::min);
+        let recent =
+            catalog.free_bytes.iter().filter(|(_, (_, at))| at.elapsed() < REPORT_LIFETIME);
+        let (free, node) = recent.map(|(node, (free, _))| (*free, node)).fold(own, Ord::min);
         (catalog.fullest, catalog.term, catalog.last_change) = (node.clone(), term, last_change);
         catalog.measure(free, reserve);
         Ok(())
@@ -199,7 +203,7 @@ impl Directories {
         Ok((rows, (page * total, page * free)))
     }
 
-    /// Requests the free space of the other voters. An unreachable voter keeps its last report.
+    /// Requests the free space of the other voters. An unreachable voter keeps its last report, until that expires.
     pub(super) async fn survey_voters(&self) {
         let Mounts { base, replication, .. } = &*self.mounts;
         let others = replication
@@ -210,7 +214,7 @@ impl Directories {
         let reports = join_all(others.map(|member| async move {
             let address = base.identity.address(member.raft_id, &member.peer.raft_addr);
             let metadata = replication.client.metadata(&address, CONTACT_TIMEOUT).await;
-            (member.peer.name, metadata.ok().and_then(|it| it.free_bytes))
+            (member.peer.name, metadata.ok().and_then(|it| Some((it.free_bytes?, Instant::now()))))
         }))
         .await;
         let mut catalog = lock(&self.catalog);

@@ -292,6 +292,19 @@ fn full_voters_stop_growth_but_not_deletions_takeovers_or_other_directories() {
 }
 
 #[test]
+fn a_full_voter_that_is_lost_does_not_stop_the_applications() {
+    with_host(3, async |story, host| {
+        let follower = (story.leader().unwrap() + 1) % 3;
+        story.machines[follower].disks.files.set_free_space(Some(100 << 20));
+        wait(host, 2).await;
+        assert_eq!(host.renew().await.unwrap().space.available, 0);
+        story.cut_off(follower);
+        wait(host, 8).await;
+        assert!(host.renew().await.unwrap().space.available > 0);
+    });
+}
+
+#[test]
 fn a_restore_replaces_only_the_state_that_was_kept() {
     with_host(1, async |story, host| {
         expect(
