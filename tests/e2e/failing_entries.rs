@@ -15,10 +15,14 @@ const DAMAGE: &str = r#"["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)"
     "UPDATE sqlite_schema SET rootpage = (SELECT rootpage FROM sqlite_schema WHERE type = 'index') WHERE name = 'broken'"]"#;
 const FAILING: &str = r#"["INSERT INTO broken VALUES (1)"]"#;
 
-/// The body of the response to a write; empty if the node is down or crashes.
+/// The body of the response to a write; empty if the node is down, crashes or does not respond.
 fn try_write(node: &Node, body: &str) -> String {
     let request = Request::post("/db/execute?timeout=2s", body);
-    let response = node.try_connect().and_then(|mut connection| connection.request(&request));
+    let response = node.try_connect().and_then(|mut connection| {
+        // A write that is already in the log waits for the skip, for which the test may have to restart a node.
+        connection.set_read_timeout(Duration::from_secs(10))?;
+        connection.request(&request)
+    });
     response.map(|response| response.text()).unwrap_or_default()
 }
 
