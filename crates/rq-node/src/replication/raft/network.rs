@@ -65,7 +65,7 @@ const LOADING_PAUSE: Duration = Duration::from_millis(500);
 /// Append requests in flight to one follower. The bytes of each are bounded by the log's reader.
 const APPENDS_IN_FLIGHT: usize = 8;
 /// The limit instead of [`APPENDS_IN_FLIGHT`] while the requests in flight have less than [`SMALL_APPENDS_BYTES`]
-/// together. Each entry of a full write pipeline takes two requests: one carries it, and one reports its commit.
+/// together. Each entry of a full write pipeline can take two requests: one carries it, and one reports its commit.
 const SMALL_APPENDS_IN_FLIGHT: usize = 32;
 const SMALL_APPENDS_BYTES: u64 = 1024 * 1024;
 

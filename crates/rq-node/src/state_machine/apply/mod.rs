@@ -6,7 +6,7 @@
 //!    openraft's applied index runs ahead of the database only after a local fault (step 4) or a pause for a repair
 //!    (`pause`).
 //! 3. Each job is one SQLite transaction ([`rq_sqlite::Writer::apply`]). After its COMMIT the applied id
-//!    is published and its outcome goes back to openraft's task, before the next job begins. The
+//!    is published and its outcome goes back to openraft's task, before the next job begins. The proposal's own
 //!    task wakes the clients: an entry has dozens of them, and waking them from an async worker is an order of
 //!    magnitude cheaper than from a thread of our own.
 //! 4. A local fault (full disk, I/O error, out of memory) is not a result. The entry is rolled back, the
