@@ -1,0 +1,304 @@
+//! The protobuf messages of a command. They are a stored format, so internal types are converted and never serialized.
+
+use rq_sql::{Parameter, Statement, Value};
+use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, Settings};
+
+use super::{
+    Command, CommandError, Work, pages,
+    step::StepMessage,
+    tag::Tag,
+    transaction::{SessionMessage, TransactionMessage},
+};
+
+/// A value in a row; `None` is NULL.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct CellMessage {
+    #[prost(oneof = "ValueMessage", tags = "2, 3, 4, 5")]
+    pub(crate) value: Option<ValueMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct CommandMessage {
+    /// The number of the target database; always 0, because a cluster has one database.
+    #[prost(uint64, tag = "1")]
+    database: u64,
+    #[prost(sint64, tag = "2")]
+    clock_ms: i64,
+    #[prost(bytes = "vec", tag = "3")]
+    seed: Vec<u8>,
+    #[prost(bool, tag = "4")]
+    foreign_keys: bool,
+    #[prost(uint64, tag = "5")]
+    budget_steps: u64,
+    #[prost(uint64, tag = "12")]
+    budget_pages: u64,
+    #[prost(uint64, tag = "13")]
+    budget_memory: u64,
+    #[prost(message, repeated, tag = "6")]
+    requests: Vec<RequestMessage>,
+    #[prost(message, optional, tag = "7")]
+    maintenance: Option<MaintenanceMessage>,
+    #[prost(message, optional, tag = "8")]
+    step: Option<StepMessage>,
+    #[prost(string, repeated, tag = "14")]
+    extensions: Vec<String>,
+    #[prost(message, optional, tag = "15")]
+    transaction: Option<TransactionMessage>,
+    #[prost(message, repeated, tag = "16")]
+    tags: Vec<Tag>,
+    #[prost(uint32, tag = "30")]
+    sqlite: u32,
+    #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
+    mount: Option<pages::MountMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct RequestMessage {
+    #[prost(uint32, tag = "1")]
+    mode: u32,
+    #[prost(bool, tag = "2")]
+    transaction: bool,
+    #[prost(message, repeated, tag = "3")]
+    statements: Vec<StatementMessage>,
+    #[prost(message, optional, tag = "4")]
+    session: Option<SessionMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct StatementMessage {
+    #[prost(string, tag = "1")]
+    sql: String,
+    #[prost(message, repeated, tag = "2")]
+    parameters: Vec<ParameterMessage>,
+}
+
+impl StatementMessage {
+    /// The field number of the parameters.
+    pub(crate) const PARAMETERS: u32 = 2;
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ParameterMessage {
+    #[prost(string, optional, tag = "1")]
+    name: Option<String>,
+    #[prost(oneof = "ValueMessage", tags = "2, 3, 4, 5")]
+    value: Option<ValueMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(crate) enum ValueMessage {
+    #[prost(sint64, tag = "2")]
+    Integer(i64),
+    #[prost(double, tag = "3")]
+    Real(f64),
+    #[prost(bytes, tag = "4")]
+    Text(Vec<u8>),
+    #[prost(bytes, tag = "5")]
+    Blob(Vec<u8>),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct MaintenanceMessage {
+    #[prost(uint32, tag = "1")]
+    kind: u32,
+    #[prost(string, optional, tag = "2")]
+    target: Option<String>,
+    #[prost(uint32, optional, tag = "3")]
+    page_size: Option<u32>,
+    #[prost(uint32, optional, tag = "4")]
+    auto_vacuum: Option<u32>,
+}
+
+impl ValueMessage {
+    /// Encodes a value; NULL becomes an absent field.
+    pub(crate) fn write(value: Value) -> Option<Self> {
+        match value {
+            Value::Null => None,
+            Value::Integer(integer) => Some(Self::Integer(integer)),
+            Value::Real(real) => Some(Self::Real(real)),
+            Value::Text(text) => Some(Self::Text(text)),
+            Value::Blob(blob) => Some(Self::Blob(blob)),
+        }
+    }
+
+    /// Decodes a value; an absent field is NULL.
+    pub(crate) fn read(field: Option<Self>) -> Value {
+        match field {
+            None => Value::Null,
+            Some(Self::Integer(integer)) => Value::Integer(integer),
+            Some(Self::Real(real)) => Value::Real(real),
+            Some(Self::Text(text)) => Value::Text(text),
+            Some(Self::Blob(blob)) => Value::Blob(blob),
+        }
+    }
+}
+
+const MODE_EXECUTE: u32 = 0;
+const MODE_UNIFIED: u32 = 1;
+const MODE_SESSION: u32 = 2;
+const KIND_VACUUM: u32 = 1;
+const KIND_ANALYZE: u32 = 2;
+const KIND_OPTIMIZE: u32 = 3;
+const KIND_REINDEX: u32 = 4;
+
+impl From<&Command> for CommandMessage {
+    fn from(command: &Command) -> Self {
+        let mut message = Self {
+            clock_ms: command.clock_ms,
+            seed: command.seed.to_vec(),
+            foreign_keys: command.settings.foreign_keys,
+            budget_steps: command.settings.budget.steps,
+            budget_pages: command.settings.budget.pages,
+            budget_memory: command.settings.budget.memory,
+            extensions: command.extensions.clone(),
+            tags: command.tags.clone(),
+            sqlite: command.sqlite,
+            ..Self::default()
+        };
+        match &command.work {
+            Work::Batch(requests) => message.requests = requests.iter().map(Into::into).collect(),
+            Work::Maintenance(maintenance) => message.maintenance = Some(maintenance.into()),
+            Work::Replace(step) => message.step = Some(step.clone().into()),
+            Work::Transaction(transaction) => message.transaction = Some(transaction.into()),
+            Work::Pages(commit) => message.mount = Some(commit.clone().into()),
+            Work::Mounts(state) => message.mount = Some(state.clone().into()),
+        }
+        message
+    }
+}
+
+impl From<&EntryRequest> for RequestMessage {
+    fn from(request: &EntryRequest) -> Self {
+        let (mode, session) = match request.mode {
+            Mode::Execute => (MODE_EXECUTE, None),
+            Mode::Unified => (MODE_UNIFIED, None),
+            Mode::Session(state) => (MODE_SESSION, Some(state.into())),
+        };
+        let statements = request.statements.iter().map(Into::into).collect();
+        Self { mode, transaction: request.transaction, statements, session }
+    }
+}
+
+impl From<&Statement> for StatementMessage {
+    fn from(statement: &Statement) -> Self {
+        let parameters = statement
+            .parameters
+            .iter()
+            .map(|parameter| ParameterMessage {
+                name: parameter.name.clone(),
+                value: ValueMessage::write(parameter.value.clone()),
+            })
+            .collect();
+        Self { sql: statement.sql.clone(), parameters }
+    }
+}
+
+impl From<&Maintenance> for MaintenanceMessage {
+    fn from(maintenance: &Maintenance) -> Self {
+        let empty = Self { kind: 0, target: None, page_size: None, auto_vacuum: None };
+        match maintenance {
+            Maintenance::Vacuum { page_size, auto_vacuum } => Self {
+                kind: KIND_VACUUM,
+                page_size: *page_size,
+                auto_vacuum: auto_vacuum.map(u32::from),
+                ..empty
+            },
+            Maintenance::Analyze { target } => {
+                Self { kind: KIND_ANALYZE, target: target.clone(), ..empty }
+            }
+            Maintenance::Optimize => Self { kind: KIND_OPTIMIZE, ..empty },
+            Maintenance::Reindex { target } => {
+                Self { kind: KIND_REINDEX, target: target.clone(), ..empty }
+            }
+        }
+    }
+}
+
+impl TryFrom<CommandMessage> for Command {
+    type Error = CommandError;
+
+    fn try_from(message: CommandMessage) -> Result<Self, CommandError> {
+        let damaged = |reason: &str| CommandError::Damaged(reason.to_owned());
+        if message.database != 0 {
+            return Err(damaged("it is for another database"));
+        }
+        let seed = message.seed.try_into().map_err(|_| damaged("its seed is not 16 bytes long"))?;
+        let work = match (message.maintenance, message.step, message.transaction, message.mount) {
+            (Some(maintenance), None, None, None) if message.requests.is_empty() => {
+                Work::Maintenance(maintenance.try_into()?)
+            }
+            (None, Some(step), None, None) if message.requests.is_empty() => {
+                Work::Replace(step.try_into().map_err(CommandError::Damaged)?)
+            }
+            (None, None, Some(transaction), None) if message.requests.is_empty() => {
+                Work::Transaction(transaction.try_into().map_err(CommandError::Damaged)?)
+            }
+            (None, None, None, Some(mount)) if message.requests.is_empty() => mount.into(),
+            (None, None, None, None) => Work::Batch(
+                message.requests.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            ),
+            _ => return Err(damaged("it does several things at once")),
+        };
+        let budget = Budget {
+            steps: message.budget_steps,
+            pages: message.budget_pages,
+            memory: message.budget_memory,
+        };
+        let settings = Settings { foreign_keys: message.foreign_keys, budget };
+        // The caller sets the rules: they are encoded before the message.
+        let (clock_ms, extensions, tags) = (message.clock_ms, message.extensions, message.tags);
+        let sqlite = message.sqlite;
+        Ok(Self { clock_ms, seed, settings, rules: OLDEST_RULES, sqlite, extensions, work, tags })
+    }
+}
+
+impl TryFrom<RequestMessage> for EntryRequest {
+    type Error = CommandError;
+
+    fn try_from(message: RequestMessage) -> Result<Self, CommandError> {
+        let mode = match message.mode {
+            MODE_EXECUTE => Mode::Execute,
+            MODE_UNIFIED => Mode::Unified,
+            MODE_SESSION => Mode::Session(message.session.unwrap_or_default().into()),
+            _ => return Err(CommandError::Damaged("its mode is unknown".to_owned())),
+        };
+        let statements = message.statements.into_iter().map(Into::into).collect();
+        Ok(Self { mode, transaction: message.transaction, statements })
+    }
+}
+
+impl From<StatementMessage> for Statement {
+    fn from(message: StatementMessage) -> Self {
+        let parameters = message
+            .parameters
+            .into_iter()
+            .map(|parameter| Parameter {
+                name: parameter.name,
+                value: ValueMessage::read(parameter.value),
+            })
+            .collect();
+        Self { sql: message.sql, parameters }
+    }
+}
+
+impl TryFrom<MaintenanceMessage> for Maintenance {
+    type Error = CommandError;
+
+    fn try_from(message: MaintenanceMessage) -> Result<Self, CommandError> {
+        let damaged = |reason: &str| CommandError::Damaged(reason.to_owned());
+        Ok(match message.kind {
+            KIND_VACUUM => Self::Vacuum {
+                page_size: message.page_size,
+                auto_vacuum: message
+                    .auto_vacuum
+                    .map(u8::try_from)
+                    .transpose()
+                    .map_err(|_| damaged("its auto_vacuum mode is unknown"))?,
+            },
+            KIND_ANALYZE => Self::Analyze { target: message.target },
+            KIND_OPTIMIZE => Self::Optimize,
+            KIND_REINDEX => Self::Reindex { target: message.target },
+            _ => return Err(damaged("its kind of maintenance is unknown")),
+        })
+    }
+}
