@@ -8,6 +8,7 @@ use rq_mount_protocol::directory::APPLICATION_ID;
 use rq_sql::{Statement, classify, split::has_several};
 use rq_sqlite::{EntryId, PageHistory, PageReadError, Readers};
 use rq_sync::lock;
+use tokio::sync::RwLock;
 
 use crate::Error;
 
@@ -26,11 +27,17 @@ pub(crate) struct KindCache {
     readers: Readers,
     /// The last result, and the entry that was applied before the header was read.
     cached: Mutex<(DatabaseKind, Option<EntryId>)>,
+    /// Shared by each SQL write from its check until it is applied, and exclusive while the first directory is created.
+    pub(crate) transition: RwLock<()>,
 }
 
 impl KindCache {
     pub(crate) fn new(readers: Readers) -> Self {
-        Self { readers, cached: Mutex::new((DatabaseKind::Empty, None)) }
+        Self {
+            readers,
+            cached: Mutex::new((DatabaseKind::Empty, None)),
+            transition: RwLock::new(()),
+        }
     }
 
     /// The kind of the database; `None` while the file cannot be read.

@@ -88,6 +88,7 @@ impl Directories {
             return Ok(());
         }
         let (kind, mut statements) = (&self.mounts.writes.kind, Vec::new());
+        let mut transition = None;
         if !kind.stores_directories() {
             let vacant = self
                 .query_row(Statement::new(format!("SELECT 1 WHERE {}", schema::is_vacant(0))))
@@ -96,6 +97,7 @@ impl Directories {
             if vacant.is_none() && !kind.stores_directories() {
                 return Err(CallError::rejected(HAS_TABLES));
             }
+            transition = Some(kind.transition.write().await);
             statements = schema::initialize();
         }
         let tables = self.allocate(name, bytes)?;
@@ -117,6 +119,7 @@ impl Directories {
         ]);
         let result = self.execute(statements).await;
         kind.forget();
+        drop(transition);
         result.map(drop)
     }
 

@@ -66,6 +66,8 @@ impl Transactions {
         let LeaderCall { id, releases_lock, .. } = call;
         let user = credentials.map(|it| it.username().to_owned());
         let _in_use = self.take_lock(Claimant { id, user, node: call.node.clone() }).await?;
+        // The first directory may have been created while this call waited for the lock.
+        self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
         let shapes = match &call.action {
             Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),

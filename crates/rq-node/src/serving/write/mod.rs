@@ -80,6 +80,7 @@ impl Writes {
         };
         let request = EntryRequest { mode, transaction, statements };
         self.wait_for_handover(timeout).await;
+        let _same_kind = self.kind.transition.read().await;
         self.admit()?;
         self.kind.admit(&request.statements)?;
         if session.is_some() {

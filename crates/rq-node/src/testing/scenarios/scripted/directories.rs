@@ -16,7 +16,7 @@ use rq_sync::lock;
 use crate::{
     Level,
     testing::simulator::{
-        node::{simulated_runtime, values},
+        node::{simulated_runtime, values, write},
         schedules::{
             directories::admin,
             hosts::{SimulatedHost, file},
@@ -354,4 +354,28 @@ fn a_load_ends_every_grant_and_a_recovered_quorum_continues() {
         story.load_backup(host).await;
         story.recover_quorum(host).await;
     });
+}
+
+#[test]
+fn a_sql_write_cannot_follow_the_first_directory_into_the_log() {
+    watch_panics();
+    simulated_runtime().block_on(Box::pin(async {
+        let mut story = Story::new(1, Trace::default());
+        story.found_for_directories(1).await;
+        let node = &story.life(story.leader().unwrap()).node;
+        let stall = node.inner().serving.writes.batcher.stall().await;
+        let pause = |milliseconds| tokio::time::sleep(Duration::from_millis(milliseconds));
+        let (_, result, ()) = tokio::join!(biased;
+            story.create_directory("a", LIMIT),
+            async {
+                pause(100).await;
+                node.execute_here(write(&["CREATE TABLE t (a)"])).await
+            },
+            async {
+                pause(200).await;
+                drop(stall);
+            }
+        );
+        assert!(result.is_err_and(|it| it.to_string().contains("stores the directories")));
+    }));
 }
