@@ -11,6 +11,12 @@ pub(crate) struct Desk {
     hosts: String,
 }
 
+impl Drop for Desk {
+    fn drop(&mut self) {
+        rq_tests::app::unprotect(self.directory.path());
+    }
+}
+
 impl Desk {
     pub(crate) fn new() -> Self {
         let desk = Self { directory: TempDir::new().unwrap(), hosts: String::new() };

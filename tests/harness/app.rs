@@ -1,6 +1,6 @@
 //! Creates replicated directories, and runs their hosts.
 
-use std::process::Command;
+use std::{path::Path, process::Command};
 
 use crate::{Mount, binaries};
 
@@ -18,4 +18,9 @@ pub fn host(hosts: &[String], name: &str, arguments: &[&str]) -> Mount {
     let mut host = Mount::new(hosts, arguments);
     host.subcommand = ["app", "run", name].map(str::to_owned).into();
     host
+}
+
+/// Lets root remove the immutable directories that `rqctl app create --from` has left at or below this path.
+pub fn unprotect(path: &Path) {
+    drop(Command::new("chattr").args(["-R", "-i"]).arg(path).output());
 }

@@ -93,8 +93,12 @@ pub(super) fn create_handles_mount_points_and_processes_in_containers() {
         });
         assert_fails(run(create), &format!("process {} (sh) uses this file", process.id()));
     }
-    run(create).unwrap();
-    assert_fails(run(create), "move the remaining files into data/.before-rq");
+    // The move ends after its first entry, as if the process were killed.
+    assert_fails(run(&format!("chattr +i data/sh; {create}")), "could not be moved aside");
+    assert_fails(run("rqctl app run x data -- true"), "is not empty");
+    run(&format!("chattr -i data/sh; {create}; test -d 'data/.before-rq/a b'")).unwrap();
+    assert_fails(run(create), "already exists");
+    assert_fails(run("touch data/mistake"), "not permitted");
     assert_eq!(run("LC_ALL=C ls -A data").unwrap(), ".before-rq\nlost+found");
     run("rqctl app run x data -- cmp data/sh /bin/dash; rqctl app export x --to data; cmp data/sh data/.before-rq/sh; umount data").unwrap();
 }

@@ -185,6 +185,7 @@ impl Run<'_> {
         };
         (0..count).try_for_each(create).map_err(Failure::system("creating files"))?;
         run(self.creation(&self.cluster, "files").arg("--from").arg(&source))?;
+        rq_tests::app::unprotect(&source);
         let mut hosts = [(); 2].map(|()| self.host(&self.cluster, "files", SHORT_LEASE));
         hosts[0].launch().wait_for("Mounted ");
         let labels = [

@@ -1,33 +1,15 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use std::{
-    fs::{self, File, Permissions},
-    io,
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown},
-    path::{Path, PathBuf},
-};
-
 use rq_api::status::friendly_bytes;
-use rq_mount_protocol::{
-    directory::{AdminAction, Inode, Publication, ROOT},
-    patterns::Patterns,
-};
+use rq_mount_protocol::directory::{AdminAction, Inode, Publication, ROOT};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
 };
-use rustix::{
-    fs::{Access, access},
-    process::{getegid, geteuid},
-};
+use rustix::process::{getegid, geteuid};
 use serde_json::json;
 
-use super::{
-    local::{ASIDE, LOST_AND_FOUND, LocalFiles, is_mount_point, list, refusal},
-    remote::Remote,
-    tree::failed_at,
-    upload::StagedCopy,
-};
+use super::{local::LocalFiles, original::Original, remote::Remote, upload::StagedCopy};
 use crate::{Context, backup::catalog, cli::AppCreate, signals::unless_stopped};
 
 const DEFAULT_LIMIT: u64 = 1_000_000_000;
@@ -38,13 +20,16 @@ const WARNINGS_MAX: usize = 10;
 pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Failure> {
     let (name, remote) = (&args.name, Remote::new(context, &args.name)?);
     let existing = remote.describe().await?;
-    // A run that was interrupted after publishing has left a directory that no host has taken over.
-    if existing.as_ref().is_some_and(|it| args.from.is_none() || it.id != it.version.epoch) {
-        return Err(remote.name_taken());
-    }
-    let original = args.from.as_deref().map(|path| Original::new(path, &args.local)).transpose();
-    let original = original
-        .map_err(|failure| if existing.is_some() { name_taken(&remote, args) } else { failure })?;
+    let original = args.from.as_deref().map(|path| Original::new(path, name, &args.local));
+    let original = match (original.transpose(), &existing) {
+        (Ok(Some(original)), Some(_)) if original.partial.is_dir() => {
+            return finish_move(context, name, &original);
+        }
+        (original, None) => original?,
+        // A run that was interrupted after publishing has left a directory that no host has taken over.
+        (Ok(original @ Some(_)), Some(it)) if it.id == it.version.epoch => original,
+        _ => return Err(remote.name_taken()),
+    };
     let files = original.as_ref().map_or_else(|| Ok(empty()), Original::scan)?;
     warn_about(&files);
     let used = files.tree.used();
@@ -68,11 +53,8 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     let moved = |verb| {
         aside.as_ref().map(|it| format!(", and {verb} the original to {it}")).unwrap_or_default()
     };
-    if !context.agree(
-        &format!("This creates {what}{}", moved("moves")),
-        None,
-        &remote.requests(),
-    )? {
+    let plan = format!("This creates {what}{}", moved("moves"));
+    if !context.agree(&plan, None, &remote.requests())? {
         return Ok(());
     }
     let mut staged = StagedCopy::new(context, &remote, &files.tree, &files);
@@ -106,16 +88,15 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     )
 }
 
-/// The failure for an existing application whose original may have been moved aside only in part.
-fn name_taken(remote: &Remote<'_>, args: &AppCreate) -> Failure {
-    let mut failure = remote.name_taken();
-    if let Some(aside) = args.from.as_ref().map(|it| it.join(ASIDE)).filter(|it| it.is_dir()) {
-        failure.message += &format!(
-            ". If an interrupted run of this command created the application, the copy is complete: move the remaining files into {}",
-            aside.display()
-        );
+/// Moves the remaining files aside, after a run that had created the application.
+fn finish_move(context: &Context, name: &str, original: &Original) -> Result<(), Failure> {
+    let aside = original.aside.display().to_string();
+    if !context.agree(&format!("This moves the rest of the original to {aside}"), None, &[])? {
+        return Ok(());
     }
-    failure
+    original.retire(name)?;
+    let text = format!("{name} was already created; moved the rest of the original to {aside}");
+    context.done(&text, name, json!({ "name": name, "original": aside }))
 }
 
 /// A directory without files, which belongs to this user.
@@ -161,95 +142,5 @@ fn warn_about(files: &LocalFiles) {
         warn(
             "this user cannot see every process that may use the files; make sure that the application is stopped",
         );
-    }
-}
-
-/// The directory that is copied.
-struct Original {
-    path: PathBuf,
-    /// Where the original is kept: beside `path`, or inside it if `path` cannot be renamed.
-    aside: PathBuf,
-    local: Patterns,
-}
-
-impl Original {
-    fn new(path: &Path, local: &[String]) -> Result<Self, Failure> {
-        let path = path.canonicalize().map_err(failed_at(path))?;
-        if let Some(pattern) = local.iter().find(|it| {
-            Path::new(it).starts_with(&path)
-                && !path.join(path.strip_prefix("/").unwrap_or(&path)).exists()
-        }) {
-            return Err(Failure::new(
-                Exit::Usage,
-                format!(
-                    "--local {pattern} matches nothing; write the pattern relative to {}",
-                    path.display()
-                ),
-            ));
-        }
-        let is_writable = |path: &Path| access(path, Access::WRITE_OK).is_ok();
-        let mut aside = path.clone();
-        if !is_mount_point(&path)? && path.parent().is_some_and(is_writable) {
-            aside.as_mut_os_string().push(ASIDE);
-        } else if is_writable(&path) {
-            aside.push(ASIDE);
-        } else {
-            return Err(refusal(
-                &path,
-                "this user cannot move the files aside; run the command as their owner, or on a copy",
-            ));
-        }
-        if aside.symlink_metadata().is_ok() {
-            return Err(refusal(
-                &aside,
-                "the original would be moved here, but the name is taken; move that directory elsewhere",
-            ));
-        }
-        Ok(Self { path, aside, local: Patterns::new(local) })
-    }
-
-    fn scan(&self) -> Result<LocalFiles, Failure> {
-        let files = LocalFiles::scan(&self.path, &self.local)?;
-        files.check_unused().map(|()| files)
-    }
-
-    fn check_unchanged(&self, copied: &LocalFiles) -> Result<(), Failure> {
-        if self.scan()?.tree == copied.tree {
-            return Ok(());
-        }
-        Err(refusal(
-            &self.path,
-            "the files changed while they were copied; stop the application, and try again",
-        ))
-    }
-
-    /// Moves the original aside after the application `name` was created.
-    fn retire(&self, name: &str) -> Result<(), Failure> {
-        self.move_aside().map_err(|error| {
-let message = format!("{name} was created, but {} could not be moved aside: {error}; move its files elsewhere before you run the application", self.path.display());
-Failure::new(Exit::Sql, message) })
-    }
-
-    /// Leaves an empty directory without write permission, so that an application that is started by mistake fails.
-    fn move_aside(&self) -> io::Result<()> {
-        let Self { path, aside, .. } = self;
-        let metadata = path.metadata()?;
-        let created = if aside.starts_with(path) {
-            let contents = list(path)?;
-            fs::create_dir(aside)?;
-            fs::set_permissions(aside, metadata.permissions())?;
-            for file in contents.iter().filter(|it| !it.ends_with(LOST_AND_FOUND)) {
-                fs::rename(file, aside.join(file.file_name().unwrap_or_default()))?;
-            }
-            aside
-        } else {
-            fs::rename(path, aside)?;
-            fs::create_dir(path)?;
-            path
-        };
-        // Only root and the owner can do this, and `app run` protects the directory again.
-        drop(chown(created, Some(metadata.uid()), Some(metadata.gid())));
-        drop(fs::set_permissions(path, Permissions::from_mode(0o555)));
-        File::open(aside.parent().unwrap_or(path))?.sync_all()
     }
 }

@@ -54,7 +54,10 @@ pub(super) async fn export(
         paths.iter().all(|it| it.ends_with(LOST_AND_FOUND) || it.ends_with(ASIDE))
     });
     if to.symlink_metadata().is_ok() && (is_tar || !is_empty) {
-        return Err(refusal(to, "the target exists; choose a new name, or an empty directory"));
+        return Err(refusal(
+            to,
+            "the target exists; choose a new name or an empty directory, or stop rqctl app run if it is mounted there",
+        ));
     }
     let parent = to.parent().unwrap_or(to);
     parent.metadata().map_err(failed_at(parent))?;
@@ -75,7 +78,7 @@ pub(super) async fn export(
         );
     }
     #[cfg(target_os = "linux")]
-    drop(clear_immutable_flag(to));
+    drop(super::local::set_immutable(to, false));
     let progress =
         Progress::begin("exporting", Some(stored.tree.content_bytes()), context.progress());
     let mut export = Export { stored: &stored, progress, first_names: HashMap::new() };
@@ -90,14 +93,6 @@ pub(super) async fn export(
     unless_stopped(writing, "nothing was exported").await?;
     let data = json!({ "name": source.name, "source": stored.origin, "to": name, "bytes": stored.tree.content_bytes() });
     context.done(&format!("exported {what}"), &name, data)
-}
-
-/// Lets files be written to a former mount point of `app run`.
-#[cfg(target_os = "linux")]
-fn clear_immutable_flag(path: &Path) -> io::Result<()> {
-    use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
-    let directory = File::open(path)?;
-    Ok(ioctl_setflags(&directory, ioctl_getflags(&directory)? - IFlags::IMMUTABLE)?)
 }
 
 /// An export in progress.

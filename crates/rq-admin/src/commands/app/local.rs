@@ -51,6 +51,16 @@ pub(super) fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
+/// Sets or clears the flag with which a directory rejects even the writes of root.
+#[cfg(target_os = "linux")]
+pub(super) fn set_immutable(path: &Path, is_immutable: bool) -> io::Result<()> {
+    use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+    let directory = File::open(path)?;
+    let mut flags = ioctl_getflags(&directory)?;
+    flags.set(IFlags::IMMUTABLE, is_immutable);
+    Ok(ioctl_setflags(&directory, flags)?)
+}
+
 /// Whether a canonical path is a mount point. Fails if rq is mounted there, or anything below it.
 pub(super) fn is_mount_point(root: &Path) -> Result<bool, Failure> {
     let table = fs::read("/proc/self/mountinfo").unwrap_or_default();

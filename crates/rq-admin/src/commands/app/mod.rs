@@ -6,6 +6,7 @@
 mod create;
 mod export;
 mod local;
+mod original;
 mod remote;
 mod restore;
 mod stored;
