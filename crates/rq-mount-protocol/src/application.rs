@@ -50,6 +50,9 @@ pub struct KnownWrites {
     /// The database file on the host that has the writes; empty if the host keeps no copy.
     #[prost(string, tag = "5")]
     pub path: String,
+    /// The latest [`Leases::term_start_ms`](crate::Leases::term_start_ms) that a mount has seen with this copy.
+    #[prost(int64, tag = "6")]
+    pub term_start_ms: i64,
 }
 
 /// An operator's decision about an application. Repeating one has no further effect.

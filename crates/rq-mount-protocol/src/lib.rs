@@ -225,6 +225,9 @@ pub struct Leases {
     /// When an operator last restored the application's data or accepted a loss, in milliseconds since 1970.
     #[prost(int64, tag = "12")]
     pub decision_ms: i64,
+    /// When the latest recorded term began, or 0. The time identifies the term even if its number is reused.
+    #[prost(int64, tag = "13")]
+    pub term_start_ms: i64,
 }
 
 /// The acknowledgement of a commit.

@@ -5,7 +5,7 @@
 //! rq-copy/db.sqlite      the copy, with its -wal
 //! rq-copy/cluster        the ID of the cluster that the copy belongs to
 //! rq-copy/position       term, index, and the checksum of all pages at that entry
-//! rq-copy/last-change    term and index of the last write, and the time of the operator's last decision
+//! rq-copy/last-change    term and index of the last write, and the times of the operator's last decision and the last term
 //! rq-local-NAME/         the local files of a replicated directory
 //! rq-seen-NAME           the newest state of that directory that this host has seen
 //! rq-set-aside-N/        a former copy that may have writes which the cluster lacks
@@ -32,18 +32,21 @@ pub(crate) struct ChangeRecord {
     file: File,
     position: Position,
     decision_ms: i64,
+    term_start_ms: i64,
 }
 
 impl ChangeRecord {
     pub(crate) fn record_change(&mut self, position: Position) {
         self.position = position;
-        let text = format!("{:20} {:20} {:20}\n", position.term, position.index, self.decision_ms);
+        let Self { position: Position { term, index }, decision_ms, term_start_ms, .. } = *self;
+        let text = format!("{term:20} {index:20} {decision_ms:20} {term_start_ms:20}\n");
         drop(self.file.write_all_at(text.as_bytes(), 0));
     }
 
-    pub(crate) fn record_decision(&mut self, decision_ms: i64) {
-        if decision_ms > self.decision_ms {
-            self.decision_ms = decision_ms;
+    pub(crate) fn record_times(&mut self, decision_ms: i64, term_start_ms: i64) {
+        if decision_ms > self.decision_ms || term_start_ms > self.term_start_ms {
+            self.decision_ms = self.decision_ms.max(decision_ms);
+            self.term_start_ms = self.term_start_ms.max(term_start_ms);
             self.record_change(self.position);
         }
     }
@@ -130,25 +133,32 @@ impl Cache {
 
     /// The stored position, and the checksum that the copy had there.
     pub(crate) fn position(&self) -> Option<(Position, u64)> {
-        self.read_numbers("position")
+        self.read_numbers("position").map(|(position, [checksum])| (position, checksum))
     }
 
     /// The newest writes of the copy, if there is one. A cache of 0.3.0 has only a position.
     pub(crate) fn known_writes(&self) -> Option<KnownWrites> {
-        let (position, decision_ms) =
-            self.read_numbers("last-change").or_else(|| Some((self.position()?.0, 0)))?;
+        let (position, [decision_ms, term_start_ms]) =
+            self.read_numbers("last-change").or_else(|| Some((self.position()?.0, [0; 2])))?;
         Some(KnownWrites {
             cluster: fs::read_to_string(self.copy().join("cluster")).ok()?.trim().to_owned(),
             position,
             decision_ms: decision_ms.try_into().ok()?,
+            term_start_ms: term_start_ms.try_into().ok()?,
             are_missing: false,
             path: self.database("").display().to_string(),
         })
     }
 
     pub(crate) fn change_record(&self) -> io::Result<ChangeRecord> {
-        let KnownWrites { position, decision_ms, .. } = self.known_writes().unwrap_or_default();
-        Ok(ChangeRecord { file: open(&self.copy().join("last-change"))?, position, decision_ms })
+        let KnownWrites { position, decision_ms, term_start_ms, .. } =
+            self.known_writes().unwrap_or_default();
+        Ok(ChangeRecord {
+            file: open(&self.copy().join("last-change"))?,
+            position,
+            decision_ms,
+            term_start_ms,
+        })
     }
 
     /// Why the cache's disk cannot take writes, if that is so.
@@ -166,10 +176,11 @@ impl Cache {
         Some(format!("the disk of the cache {} is {state}", self.0.display()))
     }
 
-    fn read_numbers(&self, name: &str) -> Option<(Position, u64)> {
+    fn read_numbers<const N: usize>(&self, name: &str) -> Option<(Position, [u64; N])> {
         let text = fs::read_to_string(self.copy().join(name)).ok()?;
         let mut numbers = text.split_whitespace().map_while(|word| word.parse().ok());
-        Some((Position { term: numbers.next()?, index: numbers.next()? }, numbers.next()?))
+        let position = Position { term: numbers.next()?, index: numbers.next()? };
+        Some((position, numbers.take(N).collect::<Vec<_>>().try_into().ok()?))
     }
 
     /// Stores the position. If that fails, the next start compares the pages instead.

@@ -89,6 +89,7 @@ impl Renewer<'_> {
             cluster: state.cluster.clone(),
             position,
             decision_ms: state.decision_ms,
+            term_start_ms: state.term_start_ms,
             ..KnownWrites::default()
         });
         Renewal {

@@ -16,6 +16,7 @@ use super::{
     commit,
     copy::{LocalCopy, SumChanges},
     link::{Download, Link},
+    shared::AgentState,
 };
 use crate::{
     Error, ErrorKind,
@@ -425,9 +426,9 @@ impl Replica {
 
     /// Checkpoints when that is due, and reports when a command may start.
     fn maintain(&mut self) -> Result<(), Error> {
-        let decision_ms = self.link.shared.state().decision_ms;
-        self.changes.record_decision(decision_ms);
-        let epoch = self.link.shared.state().readable_epoch;
+        let AgentState { decision_ms, term_start_ms, readable_epoch: epoch, .. } =
+            *self.link.shared.state();
+        self.changes.record_times(decision_ms, term_start_ms);
         if epoch != self.ready_epoch || self.idle_at.is_some_and(|at| at <= Instant::now()) {
             self.checkpoint()?;
         } else if self.idle_at.is_some() {

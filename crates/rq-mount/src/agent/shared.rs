@@ -62,6 +62,8 @@ pub(super) struct AgentState {
     pub(super) cached_writes: Option<KnownWrites>,
     /// [`Leases::decision_ms`] in the last renewal.
     pub(super) decision_ms: i64,
+    /// [`Leases::term_start_ms`] in the last renewal.
+    pub(super) term_start_ms: i64,
     /// The renewals whose index the copy has not reached, oldest first.
     pending: VecDeque<PendingLease>,
 }
@@ -144,6 +146,7 @@ impl Shared {
         state.cached_writes.take_if(|it| it.are_missing && !leases.lacks_known_writes);
         // A node of 0.3.0 omits the time.
         state.decision_ms = state.decision_ms.max(leases.decision_ms);
+        state.term_start_ms = leases.term_start_ms;
         state.last_contact = clock::now();
         state.cluster.clone_from(&leases.cluster);
         state.commit_bytes_max = leases.commit_bytes_max;

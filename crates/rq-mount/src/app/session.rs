@@ -110,7 +110,7 @@ impl Session {
             position,
             decision_ms,
             are_missing: self.continuity == Continuity::Broken,
-            path: String::new(),
+            ..KnownWrites::default()
         });
         let action =
             LeaseAction::Renew(Renewal { is_ready, known_writes: known.map(Box::new), ..renewal });

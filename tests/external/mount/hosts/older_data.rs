@@ -102,7 +102,7 @@ fn the_archive_is_ahead(kind: Kind, prepare: fn(&Site)) {
     assert_eq!(insert(&host), last_row + 1);
 }
 
-/// The cluster keeps its ID, and its log is longer than the host knows it.
+/// The cluster keeps its ID and reuses a term, and its log is longer than the host knows it.
 fn the_log_has_passed_the_host(kind: Kind) {
     let (mut site, mut host) = Site::with_old_copy(kind, false);
     host.stop();
@@ -112,10 +112,6 @@ fn the_log_has_passed_the_host(kind: Kind) {
     let end = applied(&site);
     site.replace_files(PUT_BACK);
     site.node.restart();
-    // A mount can tell only by the term, which is not reused after a second start.
-    if kind == Kind::Mount {
-        site.node.restart();
-    }
     wait_until("the log is longer", || {
         site.node.get("/db/query?level=strong&q=SELECT%201");
         applied(&site) > end

@@ -4,11 +4,12 @@
 //! |---|---|
 //! | quorum recovery, automatic restore | a host or the archive is beyond the end of the [`Predecessor`] |
 //! | replacement by an unrelated cluster | the cluster ID of a host or the archive is that of no predecessor |
-//! | older data directories are put back | the log lacks the entry that a host or the archive has reached |
+//! | older data directories are put back | the log lacks the entry that a host or the archive has reached (`lineage.rs`) |
 //!
 //! Such writes block every new grant until the next [`Decision`]: a restore by the operator, or an accepted loss.
 
 use rq_mount_protocol::KnownWrites;
+use rq_sqlite::EntryId;
 
 use super::{
     hosts::stored_text,
@@ -49,6 +50,13 @@ impl LeaseTable {
     /// The time of the last applied decision about an application.
     pub(crate) fn decision_ms(&self, name: &str) -> i64 {
         self.registry.decision(name).time_ms
+    }
+
+    /// Adds the current term to the lineage. Directories need none, because their serial numbers show a loss.
+    pub(crate) fn record_term(&mut self, applied: EntryId, now_ms: i64) {
+        if self.desired.applications.contains_key(MOUNTED) {
+            self.desired.lineage.record(&self.history.cluster, applied, now_ms);
+        }
     }
 
     /// Records which writes of a host, if any, are not in the cluster's history.

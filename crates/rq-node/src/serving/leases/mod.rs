@@ -22,6 +22,7 @@
 
 mod history;
 mod hosts;
+mod lineage;
 mod operations;
 mod registry;
 mod status;

@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 use prost::Message;
 use rq_sqlite::MountState;
 
+use super::lineage::Lineage;
+
 /// The name of the application of the exclusive mounts, which no directory can have.
 pub(crate) const MOUNTED: &str = "";
 /// The first byte of the encoding of [`Registry::readers`].
@@ -33,6 +35,9 @@ pub(crate) struct Registry {
     /// The ends of the logs of earlier clusters whose data this cluster continues.
     #[prost(message, repeated, tag = "5")]
     pub(super) predecessors: Vec<Predecessor>,
+    /// The terms since the first exclusive mount.
+    #[prost(message, required, tag = "6")]
+    pub(crate) lineage: Lineage,
 }
 
 /// A grant of an exclusive lease.

@@ -77,7 +77,10 @@ impl Mounts {
             return table.continues(&known.cluster, term, index);
         }
         let own = self.state.engine.readers.page_history(|history| history.id_at(index));
-        index <= commit_index && term <= table.term && own.is_none_or(|it| it.term == term)
+        index <= commit_index
+            && term <= table.term
+            && own.is_none_or(|it| it.term == term)
+            && !table.registry.lineage.excludes(known)
     }
 
     /// Renews the leases that can be granted soon. The exclusive lease does not wait for a slow entry to be applied.
@@ -88,10 +91,7 @@ impl Mounts {
         position: EntryId,
         renewal: &Renewal,
     ) -> Result<Outcome, Error> {
-        let exclusive = Duration::from_millis(renewal.exclusive_ms.into());
-        if renewal.encoded_len() > RENEWAL_BYTES_MAX
-            || !(exclusive.is_zero() || EXCLUSIVE_LEASES.contains(&exclusive))
-        {
+        if !is_within_limits(renewal) {
             return Ok(rejected(
                 "the path of the mount or the duration of its lease is out of range",
             ));
@@ -143,8 +143,10 @@ impl Mounts {
             if renewal.exclusive_ms > 0 {
                 table.record_unknown_writes(name, mount, unknown);
             }
+            let cluster = self.base.identity.id().unwrap_or_default();
             Ok(Outcome::Leases(Leases {
-                cluster: self.base.identity.id().unwrap_or_default(),
+                term_start_ms: table.registry.lineage.latest_ms(&cluster),
+                cluster,
                 applied: position_of(applied),
                 is_current,
                 has_read_lease: renewal.wants_read_lease && has_applied && table.may_read(mount),
@@ -159,14 +161,25 @@ impl Mounts {
     }
 }
 
+fn is_within_limits(renewal: &Renewal) -> bool {
+    let exclusive = Duration::from_millis(renewal.exclusive_ms.into());
+    renewal.encoded_len() <= RENEWAL_BYTES_MAX
+        && (exclusive.is_zero() || EXCLUSIVE_LEASES.contains(&exclusive))
+}
+
 /// Proposes each change of the registry while this node is the leader. No other task does.
 pub(crate) async fn maintain_registry(mounts: Weak<Mounts>) {
     while let Some(mounts) = mounts.upgrade().filter(|it| !it.state.progress.is_stopping()) {
         let term = mounts.replication.consensus.term();
         let leads = mounts.replication.consensus.leads();
+        // A leader of 0.3.0 would drop the lineage.
+        let keeps_lineage = mounts.replication.consensus.rules() >= RULES_6;
         mounts.leases.refresh_history();
         let (proposal, is_used) = mounts.leases.update(|table| {
             let may_propose = leads && table.term == term;
+            if may_propose && keeps_lineage {
+                table.record_term(mounts.state.progress.applied(), mounts.leases.now_ms());
+            }
             (
                 may_propose.then(|| table.next_proposal(mounts.leases.now_ms())).flatten(),
                 table.version > 0,
