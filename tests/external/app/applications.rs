@@ -21,7 +21,8 @@ pub(super) fn need_packages(name: &str, script: &str) -> Result<(), String> {
 }
 
 pub(super) fn need_python(name: &str) -> Result<(), String> {
-    need_packages(name, r#"python3 -m venv . && bin/pip install --quiet --requirement "$0""#)
+    let script = r#"python3 -m venv . && bin/pip install --quiet --no-compile --requirement "$0""#;
+    need_packages(name, script)
 }
 
 pub(super) fn need_gitea() -> Result<(), String> {

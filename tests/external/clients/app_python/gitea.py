@@ -13,6 +13,7 @@ from scenario import (
     PASSWORD,
     PORT,
     Scenario,
+    check_database,
     contents,
     run,
     send,
@@ -46,13 +47,16 @@ class Gitea(Scenario):
             (DATA / "app.ini").write_text(CONFIGURATION)
         return [*GITEA, "web"]
 
-    def log_in(self) -> None:
+    def set_up(self) -> None:
         user = ["--username=fiona", f"--password={PASSWORD}", "--email=fiona@example.com"]
         run(*GITEA, "admin", "user", "create", "--admin", "--must-change-password=false", *user)
         token = run(*GITEA, "admin", "user", "generate-access-token", user[0], "--scopes=all", "--raw")
         AUTHORIZATION.write_text(f"token {token.split()[-1]}")
         send("/api/v1/user/repos", {"name": "notes", "private": True, "auto_init": True})
         send(f"{REPOSITORY}/contents/before", {"content": base64.b64encode(contents(0)).decode()})
+
+    def log_in(self) -> None:
+        AUTHORIZATION.write_text(f"Basic {base64.b64encode(f'fiona:{PASSWORD}'.encode()).decode()}")
 
     def add(self, number: int) -> None:
         issue = json.loads(send(f"{REPOSITORY}/issues", {"title": f"item {number}"}))
@@ -63,18 +67,25 @@ class Gitea(Scenario):
     def check(self, number: int) -> None:
         issues = json.loads(send(f"{REPOSITORY}/issues?q={number}"))
         [issue] = [issue for issue in issues if issue["title"] == f"item {number}"]
-        assert send(f"/attachments/{issue['assets'][0]['uuid']}") == contents(number)
+        attachment = issue["assets"][0]["uuid"]
+        assert list(DATA.glob(f"data/attachments/?/?/{attachment}"))
+        assert send(f"/attachments/{attachment}") == contents(number)
         assert send(f"{REPOSITORY}/raw/before") == contents(0)
 
     def maintain(self) -> None:
         send(f"{REPOSITORY}/contents/after", {"content": ""})
-        send("/api/v1/admin/cron/git_gc_repos", {})
         repository = DATA / "data/gitea-repositories/fiona/notes.git"
+        assert not list(repository.glob("objects/pack/*.pack"))
+        send("/api/v1/admin/cron/git_gc_repos", {})
         assert list(repository.glob("objects/pack/*.pack"))
         run("git", "-C", repository, "fsck")
         run(*GITEA, "dump", "--quiet", "--skip-index", "--file", Path("dump.zip").absolute())
         with zipfile.ZipFile("dump.zip") as dump:
             assert b"item 9000" in dump.read("gitea-db.sql")
+            dump.extractall("backup")
+        check_database("backup/data/gitea.db", "issue WHERE name = 'item 9000'")
+        assert contents(9000) in [file.read_bytes() for file in Path("backup/data/attachments").glob("?/?/*")]
+        assert run("git", "-C", "backup/repos/fiona/notes.git", "show", "HEAD:before").encode() == contents(0)
 
 
 os.environ["USER"] = "root"

@@ -5,7 +5,20 @@ import os
 from pathlib import Path
 from urllib.parse import urlencode
 
-from scenario import ADDRESS, DATA, INSTALLATION, PASSWORD, Scenario, contents, run, send, upload, wait_until
+from scenario import (
+    ADDRESS,
+    DATA,
+    INSTALLATION,
+    PASSWORD,
+    Scenario,
+    check_database,
+    contents,
+    expect_vacuum,
+    run,
+    send,
+    upload,
+    wait_until,
+)
 
 WIKI = INSTALLATION / "usr/share/mediawiki"
 SETTINGS = DATA / "LocalSettings.php"
@@ -38,6 +51,9 @@ class MediaWiki(Scenario):
             SETTINGS.write_text(SETTINGS.read_text() + UPLOADS)
         return ["php", "-S", ADDRESS, "-t", WIKI]
 
+    def set_up(self) -> None:
+        self.log_in()
+
     def log_in(self) -> None:
         assert b"Success" in call("login", lgname="Fiona", lgpassword=PASSWORD, lgtoken=token("login"))
 
@@ -57,8 +73,9 @@ class MediaWiki(Scenario):
 
     def maintain(self) -> None:
         options = ["--vacuum", "--integrity", f"--backup-to={DATA}/backup.sqlite"]
-        assert "\nok" in run("php", WIKI / "maintenance/SqliteMaintenance.php", *options)
-        assert run("sqlite3", DATA / "backup.sqlite", "PRAGMA integrity_check") == "ok\n"
+        with expect_vacuum(DATA / "my_wiki.sqlite"):
+            assert "\nok" in run("php", WIKI / "maintenance/SqliteMaintenance.php", *options)
+        check_database(DATA / "backup.sqlite", "page WHERE page_title = 'Page_9000'")
         assert "item9000" in run("php", WIKI / "maintenance/dumpBackup.php", "--full", "--quiet")
 
 

@@ -4,6 +4,7 @@ Each step runs in the directory of a host, where ./mnt is the application's data
 """
 
 import abc
+import contextlib
 import http.client
 import http.cookiejar
 import itertools
@@ -14,7 +15,7 @@ import sys
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 INSTALLATION, STATE = map(Path, sys.argv[1:3])
@@ -27,9 +28,11 @@ COOKIES = http.cookiejar.LWPCookieJar(STATE / "cookies")
 AUTHORIZATION = STATE / "authorization"
 
 
-def send(path: str, body: object = None, kind: str = "application/json", method: str | None = None) -> bytes:
+def send(
+    path: str, body: object = None, kind: str = "application/json", method: str | None = None, address: str = ADDRESS
+) -> bytes:
     data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-    request = urllib.request.Request(f"http://{ADDRESS}{path}", data, {"Content-Type": kind}, method=method)
+    request = urllib.request.Request(f"http://{address}{path}", data, {"Content-Type": kind}, method=method)
     if AUTHORIZATION.exists():
         request.add_header("Authorization", AUTHORIZATION.read_text())
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor(COOKIES))
@@ -67,6 +70,24 @@ def wait_until(condition: Callable[[], object]) -> None:
     assert condition()
 
 
+def query(database: str | Path, sql: str) -> str:
+    return run("sqlite3", "-cmd", ".timeout 60000", database, sql).strip()
+
+
+def check_database(database: str | Path, rows: str) -> None:
+    """Checks that a database is intact, and that the FROM clause `rows` selects one row."""
+    result = query(database, f"PRAGMA integrity_check; SELECT count(*) FROM {rows}")
+    assert result == "ok\n1", result
+
+
+@contextlib.contextmanager
+def expect_vacuum(database: Path) -> Iterator[None]:
+    """Waits for a VACUUM, which increments the schema version. Some applications only log its failure."""
+    before = query(database, "PRAGMA schema_version")
+    yield
+    wait_until(lambda: query(database, "PRAGMA schema_version") != before)
+
+
 class Scenario(abc.ABC):
     """An application that stores numbered items."""
 
@@ -77,8 +98,12 @@ class Scenario(abc.ABC):
         """Initializes an empty data directory, and returns the server's command."""
 
     @abc.abstractmethod
+    def set_up(self) -> None:
+        """Creates a user, a session, and whatever holds the items."""
+
+    @abc.abstractmethod
     def log_in(self) -> None:
-        """Creates a user and a session."""
+        """Logs in with the user's password."""
 
     @abc.abstractmethod
     def add(self, number: int) -> None:
@@ -106,12 +131,15 @@ class Scenario(abc.ABC):
         for number in numbers:
             self.check(number)
         self.maintain()
+        COOKIES.clear()
+        AUTHORIZATION.unlink(missing_ok=True)
+        self.log_in()
         self.add(9001)
         for number in [*numbers, 9001]:
             self.check(number)
 
     def write_until_killed(self) -> None:
-        self.log_in()
+        self.set_up()
         COOKIES.save(ignore_discard=True)
         try:
             for number in itertools.count(1000):
