@@ -63,7 +63,10 @@ impl Programs {
     pub(crate) fn prepare(arguments: &BenchArguments, scratch: &Path) -> Result<Self, Failure> {
         let profile = if arguments.dist { "dist" } else { "release" };
         let rqd = match &arguments.binary {
-            Some(path) if path.is_file() => path.clone(),
+            // Mounts run in directories of their own.
+            Some(path) if path.is_file() => {
+                std::path::absolute(path).map_err(Failure::system("finding rqd"))?
+            }
             Some(path) => return Err(Failure::NoProgram(path.clone())),
             None => build("rqd", "rqd", profile)?,
         };
