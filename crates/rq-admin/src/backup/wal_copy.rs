@@ -26,7 +26,7 @@ const WAL_MODE: (u64, [u8; 2]) = (18, [2, 2]);
 /// The database is in use, the WAL is evidently not its own, or the files cannot be copied.
 pub(super) fn open(path: &Path, refusal: &str) -> Result<(SourceFile, ScratchDirectory), Failure> {
     recover(path).map_err(|error| {
-        Failure::new(Exit::Refused, format!("{refusal}\nThe log was not applied: {error}"))
+        Failure::new(Exit::Refused, format!("cannot apply the write-ahead log: {error}\n{refusal}"))
     })
 }
 
