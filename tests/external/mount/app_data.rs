@@ -69,6 +69,10 @@ pub(super) fn a_running_application_is_exported_restored_and_removed_alone() {
     one.stop();
     run("rqctl app export other --to mnt; test -f mnt/db").unwrap();
     assert_eq!(lines(&other, "starts"), 1);
+    let mut standby = app::host(&hosts(&node), "other", &["--", "true"]);
+    standby.launch().wait_for("Standby");
+    run(&format!("rqctl app export other --to {}", standby.path("mnt").display())).unwrap();
+    assert_eq!(standby.wait(), Some(11), "a host with files in its mount point is no standby");
     other.stop();
 }
 

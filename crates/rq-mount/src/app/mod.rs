@@ -234,6 +234,10 @@ impl DirectoryHost {
                 nodes: nodes.subscribe(),
                 warn: Box::new(move |message| drop(warnings.send(message))),
             })));
+        } else if self.takeover.is_none() && self.next_check <= Instant::now() {
+            // A standby that cannot take over must not count as one.
+            self.next_check = Instant::now() + CHECK_INTERVAL;
+            mount_point.check_standby()?;
         }
         Ok(())
     }

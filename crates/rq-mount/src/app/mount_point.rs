@@ -16,7 +16,7 @@ use rustix::{
 };
 
 use crate::{
-    Error, ErrorKind,
+    Error, ErrorKind, procfs,
     supervisor::mount_points::{check_access, is_privileged},
 };
 
@@ -76,6 +76,11 @@ impl MountPoint {
             ioctl_setflags(&self.covered, flags? | IFlags::IMMUTABLE)?;
         }
         Ok(())
+    }
+
+    /// Checks that no files have appeared. The next takeover deals with a mount that covers the directory.
+    pub(super) fn check_standby(&self) -> Result<(), Error> {
+        if procfs::mount_at(&self.path).is_some() { Ok(()) } else { check(&self.path) }
     }
 
     /// Permits a mount until the next [`Self::protect`]. `fusermount3` requires write permission.
