@@ -10,6 +10,10 @@ use crate::{Check, Cluster, Problem, Severity};
 /// A directory is reported when it uses this many percent of its size limit.
 const NEARLY_FULL_PERCENT: u64 = 90;
 
+/// Precedes the advice to restore an archive, because a restore also decides against the caches.
+const MOUNTS_FIRST: &str =
+    "start the mounts and check again, because a cache may be newer. Otherwise, ";
+
 /// An application, as in the leader's `/status`.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
@@ -64,8 +68,10 @@ fn from_leader<'a>(cluster: &'a Cluster, key: &str) -> Option<&'a Value> {
 
 pub(crate) fn problems(cluster: &Cluster) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for application in list(cluster) {
-        problems.extend(application.older_data());
+    let applications = list(cluster);
+    let are_all_waiting = applications.iter().all(|it| it.state == "waiting");
+    for application in applications {
+        problems.extend(application.older_data(are_all_waiting));
         problems.extend(application.outage());
         problems.extend(application.risks());
     }
@@ -101,7 +107,7 @@ impl Application {
 
     fn outage(&self) -> Option<Problem> {
         let start = format!(
-            "start {} on a host, or read its log if it runs. If the application is no longer needed: {}",
+            "start {} on a host, or check its log and password if it runs. If the application is no longer needed: {}",
             self.host_command(),
             self.command("forget")
         );
@@ -133,15 +139,23 @@ impl Application {
         Some(Problem::new(what, advice).rated(Check::Health, severity))
     }
 
-    fn older_data(&self) -> Option<Problem> {
+    /// A restore of the whole cluster is advised only if no other application can have continued.
+    fn older_data(&self, are_all_waiting: bool) -> Option<Problem> {
         let MissingWrites { host, source, txid } =
             self.missing_writes.as_ref().filter(|_| self.state != "forgotten")?;
         let source = source.replace(char::is_control, "?");
-        let restore = command_line(&["rqctl", "restore", "run", &source]);
+        let restore = if self.name.is_empty() || are_all_waiting {
+            command_line(&["rqctl", "restore", "run", &source])
+        } else {
+            command_line(&["rqctl", "app", "restore", &self.name, "--from", &source])
+        };
+        let first = if self.name.is_empty() { MOUNTS_FIRST } else { "" };
         let (place, remedy) = match txid {
             Some(txid) => (
                 format!("the archive {source} has"),
-                format!("to take them back: {restore} --at tx{txid}"),
+                format!(
+                    "{first}to take them back, except those that were not archived yet: {restore} --at tx{txid}"
+                ),
             ),
             None if source.is_empty() => (
                 format!("the host {host} has seen"),
@@ -149,15 +163,15 @@ impl Application {
             ),
             None => (
                 format!("the cache {source} on {host} may have"),
-                format!("to take them back, on {host}: {restore}"),
+                format!("to take them back, on {host} with the administrator's profile: {restore}"),
             ),
         };
         let (state, caution) = match self.active {
-            Some(_) => (
+            Some(_) if self.state != "down" => (
                 "runs, but will not start again",
                 "a restore discards the newer writes, so compare first; ",
             ),
-            None => ("waits", ""),
+            _ => ("waits", ""),
         };
         let what =
             format!("{} {state}, because {place} writes that the cluster lacks", self.subject());
@@ -192,5 +206,27 @@ impl Application {
             problems.push(Problem::new(what, advice).rated(Check::Disk, Severity::Warning));
         }
         problems
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advised_restore_spares_other_applications_and_newer_caches() {
+        let advice = |name: &str, are_all_waiting| {
+            let missing =
+                MissingWrites { host: String::new(), source: "/a".to_owned(), txid: Some(7) };
+            let application = Application {
+                name: name.to_owned(),
+                missing_writes: Some(missing),
+                ..Application::default()
+            };
+            application.older_data(are_all_waiting).unwrap().advice
+        };
+        assert!(advice("shop", true).contains("not archived yet: rqctl restore run /a --at tx7"));
+        assert!(advice("shop", false).contains("rqctl app restore shop --from /a --at tx7"));
+        assert!(advice("", true).starts_with(MOUNTS_FIRST));
     }
 }

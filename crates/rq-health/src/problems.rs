@@ -262,7 +262,13 @@ fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
         "archiving is failing: it is the archive of cluster {}; {}",
         stored.cluster, comparison.text
     );
-    let advice = comparison.relation.archive_advice(&leader.archive.as_ref()?.url);
+    let mut advice = comparison.relation.archive_advice(&leader.archive.as_ref()?.url);
+    if crate::applications::list(cluster).iter().any(|it| it.state == "waiting") {
+        advice.insert_str(
+            0,
+            "follow the advice for the waiting application first, and check again. Otherwise, ",
+        );
+    }
     Some(Problem::new(what, advice).rated(Check::Backups, Severity::Critical))
 }
 

@@ -388,6 +388,7 @@ fn next_steps(
         format!("   {}", start(own, &[&directory.display().to_string()])),
         "2. Check that it is the leader:".to_owned(),
         format!("   {}", command_line(&["rqctl", "--host", &host, "status"])),
+        "   If you use exclusive mounts, start them before any restore, and follow status: a cache may be newest".to_owned(),
     ];
     // The archive is restored last, because it is usually newer.
     steps.extend(

@@ -178,8 +178,9 @@ impl<T: Copy + Send + 'static> Renewals<T> {
         }
         self.is_outage_logged = outage > OUTAGE_WARNING;
         let error = self.node_error.as_ref().unwrap_or(&error);
-        Ok(self
-            .is_outage_logged
-            .then(|| format!("no contact with a leader that has a quorum ({error})")))
+        Ok(self.is_outage_logged.then(|| match error.kind {
+            ErrorKind::Unauthorized => format!("this host needs the current password ({error})"),
+            _ => format!("no contact with a leader that has a quorum ({error})"),
+        }))
     }
 }

@@ -111,7 +111,14 @@ impl Mounts {
         }
         self.state.progress.wait_term(self.replication.consensus.term(), CATCH_UP_TIMEOUT).await?;
         if self.writes.kind.stores_directories() {
-            let reason = "this cluster stores the directories of applications, so its database cannot be mounted; use rqctl app run";
+            let reason = match action {
+                Some(Action::Control(_) | Action::HandOver(_)) => {
+                    "this cluster stores directories; give rqctl app a name from rqctl app list"
+                }
+                _ => {
+                    "this cluster stores the directories of applications, so its database cannot be mounted; use rqctl app run"
+                }
+            };
             return Ok(MountReply { outcome: Some(rejected(reason)) });
         }
         self.leases.update(|table| table.confirm(mount, position.index));
