@@ -50,6 +50,9 @@ pub struct Head {
     /// In a released archive: the txid of the point from which the next owner was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restored_from: Option<u64>,
+    /// Whether the owner expects the application of its exclusive mounts to run. The database does not record that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_application: bool,
     /// Where timelines have forked, as far as is known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) forks: Vec<Fork>,
@@ -104,6 +107,7 @@ impl Head {
             sums_from: None,
             recipients: Vec::new(),
             restored_from: None,
+            has_application: false,
             forks: Vec::new(),
             gaps: Vec::new(),
         }

@@ -42,8 +42,13 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
     let source = ArchiveSource { node: node.clone(), runtime: Handle::current() };
     let service =
         Arc::new(Service::start(archive, Arc::new(source), config.archive.settings.clone()));
-    let shown = Arc::clone(&service);
-    slot.show_archive(move || json!(shown.status()));
+    let (shown, restored) = (Arc::clone(&service), node.clone());
+    slot.show_archive(move || {
+        let mut status = shown.status();
+        // With a restore, the operator has decided about the missing writes.
+        status.went_back.take_if(|found| Some(found.as_millisecond()) < restored.last_restore_ms());
+        json!(status)
+    });
     let (compared, start) = (Arc::downgrade(&service), Instant::now());
     node.compare_archive_with(move || {
         compared.upgrade().map(|it| compare(it.status(), start)).unwrap_or_default()
@@ -184,6 +189,14 @@ impl Database for ArchiveSource {
 
     fn record_archived(&self, index: u64) {
         self.node.record_archived(index);
+    }
+
+    fn has_application(&self) -> bool {
+        self.node.has_mounted_application()
+    }
+
+    fn inherit_application(&self) {
+        self.node.inherit_mounted_application();
     }
 
     fn wait_archived(&self, index: u64, timeout: Duration) -> bool {

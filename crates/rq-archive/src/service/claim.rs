@@ -88,6 +88,9 @@ pub(super) fn claim(
         }
         _ => {}
     }
+    if head.has_application && !is_own {
+        shared.database.inherit_application();
+    }
     // This fences the previous writer: it can only finish uploads that it has already started.
     (head.process, head.claimed) = (shared.started, Timestamp::now());
     let version = archive.swap(HEAD, version.as_ref(), &head)?;

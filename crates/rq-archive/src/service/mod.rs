@@ -91,6 +91,12 @@ pub trait Database: Send + Sync + 'static {
     fn record_archived(&self, index: u64);
     /// Waits until any process has archived `index`. Returns false on timeout.
     fn wait_archived(&self, index: u64, timeout: Duration) -> bool;
+    /// Whether the application of the exclusive mounts should be running.
+    fn has_application(&self) -> bool {
+        false
+    }
+    /// Reports that the archive's previous owner had such an application.
+    fn inherit_application(&self) {}
 }
 
 /// The archiving threads. They exit soon after this is dropped.
@@ -277,7 +283,12 @@ impl ServiceState {
             foreign = head.position(txid);
             lock(&self.status).newer_point = (txid, head.index_of(txid).unwrap_or(0));
         }
-        lock(&self.status).foreign.clone_from(&foreign);
+        let mut status = lock(&self.status);
+        if status.foreign.is_some() && foreign.is_none() {
+            // The last error names the former owner.
+            status.error = None;
+        }
+        status.foreign.clone_from(&foreign);
         Ok(foreign.is_some())
     }
 

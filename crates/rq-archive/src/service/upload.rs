@@ -186,9 +186,12 @@ impl Uploads {
         let is_closing = self.shared.is_closing.load(Ordering::Relaxed);
         let is_overdue = state.head.continues && (is_closing || state.written.elapsed() >= longest);
         let is_needed = is_needed || !state.head.continues || state.files == FILES_AT_ONCE;
-        if !(is_overdue || is_needed && state.files > 0) {
+        let has_application = self.shared.database.has_application();
+        let has_changed = has_application != state.head.has_application;
+        if !(is_overdue || has_changed || is_needed && state.files > 0) {
             return Ok(());
         }
+        state.head.has_application = has_application;
         state.head.continues = !is_closing
             && state.uploaded[0].is_some_and(|before_last| before_last.elapsed() < longest / 2);
         state.version =

@@ -65,7 +65,7 @@ pub(crate) fn after_old_disks_are_put_back() {
 }
 
 pub(crate) fn after_a_total_loss() {
-    concurrently(&[the_archive_lags, nothing_is_lost, the_operator_restores]);
+    concurrently(&[the_archive_lags, nothing_is_lost, the_host_is_lost_too, the_operator_restores]);
 }
 
 fn the_host_is_ahead(kind: Kind) {
@@ -100,6 +100,7 @@ fn the_archive_is_ahead(kind: Kind, prepare: fn(&Site)) {
     site.follow(&verdict, "rqctl restore run");
     host.wait_for("Mounted");
     assert_eq!(insert(&host), last_row + 1);
+    assert!(!site.wait_for("has no standby").contains("rolled back"));
 }
 
 /// The cluster keeps its ID and reuses a term, and its log is longer than the host knows it.
@@ -146,6 +147,20 @@ fn nothing_is_lost(kind: Kind) {
     let count = site.resume(&mut host);
     wait_for_start(&host, count + 1);
     assert_eq!(insert(&host), 3);
+}
+
+fn the_host_is_lost_too(kind: Kind) {
+    let mut site = Site::start(kind, true);
+    let host = site.host("web1", &[], IDLE);
+    host.wait_for("Mounted");
+    assert_eq!(insert(&host), 1);
+    drop(host);
+    site.replace_files("rm -r node");
+    site.node.restart();
+    site.wait_for(["start rqctl mount --exclusive", "start rqctl app run"][kind as usize]);
+    let host = site.host("web2", &[], IDLE);
+    host.wait_for("Mounted");
+    assert_eq!(insert(&host), 2);
 }
 
 fn the_operator_restores(kind: Kind) {

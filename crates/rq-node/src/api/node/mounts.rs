@@ -36,6 +36,7 @@ impl Node {
         }
         let leases = &self.inner.serving.mounts.leases;
         let directories = self.directories();
+        let accepts_mounts = directories.is_empty();
         leases.with_table(|table| {
             let status = |name: &str| table.application_status(name, leases.now_ms());
             let directories = directories.iter().map(|it| ApplicationStatus {
@@ -43,13 +44,27 @@ impl Node {
                 limit_bytes: Some(it.space.limit),
                 ..status(&it.name)
             });
-            table
-                .remembers(MOUNTED)
+            (accepts_mounts && table.remembers(MOUNTED))
                 .then(|| status(MOUNTED))
                 .into_iter()
                 .chain(directories)
                 .collect()
         })
+    }
+
+    /// Whether the application of the exclusive mounts should be running.
+    pub fn has_mounted_application(&self) -> bool {
+        self.inner.serving.mounts.leases.with_table(|table| table.should_run(MOUNTED))
+    }
+
+    /// Reports that application as down until a host appears, because the cluster that this one replaces had it.
+    pub fn inherit_mounted_application(&self) {
+        self.inner.serving.mounts.leases.update(|table| table.inherit(MOUNTED));
+    }
+
+    /// When an operator last replaced the whole database, in milliseconds since 1970, if this node knows.
+    pub fn last_restore_ms(&self) -> Option<i64> {
+        self.inner.serving.mounts.leases.with_table(|table| table.last_restore_ms())
     }
 
     /// Records that this cluster has all writes of an earlier one, up to the given end of its log.

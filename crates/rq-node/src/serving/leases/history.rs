@@ -52,6 +52,18 @@ impl LeaseTable {
         self.registry.decision(name).time_ms
     }
 
+    /// The time of the last replacement of the whole database by an operator.
+    pub(crate) fn last_restore_ms(&self) -> Option<i64> {
+        self.history.restore.as_ref().max(self.registry.restore.as_ref()).map(|it| it.time_ms)
+    }
+
+    /// Expects an application of the predecessor to run, unless this cluster knows the application already.
+    pub(crate) fn inherit(&mut self, name: &str) {
+        if !self.desired.applications.contains_key(name) {
+            self.application(name).last_end = "the cluster was replaced".to_owned();
+        }
+    }
+
     /// Adds the current term to the lineage. Directories need none, because their serial numbers show a loss.
     pub(crate) fn record_term(&mut self, applied: EntryId, now_ms: i64) {
         if self.desired.applications.contains_key(MOUNTED) {

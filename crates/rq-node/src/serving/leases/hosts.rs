@@ -12,8 +12,8 @@ pub(super) const FORGET_AFTER: Duration = Duration::from_secs(5);
 /// A host is reported as unreachable after this long without a renewal.
 pub(super) const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 /// A command that exits sooner than this after its grant counts as crashing.
-pub(super) const STABLE_RUN_MS: i64 = 10_000;
-/// A longer run ends a series of restarts.
+const STABLE_RUN_MS: i64 = 10_000;
+/// A longer run always ends a series of restarts.
 const LONG_RUN_MS: i64 = 300_000;
 /// The longest pause before the next grant while commands keep crashing.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
@@ -167,10 +167,12 @@ impl Hosts {
         };
         application.has_left = departure.is_some_and(|it| it.failure.is_empty());
         application.grant = None;
+        // A lost host or quorum says little about the command.
+        let long_run_ms = if releaser.is_some() { recovery_ms(application) } else { STABLE_RUN_MS };
         application.last_run_ms = self.run_ms(application, now_ms);
         application.restarts = match application.last_run_ms {
             _ if is_requested => 0,
-            LONG_RUN_MS.. => 1,
+            run_ms if run_ms >= long_run_ms => 1,
             _ => application.restarts.saturating_add(1),
         };
         let has_crashed =
@@ -213,6 +215,11 @@ impl Hosts {
             self.last_grant = Some(Instant::now());
         }
     }
+}
+
+/// How long a run must last to end a series of restarts.
+pub(super) fn recovery_ms(application: &Application) -> i64 {
+    LONG_RUN_MS.min(STABLE_RUN_MS + 2 * application.last_run_ms)
 }
 
 fn lease(milliseconds: u32) -> Duration {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rq_mount_protocol::Renewal;
 
 use super::{
-    hosts::{Hosts, STABLE_RUN_MS, UNREACHABLE_AFTER, stored_text},
+    hosts::{Hosts, UNREACHABLE_AFTER, recovery_ms, stored_text},
     registry::{Application, Intent, MissingWrites},
     table::{LeaseTable, MountRecord},
 };
@@ -118,6 +118,11 @@ impl LeaseTable {
         self.desired.applications.get(name).is_some_and(|it| it.intent() != Intent::Forget)
     }
 
+    /// Whether the cluster remembers an application that the operator has not stopped.
+    pub(crate) fn should_run(&self, name: &str) -> bool {
+        self.desired.applications.get(name).is_some_and(|it| it.intent() == Intent::Run)
+    }
+
     /// Describes an application, of which the registry need not know.
     pub(crate) fn application_status(&self, name: &str, now_ms: i64) -> ApplicationStatus {
         let application = self.registry.applications.get(name).cloned().unwrap_or_default();
@@ -133,7 +138,7 @@ impl LeaseTable {
         standbys.sort();
         let missing_writes = self.missing_writes(name);
         let is_looping = application.restarts >= LOOP_RESTARTS
-            && hosts.run_ms(&application, now_ms) < STABLE_RUN_MS + 2 * application.last_run_ms;
+            && hosts.run_ms(&application, now_ms) < recovery_ms(&application);
         let last_end = application.last_end.clone();
         let (state, cause) =
             match (holder.map(|id| active_state(&application, hosts, id)), application.intent()) {

@@ -306,6 +306,21 @@ fn a_command_that_keeps_crashing_is_started_ever_later() {
             mount.call(&story.target(leader), Action::Leave(Departure::default())).await.unwrap();
         }
         assert_eq!(pauses[1..], [0, 1, 2, 4]);
+        // A steady run ends the series, and hosts that are lost afterwards begin no new one.
+        for id in 6..=9 {
+            let mut mount = SimulatedMount::new(id, &story.ledger);
+            story.activate(&mut mount, leader).await;
+            let state = story.life(leader).node.applications()[0].state;
+            assert_eq!(
+                state == crate::ApplicationState::Restarting,
+                id == 6,
+                "host {id} is {state:?}"
+            );
+            for _ in 0..15 {
+                seconds(1).await;
+                mount.renew(&story.target(leader)).await.unwrap();
+            }
+        }
     });
 }
 
