@@ -52,6 +52,15 @@ pub(super) fn check(path: &Path) -> Result<(), Error> {
             "another user owns it; change its owner",
         ));
     }
+    if !is_privileged()
+        && ioctl_getflags(File::open(path)?).is_ok_and(|it| it.contains(IFlags::IMMUTABLE))
+    {
+        return Err(Error::file(
+            "use the mount point",
+            path,
+            "it is immutable; run chattr -i on it as root",
+        ));
+    }
     Ok(())
 }
 
@@ -90,12 +99,8 @@ impl MountPoint {
             return Ok(());
         }
         let writable = Permissions::from_mode(self.covered.metadata()?.mode() | 0o200);
-        self.covered.set_permissions(writable).map_err(|error| {
-            Error::file(
-                "use the mount point",
-                &self.path,
-                format!("{error}; run chattr -i on it as root"),
-            )
-        })
+        self.covered
+            .set_permissions(writable)
+            .map_err(|error| Error::file("use the mount point", &self.path, error))
     }
 }

@@ -76,7 +76,10 @@ async fn remove(context: &Context, name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     remote.administer(AdminAction::Remove(current.id)).await?;
-    context.done(&format!("{name} was removed"), name, json!({ "name": name, "removed": true }))
+    let text = format!(
+        "{name} was removed; to reuse its mount points, run chattr -i and chmod u+w on them"
+    );
+    context.done(&text, name, json!({ "name": name, "removed": true }))
 }
 
 /// The largest paths in the first two levels of a directory, with their sizes. A subdirectory ends with a slash.
