@@ -52,7 +52,7 @@ pub struct Head {
     pub(crate) restored_from: Option<u64>,
     /// Whether the owner expects the application of its exclusive mounts to run. The database does not record that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_application: bool,
+    pub has_application: bool,
     /// Where timelines have forked, as far as is known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) forks: Vec<Fork>,

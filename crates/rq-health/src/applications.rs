@@ -53,6 +53,8 @@ pub struct MissingWrites {
     pub source: String,
     /// The archive's restore point.
     pub txid: Option<u64>,
+    /// If the writes are from a cluster that is not known to precede this one, when their term began.
+    pub unrelated_since_ms: Option<i64>,
 }
 
 /// The applications of the cluster; empty without a leader.
@@ -141,7 +143,7 @@ impl Application {
 
     /// A restore of the whole cluster is advised only if no other application can have continued.
     fn older_data(&self, are_all_waiting: bool) -> Option<Problem> {
-        let MissingWrites { host, source, txid } =
+        let MissingWrites { host, source, txid, unrelated_since_ms } =
             self.missing_writes.as_ref().filter(|_| self.state != "forgotten")?;
         let source = source.replace(char::is_control, "?");
         let restore = if self.name.is_empty() || are_all_waiting {
@@ -166,12 +168,14 @@ impl Application {
                 format!("to take them back, on {host} with the administrator's profile: {restore}"),
             ),
         };
-        let (state, caution) = match self.active {
-            Some(_) if self.state != "down" => (
-                "runs, but will not start again",
-                "a restore discards the newer writes, so compare first; ",
-            ),
-            _ => ("waits", ""),
+        let is_running = self.active.is_some() && !["down", "starting"].contains(&&*self.state);
+        let state = if is_running { "runs, but will not start again" } else { "waits" };
+        let caution = match (&self.active, unrelated_since_ms) {
+            (Some(_), _) => "a restore discards any newer writes, so compare first; ",
+            (None, Some(_)) => {
+                "these writes are from another cluster and may be outdated, so compare first; "
+            }
+            (None, None) => "",
         };
         let what =
             format!("{} {state}, because {place} writes that the cluster lacks", self.subject());
@@ -216,8 +220,11 @@ mod tests {
     #[test]
     fn the_advised_restore_spares_other_applications_and_newer_caches() {
         let advice = |name: &str, are_all_waiting| {
-            let missing =
-                MissingWrites { host: String::new(), source: "/a".to_owned(), txid: Some(7) };
+            let missing = MissingWrites {
+                source: "/a".to_owned(),
+                txid: Some(7),
+                ..MissingWrites::default()
+            };
             let application = Application {
                 name: name.to_owned(),
                 missing_writes: Some(missing),

@@ -263,7 +263,7 @@ fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
         stored.cluster, comparison.text
     );
     let mut advice = comparison.relation.archive_advice(&leader.archive.as_ref()?.url);
-    if crate::applications::list(cluster).iter().any(|it| it.state == "waiting") {
+    if applications::list(cluster).iter().any(|it| it.state == "waiting") {
         advice.insert_str(
             0,
             "follow the advice for the waiting application first, and check again. Otherwise, ",

@@ -42,11 +42,11 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
     let source = ArchiveSource { node: node.clone(), runtime: Handle::current() };
     let service =
         Arc::new(Service::start(archive, Arc::new(source), config.archive.settings.clone()));
-    let (shown, restored) = (Arc::clone(&service), node.clone());
+    let (shown, decided) = (Arc::clone(&service), node.clone());
     slot.show_archive(move || {
         let mut status = shown.status();
-        // With a restore, the operator has decided about the missing writes.
-        status.went_back.take_if(|found| Some(found.as_millisecond()) < restored.last_restore_ms());
+        // The warning ends once the operator has restored the missing writes, or accepted their loss.
+        status.went_back.take_if(|found| Some(found.as_millisecond()) < decided.all_decided_ms());
         json!(status)
     });
     let (compared, start) = (Arc::downgrade(&service), Instant::now());
@@ -68,7 +68,7 @@ pub(super) fn start(config: &Config, node: &Node, slot: &NodeSlot) -> Option<Arc
 fn compare(status: Status, start: Instant) -> ArchiveComparison {
     let (txid, index) = status.newer_point;
     let missing =
-        MissingWrites { host: String::new(), source: status.url, txid: Some(txid), index };
+        MissingWrites { source: status.url, txid: Some(txid), index, ..MissingWrites::default() };
     match (status.foreign, status.went_back) {
         (Some(end), _) => ArchiveComparison::Foreign(predecessor(end), missing),
         (None, Some(time)) => ArchiveComparison::Ahead(time.as_millisecond(), missing),

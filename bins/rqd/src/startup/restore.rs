@@ -233,6 +233,9 @@ impl Restore {
                     if let Some(end) = catalog.head.as_ref().and_then(|head| head.position(txid)) {
                         node.record_predecessor(super::archive::predecessor(end));
                     }
+                    if catalog.head.as_ref().is_some_and(|head| head.has_application) {
+                        node.inherit_mounted_application();
+                    }
                     // This fails if the former cluster still writes. The archive then reports its owner and what to do.
                     drop(tokio::task::spawn_blocking(move || catalog.release(Some(txid))).await);
                 }

@@ -66,6 +66,7 @@ pub(crate) fn after_old_disks_are_put_back() {
 
 pub(crate) fn after_a_total_loss() {
     concurrently(&[the_archive_lags, nothing_is_lost, the_host_is_lost_too, the_operator_restores]);
+    only_a_cache_is_left();
 }
 
 fn the_host_is_ahead(kind: Kind) {
@@ -122,6 +123,16 @@ fn the_log_has_passed_the_host(kind: Kind) {
     host.wait_for("Mounted");
     assert_eq!(insert(&host), 2);
     assert_eq!(host.path("cache/rq-set-aside-1").exists(), kind == Kind::Mount);
+}
+
+/// An empty node is restored from the cache of a mount.
+fn only_a_cache_is_left() {
+    let (mut site, mut host) = Site::with_old_copy(Kind::Mount, false);
+    site.replace_files("rm -r node");
+    site.resume(&mut host);
+    site.follow(&site.wait_for("so compare first"), "rqctl restore run");
+    host.wait_for("Mounted");
+    assert_eq!(insert(&host), 3);
 }
 
 fn the_archive_lags(kind: Kind) {

@@ -62,9 +62,9 @@ impl Node {
         self.inner.serving.mounts.leases.update(|table| table.inherit(MOUNTED));
     }
 
-    /// When an operator last replaced the whole database, in milliseconds since 1970, if this node knows.
-    pub fn last_restore_ms(&self) -> Option<i64> {
-        self.inner.serving.mounts.leases.with_table(|table| table.last_restore_ms())
+    /// Since when the operator has restored the database or decided about every application, in milliseconds since 1970.
+    pub fn all_decided_ms(&self) -> Option<i64> {
+        self.inner.serving.mounts.leases.with_table(|table| table.all_decided_ms())
     }
 
     /// Records that this cluster has all writes of an earlier one, up to the given end of its log.

@@ -47,14 +47,23 @@ impl LeaseTable {
         ends.any(|end| end.cluster == cluster && term <= end.term && index <= end.index)
     }
 
+    /// Whether a cluster is this one, a predecessor, or the owner of the archive.
+    fn is_related(&self, cluster: &str) -> bool {
+        let mut ends = self.history.predecessors.iter().chain(&self.desired.predecessors);
+        cluster == self.history.cluster
+            || ends.any(|end| end.cluster == cluster)
+            || matches!(&self.history.archive, ArchiveComparison::Foreign(end, _) if end.cluster == cluster)
+    }
+
     /// The time of the last applied decision about an application.
     pub(crate) fn decision_ms(&self, name: &str) -> i64 {
         self.registry.decision(name).time_ms
     }
 
-    /// The time of the last replacement of the whole database by an operator.
-    pub(crate) fn last_restore_ms(&self) -> Option<i64> {
-        self.history.restore.as_ref().max(self.registry.restore.as_ref()).map(|it| it.time_ms)
+    /// Since when the operator has restored the whole database, or decided about every application.
+    pub(crate) fn all_decided_ms(&self) -> Option<i64> {
+        let decisions = self.registry.applications.keys().map(|name| self.decision_ms(name));
+        decisions.min().max(self.history.restore.as_ref().map(|it| it.time_ms))
     }
 
     /// Expects an application of the predecessor to run, unless this cluster knows the application already.
@@ -89,6 +98,8 @@ impl LeaseTable {
                 source: if name == MOUNTED { writes.path.clone() } else { String::new() },
                 txid: None,
                 index: writes.position.index,
+                unrelated_since_ms: (!self.is_related(&writes.cluster))
+                    .then_some(writes.term_start_ms),
             };
             let stored = &mut self.application(name).missing_writes;
             *stored = newest(stored.take(), Some(missing));
@@ -165,5 +176,42 @@ impl LeaseTable {
 
 /// Chooses the writes that can be restored and reach furthest; `first` if both are equal in that.
 fn newest(first: Option<MissingWrites>, second: Option<MissingWrites>) -> Option<MissingWrites> {
-    second.into_iter().chain(first).max_by_key(|it| (!it.source.is_empty(), it.index))
+    second.into_iter().chain(first).max_by_key(|it| {
+        (!it.source.is_empty(), it.unrelated_since_ms.unwrap_or(i64::MAX), it.index)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use rq_mount_protocol::{Position, Renewal};
+
+    use super::*;
+
+    #[test]
+    fn a_longer_log_of_an_earlier_cluster_is_not_the_newest_copy() {
+        let mut table = LeaseTable::new(1);
+        table.history.predecessors.push(Predecessor {
+            cluster: "third".to_owned(),
+            term: 1,
+            index: 5,
+        });
+        table.hosts_of(MOUNTED).renew(1, &Renewal::default());
+        for (cluster, index, term_start_ms, expected) in [
+            ("first", 900, 10, "first"),
+            ("second", 90, 20, "second"),
+            ("third", 9, 0, "third"),
+            ("first", 900, 10, "third"),
+        ] {
+            let writes = KnownWrites {
+                cluster: cluster.to_owned(),
+                path: cluster.to_owned(),
+                position: Position { term: 1, index },
+                are_missing: true,
+                term_start_ms,
+                decision_ms: 0,
+            };
+            table.record_unknown_writes(MOUNTED, 1, Some(&writes));
+            assert_eq!(table.missing_writes(MOUNTED).unwrap().source, expected);
+        }
+    }
 }

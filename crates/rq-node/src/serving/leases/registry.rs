@@ -144,6 +144,10 @@ pub struct MissingWrites {
     /// The log index that the writes reach.
     #[prost(uint64, tag = "4")]
     pub index: u64,
+    /// If the writes are from a cluster that is not known to precede this one, when their term began. Their index then
+    /// says nothing about their age.
+    #[prost(int64, optional, tag = "5")]
+    pub unrelated_since_ms: Option<i64>,
 }
 
 impl Registry {
