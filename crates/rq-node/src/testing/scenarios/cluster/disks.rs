@@ -26,7 +26,7 @@ struct FillableCluster {
 }
 
 impl FillableCluster {
-    /// Starts the cluster with the first node as the leader, and a table with one row.
+    /// Starts the cluster with the first node as the leader, and a table with one row on every node.
     async fn new() -> Self {
         let mut tight = Self { cluster: Cluster::new(), disks: Vec::new() };
         for (seed, name) in (1..).zip(["a", "b", "c"]) {
@@ -45,7 +45,12 @@ impl FillableCluster {
         }
         let first = tight.node(0);
         first.execute(write(&["CREATE TABLE t (n INTEGER PRIMARY KEY)"]), &route()).await.unwrap();
-        insert(&first, 1).await.unwrap();
+        let index = insert(&first, 1).await.unwrap().index;
+        let members = &tight.cluster.members;
+        until("every node has the row", || {
+            members.iter().all(|it| it.node.applied_index() >= index)
+        })
+        .await;
         tight
     }
 
