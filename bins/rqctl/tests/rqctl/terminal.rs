@@ -37,9 +37,14 @@ impl Terminal {
         let screen = Arc::new(Mutex::new(String::new()));
         let shared = Arc::clone(&screen);
         thread::spawn(move || {
-            let mut bytes = [0; 4096];
+            let (mut bytes, mut pending) = ([0; 4096], Vec::new());
             while let Ok(length @ 1..) = output.read(&mut bytes) {
-                shared.lock().unwrap().push_str(&String::from_utf8_lossy(&bytes[..length]));
+                pending.extend_from_slice(&bytes[..length]);
+                // A read can end within a character.
+                if !str::from_utf8(&pending).is_err_and(|it| it.error_len().is_none()) {
+                    shared.lock().unwrap().push_str(&String::from_utf8_lossy(&pending));
+                    pending.clear();
+                }
             }
         });
         Self { child, keys, screen }
