@@ -114,6 +114,9 @@ mod buckets;
 /// Encryption, stores named by URL, and restores in scripts.
 mod getting_back;
 
+/// Signals and failures while a restore keeps the current data.
+mod undo;
+
 /// Manual and scheduled backups with `rqctl`.
 mod backups;
 

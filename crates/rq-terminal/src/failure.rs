@@ -41,6 +41,13 @@ pub enum Exit {
     Terminated = 143,
 }
 
+impl Exit {
+    /// Whether Ctrl-C or SIGTERM has stopped the command, which must then not continue with its next step.
+    pub fn is_signal(self) -> bool {
+        matches!(self, Self::Interrupted | Self::Terminated)
+    }
+}
+
 /// Why a command failed.
 #[derive(Clone, Debug)]
 pub struct Failure {

@@ -22,6 +22,7 @@ use crate::{
     backup::catalog,
     cli::ArchiveUrl,
     cluster::{Cluster, MemberStatus},
+    signals::unless_stopped,
 };
 
 /// How long the archive may take to catch up, before a backup is taken instead.
@@ -76,48 +77,10 @@ impl UndoPlan {
         tables: &[&str],
     ) -> Result<Option<String>, Failure> {
         let tables: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
-        self.execute_for(context, client, danger, &["restore", "run"], &tables).await
-    }
-
-    /// Like [`Self::execute`], for the command that has these words `before` and `after` its source.
-    pub(super) async fn execute_for(
-        self,
-        context: &Context,
-        client: &Client,
-        danger: &Danger,
-        before: &[&str],
-        after: &[&str],
-    ) -> Result<Option<String>, Failure> {
-        let command = |source: &[&str]| {
-            let undo = context.command(&[before, source, after].concat());
-            // `--quiet` hides the final report, but the way back must reach a script's log.
-            if context.global.quiet {
-                context.say_despite_quiet(&format!("To undo: {undo}"));
-            }
-            Some(undo)
-        };
-        if let Some((url, cluster)) = &self.archive {
-            match keep_restore_point(context, client, url, cluster).await {
-                Ok(txid) => return Ok(command(&[url, "--at", &format!("tx{txid}")])),
-                Err(failure) => {
-                    context.say(&format!("no restore point was kept: {}", failure.message));
-                }
-            }
-        }
-        let was_promised = self.archive.is_some() || self.directory.is_ok();
-        let backup = async {
-            let directory = self.directory.map_err(|reason| Failure::new(Exit::Failed, reason))?;
-            let created = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
-            created.map_err(|error| catalog::unreadable(directory.display(), &error))?;
-            save_unchecked(context, client, directory).await
-        };
-        match backup.await {
-            Ok(path) => {
-                let path = path.display().to_string();
-                context.say_despite_quiet(&format!("the current data is kept in {path}"));
-                Ok(command(&[&path]))
-            }
-            Err(failure) if failure.exit == Exit::Interrupted => Err(failure),
+        let was_promised = self.is_possible();
+        match self.keep(context, client, &["restore", "run"], &tables).await {
+            Ok(undo) => Ok(Some(undo)),
+            Err(failure) if failure.exit.is_signal() => Err(failure),
             Err(failure) => {
                 warn(&cannot_undo(&failure.message));
                 if was_promised {
@@ -126,6 +89,48 @@ impl UndoPlan {
                 Ok(None)
             }
         }
+    }
+
+    /// Whether [`Self::describe`] promises to keep the current database.
+    pub(super) fn is_possible(&self) -> bool {
+        self.archive.is_some() || self.directory.is_ok()
+    }
+
+    /// Keeps the current database, and returns a command that has these words `before` and `after` its location.
+    ///
+    /// # Errors
+    /// Neither a restore point nor a backup could be kept, or a signal has arrived.
+    pub(super) async fn keep(
+        self,
+        context: &Context,
+        client: &Client,
+        before: &[&str],
+        after: &[&str],
+    ) -> Result<String, Failure> {
+        let command = |source: &[&str]| {
+            let undo = context.command(&[before, source, after].concat());
+            // `--quiet` hides the final report, but the way back must reach a script's log.
+            if context.global.quiet {
+                context.say_despite_quiet(&format!("To undo: {undo}"));
+            }
+            undo
+        };
+        if let Some((url, cluster)) = &self.archive {
+            let keeping = Box::pin(keep_restore_point(context, client, url, cluster));
+            match unless_stopped(keeping, "nothing was changed").await {
+                Ok(txid) => return Ok(command(&[url, "--at", &format!("tx{txid}")])),
+                Err(failure) if failure.exit.is_signal() => return Err(failure),
+                Err(failure) => {
+                    context.say(&format!("no restore point was kept: {}", failure.message));
+                }
+            }
+        }
+        let directory = self.directory.map_err(|reason| Failure::new(Exit::Failed, reason))?;
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
+        created.map_err(|error| catalog::unreadable(directory.display(), &error))?;
+        let path = save_unchecked(context, client, directory).await?.display().to_string();
+        context.say_despite_quiet(&format!("the current data is kept in {path}"));
+        Ok(command(&[&path]))
     }
 }
 

@@ -1,8 +1,13 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
 use rq_mount_protocol::directory::{AdminAction, DirectoryOutcome, Publication};
-use rq_terminal::{failure::Failure, progress::WaitIndicator, terminal::Danger};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::WaitIndicator,
+    terminal::{Danger, warn},
+};
 use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     remote::{RETRY_INTERVAL, Remote},
@@ -54,13 +59,13 @@ pub(super) async fn restore(
             let undo = context.command(&["app", "remove", name]);
             return Ok((Publication { copy, replaces: None }, Some(undo)));
         };
+        // A dropped SSH session must not leave the application stopped. The handler outlives this listener.
+        drop(signal(SignalKind::hangup()));
         is_suspended = true;
         stop(context, &remote).await?;
         // The swap fails if anything is written after this, so the kept state is complete.
         let replaces = Some(remote.existing().await?.version);
-        let command = ["app", "restore", name, "--from"];
-        let keeping = plan.execute_for(context, &remote.client, &danger, &command, &[]);
-        Ok((Publication { copy, replaces }, Box::pin(keeping).await?))
+        Ok((Publication { copy, replaces }, Box::pin(keep(context, &remote, plan)).await?))
     };
     let result = match unless_stopped(preparing, "nothing was restored").await {
         Ok((publication, undo)) => {
@@ -96,6 +101,31 @@ async fn stop(context: &Context, remote: &Remote<'_>) -> Result<(), Failure> {
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Keeps the current files, and returns the command that restores them. `None` if the user has agreed to lose them.
+async fn keep(
+    context: &Context,
+    remote: &Remote<'_>,
+    plan: UndoPlan,
+) -> Result<Option<String>, Failure> {
+    if !plan.is_possible() {
+        warn(&plan.describe());
+        return Ok(None);
+    }
+    let command = ["app", "restore", remote.name, "--from"];
+    plan.keep(context, &remote.client, &command, &[]).await.map(Some).map_err(|failure| {
+        let advice = match failure.exit {
+            exit if exit.is_signal() => return failure,
+            Exit::Unauthorized => "use the administrator's profile",
+            _ => "correct that, or restore under another name with --as",
+        };
+        let message = format!(
+            "nothing was restored, because the current files could not be kept: {}; {advice}",
+            failure.message
+        );
+        Failure::new(failure.exit, message)
+    })
 }
 
 /// Lets the application start again after a failed restore. Publishing does so after a successful one.

@@ -58,7 +58,7 @@ pub(super) async fn several(
                 names.extend(report.names);
                 text.push_str(&report.text);
             }
-            Err(failure) if failure.exit == Exit::Interrupted => return Err(failure),
+            Err(failure) if failure.exit.is_signal() => return Err(failure),
             Err(failure) => failures.push(failure),
         }
     }
