@@ -88,6 +88,11 @@ fn create_checks_its_source_and_never_overwrites() {
     ] {
         desk.expect(&format!("rqctl app create {arguments}"), code, text);
     }
+    desk.expect(
+        "cd data/a; rqctl app create x --from .. --dry-run; :",
+        0,
+        "(sh) is among these files",
+    );
     assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
     desk.expect(
         "rqctl app create x --from data --local cache --local '*.log'",

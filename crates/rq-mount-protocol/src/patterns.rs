@@ -16,7 +16,7 @@ pub fn check_pattern(pattern: &str) -> Result<(), String> {
     let problem = if pattern.len() > PATTERN_BYTES_MAX || pattern.contains(char::is_control) {
         "is too long, or contains a control character"
     } else if pattern.trim_matches('/').split('/').any(|name| ["", ".", ".."].contains(&name)) {
-        "is not a path inside the directory; write a pattern such as cache, logs/*.log or '*.tmp'"
+        "is not a path inside the directory; write a pattern such as cache or data/thumbnails"
     } else if pattern.starts_with('!') || pattern.contains(['[', '{', '\\']) {
         "has unsupported syntax; the only wildcards are *, ? and **"
     } else if pattern.trim_matches('/').chars().all(|it| it == '*') {

@@ -3,6 +3,10 @@
 use std::{fs, path::Path, process::Command};
 
 use rq_tests::{Mount, Node, Process, app, binaries, wait_until};
+use rustix::{
+    fs::{XattrFlags, setxattr},
+    process::Signal,
+};
 
 use super::{assert_fails, hosts, shell, text_of};
 
@@ -66,8 +70,11 @@ pub(super) fn a_running_application_is_exported_restored_and_removed_alone() {
     run("rqctl app create one").unwrap();
     one.launch();
     wait_until("the new application starts", || lines(&one, "starts") == 4);
-    one.stop();
-    run("rqctl app export other --to mnt; test -f mnt/db").unwrap();
+    one.signal_host(Signal::KILL);
+    one.wait();
+    wait_until("the mount is stale", || run("stat --file-system mnt").is_err());
+    assert_fails(run("rqctl app export other --to mnt"), "run umount --lazy");
+    run("umount --lazy mnt; rqctl app export other --to mnt; test -f mnt/db").unwrap();
     assert_eq!(lines(&other, "starts"), 1);
     let mut standby = app::host(&hosts(&node), "other", &["--", "true"]);
     standby.launch().wait_for("Standby");
@@ -85,6 +92,20 @@ pub(super) fn create_handles_mount_points_and_processes_in_containers() {
     run("umount 'data/a b'; mknod data/device c 1 3").unwrap();
     assert_fails(run(create), "device: a file has an unsupported type");
     run("rm data/device").unwrap();
+    // The kernel's format: a version, and the tag, permissions and ID of the owner, user 12, the group, the mask and others.
+    let entries =
+        [(1_u32, 7), (2, 5), (4, 0), (16, 5), (32, 0)].map(|(tag, bits)| [tag | bits << 16, 12]);
+    let list: Vec<_> =
+        [2].iter().chain(entries.as_flattened()).flat_map(|it| it.to_le_bytes()).collect();
+    setxattr(
+        directory.path().join("data/sh"),
+        "system.posix_acl_access",
+        &list,
+        XattrFlags::empty(),
+    )
+    .unwrap();
+    let plan = run(&format!("{create} --dry-run 2>&1")).unwrap();
+    assert!(plan.contains("sh has an access control list, which is not copied"), "{plan}");
     // The first process has the file open, and the second only has it mapped.
     for program in ["sh 3< inner/sh", "inner/sh"] {
         let script =
@@ -105,4 +126,10 @@ pub(super) fn create_handles_mount_points_and_processes_in_containers() {
     assert_fails(run("touch data/mistake"), "not permitted");
     assert_eq!(run("LC_ALL=C ls -A data").unwrap(), ".before-rq\nlost+found");
     run("rqctl app run x data -- cmp data/sh /bin/dash; rqctl app export x --to data; cmp data/sh data/.before-rq/sh; umount data").unwrap();
+    // A user who cannot write to the target's parent exports in place.
+    run(r#"mkdir -p source/sealed out; chmod 555 source/sealed; rqctl app create y --from source; chattr -i source
+        chmod 755 .; chown 12 out; install -d -o 12 home; cp "$0" home/rqctl
+        HOME=home TMPDIR=home setpriv --reuid 12 --regid 12 --clear-groups home/rqctl app export y --to out
+        test $(stat -c %a out/sealed) = 555"#)
+    .unwrap();
 }

@@ -67,7 +67,7 @@ pub(super) async fn hand_over(
             None if former.is_none() && is_settled => {
                 let message = match name {
                     Some(name) => format!("no host runs {name}; see rqctl app list"),
-                    None => "no mount is active; start one with rqctl mount --exclusive".to_owned(),
+                    None => "no mount is active; name an application of rqctl app list, or start rqctl mount --exclusive".to_owned(),
                 };
                 return Err(Failure::new(Exit::Refused, message));
             }

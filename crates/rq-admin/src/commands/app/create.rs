@@ -9,11 +9,16 @@ use rq_terminal::{
 use rustix::process::{getegid, geteuid};
 use serde_json::json;
 
-use super::{local::LocalFiles, original::Original, remote::Remote, upload::StagedCopy};
+use super::{
+    local::{LocalFiles, processes_within},
+    original::Original,
+    remote::Remote,
+    upload::StagedCopy,
+};
 use crate::{Context, backup::catalog, cli::AppCreate, signals::unless_stopped};
 
 const DEFAULT_LIMIT: u64 = 1_000_000_000;
-/// How many excluded paths, and how many links that leave the directory, are named.
+/// How many excluded paths, and how many other warnings of a kind, are printed.
 const WARNINGS_MAX: usize = 10;
 
 /// `app create`.
@@ -32,6 +37,12 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     };
     let files = original.as_ref().map_or_else(|| Ok(empty()), Original::scan)?;
     warn_about(&files);
+    // This is no reason to refuse, because the process is often the operator's shell.
+    for process in original.iter().flat_map(|it| processes_within(&it.path)).take(WARNINGS_MAX) {
+        warn(&format!(
+            "the working directory of {process} is among these files; if that process is the application, stop it first"
+        ));
+    }
     let used = files.tree.used();
     let limit = existing
         .as_ref()
@@ -123,7 +134,7 @@ fn empty() -> LocalFiles {
 fn warn_about(files: &LocalFiles) {
     files.warnings.iter().take(WARNINGS_MAX).for_each(|it| warn(it));
     if files.warnings.len() > WARNINGS_MAX {
-        warn(&format!("{} links in all leave the directory", files.warnings.len()));
+        warn(&format!("{} more such warnings are omitted", files.warnings.len() - WARNINGS_MAX));
     }
     if !files.excluded.is_empty() {
         let mut names: Vec<_> =

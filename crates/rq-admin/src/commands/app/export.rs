@@ -18,7 +18,8 @@ use rq_blob::{AtomicFile, TemporaryName};
 use rq_mount_protocol::directory::{FileType, Inode, ROOT};
 use rq_terminal::{failure::Failure, progress::Progress, terminal::warn};
 use rustix::{
-    fs::{Access, AtFlags, CWD, Timespec, Timestamps, access, utimensat},
+    fs::{Access, AtFlags, CWD, Timespec, Timestamps, access, statvfs, utimensat},
+    io::Errno,
     process::geteuid,
 };
 use serde_json::json;
@@ -50,6 +51,13 @@ pub(super) async fn export(
         ));
     }
     let to = &to.canonicalize().or_else(|_| std::path::absolute(to)).map_err(failed_at(to))?;
+    // Unlike `stat`, this is never served from the kernel's cache.
+    if matches!(statvfs(to), Err(Errno::NOTCONN | Errno::CONNABORTED)) {
+        return Err(refusal(
+            to,
+            "a process that was killed has left its mount here; run umount --lazy on the path as root",
+        ));
+    }
     let is_empty = list(to).is_ok_and(|paths| {
         paths.iter().all(|it| it.ends_with(LOST_AND_FOUND) || it.ends_with(ASIDE))
     });
@@ -158,7 +166,7 @@ impl Export<'_> {
         }
         if workspace == to {
             for path in list(partial.path())? {
-                fs::rename(&path, to.join(path.file_name().unwrap_or_default()))?;
+                move_into(&path, to)?;
             }
         } else {
             fs::rename(partial.path(), to)?;
@@ -236,6 +244,18 @@ impl Export<'_> {
         tar.into_inner()?.flush()?;
         file.commit_new()
     }
+}
+
+/// Moves a file or a subdirectory. Only root can move a subdirectory without write permission on it.
+fn move_into(path: &Path, directory: &Path) -> io::Result<()> {
+    let (target, metadata) =
+        (directory.join(path.file_name().unwrap_or_default()), path.symlink_metadata()?);
+    if geteuid().is_root() || !metadata.is_dir() {
+        return fs::rename(path, target);
+    }
+    fs::set_permissions(path, Permissions::from_mode(0o700))?;
+    fs::rename(path, &target)?;
+    fs::set_permissions(target, metadata.permissions())
 }
 
 /// A faulty host must not be able to leave a set-user-ID program on the machine that exports its directory.

@@ -16,7 +16,7 @@ use rq_mount_protocol::{
     patterns::Patterns,
 };
 use rq_terminal::failure::{Exit, Failure};
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Mode, OFlags, lgetxattr};
 
 use super::tree::{Contents, Tree, failed_at};
 
@@ -29,7 +29,7 @@ pub(super) const LOST_AND_FOUND: &str = "lost+found";
 #[derive(Default)]
 pub(super) struct LocalFiles {
     pub(super) tree: Tree,
-    /// The links that leave the directory.
+    /// What the copy will lack: the targets of links that leave the directory, and access control lists.
     pub(super) warnings: Vec<String>,
     /// The files and subdirectories whose contents match a local pattern.
     pub(super) excluded: Vec<PathBuf>,
@@ -181,6 +181,13 @@ impl LocalFiles {
         if !metadata.is_dir() {
             self.numbers.entry(metadata.ino()).or_default().push((metadata.dev(), id));
         }
+        if has_access_control_list(path) {
+            self.warnings.push(format!(
+                "{} has an access control list, which is not copied; only the mode {:o} will apply",
+                path.display(),
+                inode.mode & 0o777
+            ));
+        }
         self.tree.inodes.insert(id, inode);
         self.paths.push(path.to_owned());
         Ok(id)
@@ -196,14 +203,7 @@ impl LocalFiles {
 
     /// Checks that no visible process has a file open or mapped. Inodes are compared, because containers see other paths.
     pub(super) fn check_unused(&self) -> Result<(), Failure> {
-        let text = |path: PathBuf| {
-            String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
-        };
-        for process in list(Path::new("/proc")).unwrap_or_default() {
-            let Some(pid) = process.file_name().and_then(|it| it.to_str()?.parse::<u32>().ok())
-            else {
-                continue;
-            };
+        for process in processes() {
             let opened = |descriptor: PathBuf| {
                 // Examining an unrelated file could hang on its file system.
                 let details = text(process.join("fdinfo").join(descriptor.file_name()?));
@@ -222,10 +222,8 @@ impl LocalFiles {
             };
             let used = list(&process.join("fd")).unwrap_or_default().into_iter().find_map(opened);
             if let Some(id) = used.or_else(|| text(process.join("maps")).lines().find_map(mapped)) {
-                let problem = format!(
-                    "process {pid} ({}) uses this file; stop the application first",
-                    text(process.join("comm")).trim()
-                );
+                let problem =
+                    format!("{} uses this file; stop the application first", describe(&process));
                 return Err(refusal(self.path(id), &problem));
             }
         }
@@ -238,6 +236,39 @@ impl Contents for LocalFiles {
         let (path, mut bytes) = (self.path(range.inode), vec![0; range.length as usize]);
         read_at(path, range.offset, &mut bytes).map(|()| bytes).map_err(failed_at(path))
     }
+}
+
+/// The other visible processes whose working directory is at or below a canonical path.
+pub(super) fn processes_within(root: &Path) -> impl Iterator<Item = String> {
+    let is_within = move |process: &PathBuf| {
+        !process.ends_with(std::process::id().to_string())
+            && process.join("cwd").read_link().is_ok_and(|it| it.starts_with(root))
+    };
+    processes().filter(is_within).map(|it| describe(&it))
+}
+
+/// The directories of the visible processes in `/proc`.
+fn processes() -> impl Iterator<Item = PathBuf> {
+    let is_process = |path: &PathBuf| {
+        path.file_name().is_some_and(|it| it.as_bytes().iter().all(u8::is_ascii_digit))
+    };
+    list(Path::new("/proc")).unwrap_or_default().into_iter().filter(is_process)
+}
+
+fn describe(process: &Path) -> String {
+    let id = process.file_name().unwrap_or_default().display();
+    format!("process {id} ({})", text(process.join("comm")).trim())
+}
+
+/// The contents of a file in `/proc`; empty if the process has exited.
+fn text(path: PathBuf) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
+}
+
+fn has_access_control_list(path: &Path) -> bool {
+    ["system.posix_acl_access", "system.posix_acl_default"]
+        .into_iter()
+        .any(|name| lgetxattr(path, name, &mut [0_u8; 0][..]).is_ok())
 }
 
 /// Reads a regular file, without following a link or waiting for a FIFO that has taken its place.
