@@ -16,7 +16,7 @@ pub(crate) use self::charges::ChargedPatterns;
 use crate::error::SqliteError;
 
 /// The memory for the compiled patterns of all connections.
-const CACHE_BYTES_MAX: usize = 64 << 20;
+const CACHE_BYTES_MAX: usize = 128 << 20;
 
 static PATTERNS: PatternCache = PatternCache::new(CACHE_BYTES_MAX);
 

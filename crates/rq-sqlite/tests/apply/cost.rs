@@ -138,6 +138,13 @@ fn a_pattern_is_charged_once_for_each_request_whether_or_not_it_is_cached() {
 }
 
 #[test]
+fn eight_large_patterns_are_charged_once() {
+    let tests: Vec<_> =
+        (73..=80).map(|length| format!(r"(zero REGEXP '^\w{{1,{length}}}$')")).collect();
+    assert!(fits(&mut engine(NEWEST_RULES), &in_loop(&tests.join(" + "), 3), 40_000_000));
+}
+
+#[test]
 fn a_failed_temporary_table_does_not_change_later_charges() {
     let mut engine = engine(NEWEST_RULES);
     let sql = "CREATE TEMP TRIGGER g AFTER DELETE ON log BEGIN SELECT 1; END";

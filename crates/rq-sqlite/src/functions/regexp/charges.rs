@@ -10,8 +10,9 @@ use twox_hash::XxHash3_128;
 
 use crate::cost;
 
-/// The capacity of a request's imaginary cache. The real one is larger, so uncharged compilations are rare.
-const REQUEST_BYTES_MAX: u64 = 32 << 20;
+/// The capacity of a request's imaginary cache: any eight patterns, as a connection of 0.3.0 had. The real cache is
+/// larger, so uncharged compilations are rare.
+const REQUEST_BYTES_MAX: u64 = 8 * ESTIMATE_BYTES_MAX;
 /// The estimated size of a compiled pattern: a fixed part, and a part for each range of characters.
 const FIXED_BYTES: u64 = 8 << 10;
 const BYTES_PER_RANGE: u64 = 80;
