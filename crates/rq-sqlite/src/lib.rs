@@ -75,7 +75,7 @@
 //! # Reading order
 //!
 //! Start with `entry` (the vocabulary), `database` and `apply::writer`. Modules import each other without a cycle
-//! (`tests/layers.rs` checks this). From the top down:
+//! (`tests/repo/layers.rs` checks this). From the top down:
 //!
 //! - `copy` works on files that are not in use; `pages` tracks changed pages and their checksums.
 //! - `database` opens the file and replaces it.

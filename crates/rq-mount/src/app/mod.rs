@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::{
     mount_point::MountPoint,
-    session::{Continuity, Session},
+    session::{Continuity, HostSession},
 };
 use crate::{
     Error, ErrorKind, HostOptions,
@@ -49,7 +49,7 @@ struct DirectoryHost {
     directory: PathBuf,
     cache: Cache,
     connections: Arc<Connections>,
-    session: Session,
+    session: HostSession,
     application: Application,
     /// The protected mount point, once the cluster has confirmed the name.
     mount_point: Option<MountPoint>,
@@ -117,7 +117,7 @@ pub async fn run_host(mut options: HostOptions) -> Result<u8, Error> {
     let connection = ConnectionConfig::from(options.connection.clone()).into_options()?;
     let connections = Arc::new(Connections::new(connection, options.password_source.clone())?);
     let mut host = DirectoryHost {
-        session: Session::new(&connections, &options.name, &cache, true)?,
+        session: HostSession::new(&connections, &options.name, &cache, true)?,
         application: Application::new(options.command.clone(), Some(options.lease), cache.clone())?,
         options,
         directory,
@@ -206,7 +206,7 @@ impl DirectoryHost {
             Continuity::Unchecked => return Ok(()),
             Continuity::Lost => {
                 self.session =
-                    Session::new(&self.connections, &self.options.name, &self.cache, false)?;
+                    HostSession::new(&self.connections, &self.options.name, &self.cache, false)?;
                 self.application.forget_epochs();
                 return Ok(());
             }

@@ -55,7 +55,7 @@ pub(super) enum Continuity {
 }
 
 /// See the module documentation.
-pub(super) struct Session {
+pub(super) struct HostSession {
     pub(super) id: u64,
     /// The renewals, each with the continuity when it was sent.
     pub(super) renewals: Renewals<Continuity>,
@@ -74,7 +74,7 @@ pub(super) struct Session {
     seen_file: File,
 }
 
-impl Session {
+impl HostSession {
     pub(super) fn new(
         connections: &Arc<Connections>,
         name: &str,
