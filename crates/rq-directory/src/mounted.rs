@@ -141,7 +141,6 @@ fn mount(server: &Arc<Server>) -> io::Result<Session<Dispatcher>> {
         MountOption::DefaultPermissions,
         MountOption::NoSuid,
         MountOption::NoDev,
-        MountOption::NoAtime,
     ];
     Session::new(Dispatcher::new(Arc::clone(server)), path, &options)
 }
