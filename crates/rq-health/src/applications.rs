@@ -117,7 +117,9 @@ impl Application {
         let wait = "check again; if this lasts, read the log of its host".to_owned();
         let (what, advice, severity) = match self.state.as_str() {
             "running" | "disabled" | "forgotten" | "waiting" => return None,
-            "starting" => ("is starting", wait, Severity::Note),
+            "starting" => {
+                ("is starting", format!("{wait}, and try its health command there"), Severity::Note)
+            }
             "stopping" => ("is stopping", wait, Severity::Note),
             "stopped" => ("is stopped", start, Severity::Warning),
             "restoring" => {

@@ -168,7 +168,9 @@ fn the_host_is_lost_too(kind: Kind) {
     drop(host);
     site.replace_files("rm -r node");
     site.node.restart();
-    site.wait_for(["start rqctl mount --exclusive", "start rqctl app run"][kind as usize]);
+    let verdict =
+        site.wait_for(["start rqctl mount --exclusive", "start rqctl app run"][kind as usize]);
+    assert!(verdict.contains("runs nowhere"), "{verdict}");
     let host = site.host("web2", &[], IDLE);
     host.wait_for("Mounted");
     assert_eq!(insert(&host), 2);

@@ -38,14 +38,15 @@ impl Node {
         let directories = self.directories();
         let accepts_mounts = directories.is_empty();
         leases.with_table(|table| {
-            let status = |name: &str| table.application_status(name, leases.now_ms());
+            let status =
+                |name: &str, has_run| table.application_status(name, has_run, leases.now_ms());
             let directories = directories.iter().map(|it| ApplicationStatus {
                 used_bytes: Some(it.space.used),
                 limit_bytes: Some(it.space.limit),
-                ..status(&it.name)
+                ..status(&it.name, it.has_run)
             });
             (accepts_mounts && table.remembers(MOUNTED))
-                .then(|| status(MOUNTED))
+                .then(|| status(MOUNTED, false))
                 .into_iter()
                 .chain(directories)
                 .collect()

@@ -42,6 +42,8 @@ pub struct DirectoryStatus {
     pub name: String,
     /// The directory's space.
     pub space: Space,
+    /// Whether a host has ever taken the directory over, in this cluster or in the one that the data came from.
+    pub has_run: bool,
 }
 
 /// The directories as this node last saw them.
@@ -230,8 +232,12 @@ impl Directories {
     pub(crate) fn status(&self) -> Vec<DirectoryStatus> {
         let (leads, catalog) = (self.mounts.replication.consensus.leads(), lock(&self.catalog));
         let rows = catalog.rows.iter().filter(|it| leads && it.state == State::Active);
-        rows.map(|row| DirectoryStatus { name: row.name.clone(), space: catalog.space(row) })
-            .collect()
+        rows.map(|row| DirectoryStatus {
+            name: row.name.clone(),
+            space: catalog.space(row),
+            has_run: row.version.epoch != row.id,
+        })
+        .collect()
     }
 
     /// See [`crate::Node::directory_space_warning`].

@@ -162,6 +162,9 @@ impl Hosts {
         application.last_end = match failure {
             None => format!("the host {host} became unreachable"),
             Some(_) if !recall.is_empty() => recall,
+            Some(failure) if failure.is_empty() && departure.is_some() && !is_requested => {
+                format!("the command exited with code 0 on {host}")
+            }
             Some(failure) if failure.is_empty() => format!("the command was stopped on {host}"),
             Some(failure) => format!("on {host}, {failure}"),
         };

@@ -123,8 +123,14 @@ impl LeaseTable {
         self.desired.applications.get(name).is_some_and(|it| it.intent() == Intent::Run)
     }
 
-    /// Describes an application, of which the registry need not know.
-    pub(crate) fn application_status(&self, name: &str, now_ms: i64) -> ApplicationStatus {
+    /// Describes an application, of which the registry need not know. The registry is not part of a backup, so
+    /// `has_run` says whether the application's data shows an earlier host.
+    pub(crate) fn application_status(
+        &self,
+        name: &str,
+        has_run: bool,
+        now_ms: i64,
+    ) -> ApplicationStatus {
         let application = self.registry.applications.get(name).cloned().unwrap_or_default();
         let no_hosts = Hosts::new(self.start);
         let hosts = self.hosts.get(name).unwrap_or(&no_hosts);
@@ -152,6 +158,9 @@ impl LeaseTable {
                 (None, Intent::Stop) => (ApplicationState::Disabled, String::new()),
                 _ if application.is_suspended => (ApplicationState::Restoring, String::new()),
                 _ if missing_writes.is_some() => (ApplicationState::Waiting, String::new()),
+                _ if healthy.is_empty() && last_end.is_empty() && has_run => {
+                    (ApplicationState::Down, "no host has connected since the restore".to_owned())
+                }
                 _ if healthy.is_empty() && (application.has_left || last_end.is_empty()) => {
                     (ApplicationState::Stopped, last_end)
                 }
