@@ -30,6 +30,13 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long a starting node holds a request before rejecting it. On a busy machine, startup takes longer than this.
 const STARTUP_GRACE: Duration = Duration::from_secs(2);
 
+/// A connection that has been idle for longer is not used again. A stopping node closes idle connections after 300 ms,
+/// and a request that crosses the close gets no response.
+const IDLE_MAX: Duration = Duration::from_millis(100);
+
+/// The client of one node, and when it last sent a request.
+type NodeCaller = (Caller, Instant);
+
 /// The results of a load.
 #[derive(Debug)]
 pub struct LoadResults {
@@ -106,7 +113,8 @@ impl NaiveLoad {
 
     fn send_share(&self, client: usize, seen: &Mutex<LoadResults>, ended: &AtomicBool) {
         let one = |address: &String| Caller::new(vec![address.clone()], 0, self.response_timeout);
-        let mut callers: Vec<_> = self.addresses.iter().map(one).collect();
+        let mut callers: Vec<_> =
+            self.addresses.iter().map(|it| (one(it), Instant::now())).collect();
         let clients = u32::try_from(CLIENTS).expect("a few clients");
         let pause = Duration::from_secs(1) * clients / RATE;
         let mut next = Instant::now();
@@ -126,7 +134,7 @@ impl NaiveLoad {
     }
 }
 
-fn read(callers: &mut [Caller], first: usize, seen: &Mutex<LoadResults>) {
+fn read(callers: &mut [NodeCaller], first: usize, seen: &Mutex<LoadResults>) {
     let target = format!("/db/query?q={}", NaiveLoad::COUNT.replace(' ', "%20"));
     let (fate, _) = send(callers, first, &Request::get(&target));
     let mut seen = lock(seen);
@@ -139,7 +147,7 @@ fn read(callers: &mut [Caller], first: usize, seen: &Mutex<LoadResults>) {
 }
 
 fn write(
-    callers: &mut [Caller],
+    callers: &mut [NodeCaller],
     first: usize,
     (client, n): (usize, usize),
     seen: &Mutex<LoadResults>,
@@ -166,14 +174,18 @@ fn write(
 }
 
 /// Sends a request to the first available node at or after the given index, and also returns that node's index.
-fn send(callers: &mut [Caller], first: usize, request: &Request) -> (RequestOutcome, usize) {
+fn send(callers: &mut [NodeCaller], first: usize, request: &Request) -> (RequestOutcome, usize) {
     let mut last = None;
     for offset in 0..callers.len() {
         let place = (first + offset) % callers.len();
         let began = Instant::now();
         let has_waited =
             |text: &str| text.contains("store not open") && began.elapsed() >= STARTUP_GRACE;
-        match callers[place].call(request) {
+        let (caller, last_use) = &mut callers[place];
+        if began - std::mem::replace(last_use, began) > IDLE_MAX {
+            caller.turn();
+        }
+        match caller.call(request) {
             RequestOutcome::NotDone(text)
                 if text.starts_with("connecting: ") || has_waited(&text) =>
             {
