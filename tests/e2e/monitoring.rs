@@ -11,7 +11,10 @@ use rq_tests::{Authority, Node, Request, binaries::workspace_root};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::members::wait;
+use crate::{
+    desk::{Desk, after},
+    members::wait,
+};
 
 /// Parses the exposition format into the type of each metric, and the samples by name and labels. Panics on a malformed
 /// line.
@@ -243,4 +246,24 @@ fn status_names_the_client_and_the_statement_of_a_slow_write() {
     node.kill();
     assert!(report.contains("from a client at 127."), "{report}");
     assert!(report.contains(&format!("({})", endless.replace("'secret'", "?"))), "{report}");
+}
+
+#[test]
+fn status_names_a_transaction_with_a_slow_statement_until_it_is_aborted() {
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-limit-write-steps=0"]).start());
+    desk.connect(&node);
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    let endless = "WITH RECURSIVE n (i) AS (SELECT 'secret' UNION ALL SELECT i FROM n) \
+                   INSERT INTO t SELECT count(*) FROM n";
+    let steps = ["BEGIN", endless].map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    let mut client = node.connect();
+    client.send(&Request::post("/v2/pipeline", json!({ "requests": steps }).to_string())).unwrap();
+    let status = || desk.run("rqctl status").1;
+    wait("the statement is not reported", || status().contains("Writes are blocked"));
+    let report = status();
+    assert!(report.contains(&endless.replace("'secret'", "?")), "{report}");
+    assert!(report.contains("rqctl transaction abort"), "{report}");
+    desk.ok(&format!("rqctl transaction abort {}", &after(&report, "transaction ")[..16]));
+    node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
+    desk.expect("rqctl status", 0, "All is well");
 }

@@ -227,6 +227,10 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
             _ if trouble.starts_with(rq_api::status::UPGRADING) => {
                 (trouble.as_str(), "finish the upgrade: rqctl runbook upgrade".to_owned())
             }
+            _ if let Some(rest) = trouble.strip_prefix(rq_api::status::SLOW_TRANSACTION) => {
+                let id = rest.split(' ').next().unwrap_or_default();
+                (trouble.as_str(), format!("wait, or roll it back: rqctl transaction abort {id}"))
+            }
             _ => (trouble.as_str(), "see its log for details".to_owned()),
         };
         let stops_writes = [state.refusal(), state.blocked_reason()].contains(&Some(trouble));

@@ -132,7 +132,8 @@ pub struct OwnFlags {
     /// unless they change what it has read
     #[arg(long, value_name = "duration", default_value = "1s")]
     pub limit_lock_idle: GoDuration,
-    /// How long a transaction may hold the write lock while other writes wait. It is then aborted
+    /// How long a transaction may hold the write lock while other writes wait. It is aborted after its
+    /// current statement
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub limit_lock_hold: GoDuration,
     /// How long a transaction or a write waits for the write lock. The statement then fails, and is not run
@@ -155,8 +156,8 @@ pub struct OwnFlags {
     /// fails and is rolled back
     #[arg(long, value_name = "uint", default_value = "2000000000", value_parser = parse_uint)]
     pub limit_write_steps: u64,
-    /// Maximum number of pages that a write request may add to the database. A statement that adds more
-    /// fails and is rolled back
+    /// Maximum number of pages that a write request may add to the database, or a statement write to temporary
+    /// files. A statement that needs more fails and is rolled back
     #[arg(long, value_name = "uint", default_value = "1048576", value_parser = parse_uint)]
     pub limit_write_pages: u64,
     /// Maximum memory for the values of a write statement, at least 64MiB. A statement that needs more

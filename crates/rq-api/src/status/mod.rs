@@ -22,7 +22,9 @@ pub const WRITES_REFUSED: &str = "writes are refused: ";
 pub const UPGRADING: &str = "upgrade in progress: ";
 /// Like [`UPGRADING`], on a leader.
 pub const UPGRADE_BLOCKS_WRITES: &str = "upgrade in progress: writes are ";
-/// The suffix of the impairment for an entry that is taking long to apply.
+/// The prefix of the impairment for a transaction's slow statement. The transaction's ID follows.
+pub const SLOW_TRANSACTION: &str = "transaction ";
+/// The suffix of that impairment, and of the one for an entry that is taking long to apply.
 pub const WRITES_WAIT: &str = ", and later writes wait for it";
 
 /// The prefix of the impairment of a node that was removed from its cluster.

@@ -194,7 +194,7 @@ fn impairments(out: &mut Families, status: &Status) {
         Impairment::DiskFull { .. } => 0,
         Impairment::LogWaitsForSpace => 1,
         Impairment::ApplyStalled { .. } => 2,
-        Impairment::SlowEntry { .. } => 3,
+        Impairment::SlowEntry { .. } | Impairment::SlowTransaction { .. } => 3,
         Impairment::LogGrows { .. } => 4,
         Impairment::Removed { .. } => 5,
         Impairment::SettingsDiffer { .. } => 6,

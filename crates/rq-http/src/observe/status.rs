@@ -16,8 +16,8 @@ use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
     status::{
-        self as shown, EXCLUDED, LOG_WAITS, NOT_APPLIED, REMOVED, VERIFIES_CLIENTS, WRITES_REFUSED,
-        WRITES_WAIT, friendly_bytes as friendly,
+        self as shown, EXCLUDED, LOG_WAITS, NOT_APPLIED, REMOVED, SLOW_TRANSACTION,
+        VERIFIES_CLIENTS, WRITES_REFUSED, WRITES_WAIT, friendly_bytes as friendly,
     },
 };
 use rq_node::{Impairment, Member, Node, Role, Status, TransferStatus};
@@ -446,6 +446,12 @@ fn impairment(impairment: &Impairment) -> String {
             let client = client.as_ref().map(|it| format!(" from {it}")).unwrap_or_default();
             format!(
                 "entry {index}{client} has been running for {seconds} s{statement}{WRITES_WAIT}"
+            )
+        }
+        Impairment::SlowTransaction { id, seconds, statement, client } => {
+            let statement = statement.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            format!(
+                "{SLOW_TRANSACTION}{id:016x} from {client} has been running a statement for {seconds} s{statement}{WRITES_WAIT}"
             )
         }
         Impairment::LogGrows { bytes, max } => format!(

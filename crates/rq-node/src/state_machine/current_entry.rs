@@ -8,12 +8,11 @@ use tokio::time::Instant;
 
 use crate::base::{
     command::{Command, tag::Tag},
-    observe::shapes::without_values,
+    observe::shapes::{abbreviate, without_values},
 };
 
-/// How much of a statement is read, in bytes, and how much is shown, in characters.
+/// How much of a statement is read.
 const READ_BYTES: usize = 4096;
-const SHOWN_CHARACTERS: usize = 200;
 
 /// The entry that is being applied.
 #[derive(Clone, Debug)]
@@ -40,11 +39,7 @@ impl CurrentEntry {
         let (_, sql) = self.position.locate(operation)?;
         let first =
             statements(&sql[..sql.floor_char_boundary(READ_BYTES)]).find(|it| !it.is_empty)?;
-        let mut shape = without_values(first.text).replace(char::is_control, " ");
-        if let Some((end, _)) = shape.char_indices().nth(SHOWN_CHARACTERS) {
-            shape.replace_range(end.., "…");
-        }
-        Some(shape)
+        Some(abbreviate(&without_values(first.text)))
     }
 
     /// The tag of the running request.

@@ -104,8 +104,8 @@ impl UnappliedCommits {
     }
 }
 
-/// An entry that takes longer than this is reported.
-const SLOW_ENTRY: Duration = Duration::from_secs(5);
+/// An entry or a transaction's statement that takes longer than this is reported.
+pub(crate) const SLOW_ENTRY: Duration = Duration::from_secs(5);
 
 /// Marks an entry as being applied until this is dropped.
 pub(crate) struct ApplyGuard<'a>(&'a Progress);

@@ -106,6 +106,7 @@ impl Inner {
                 *client = self.slow_client().map(|client| client.to_string());
             }
         }
+        impairments.extend(self.serving.transactions.writer_use.impairment());
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {
             Impairment::LogGrows { bytes, max: self.base.options.snapshots.log_bytes_max }
         }));

@@ -21,6 +21,8 @@ const SHAPES_MAX: usize = 1000;
 const TEXTS_MAX: usize = 4096;
 /// Only this many bytes of a statement determine its shape.
 const TEXT_BYTES_MAX: usize = 2000;
+/// How much of a shape appears in a message.
+const SHOWN_CHARACTERS: usize = 200;
 /// The name under which shapes beyond [`SHAPES_MAX`] are counted.
 const OTHERS: &str = "(all others)";
 
@@ -44,7 +46,7 @@ struct ShapeIndex {
 /// The counters of statements that differ only in their values.
 #[derive(Debug, Default)]
 pub(crate) struct Shape {
-    sql: String,
+    pub(crate) sql: String,
     runs: AtomicU64,
     errors: AtomicU64,
     rows: AtomicU64,
@@ -138,6 +140,15 @@ impl ShapeIndex {
         self.by_text.insert(text.into(), Arc::clone(&shape));
         shape
     }
+}
+
+/// Shortens a shape to one line for a message.
+pub(crate) fn abbreviate(shape: &str) -> String {
+    let mut line = shape.replace(char::is_control, " ");
+    if let Some((end, _)) = line.char_indices().nth(SHOWN_CHARACTERS) {
+        line.replace_range(end.., "…");
+    }
+    line
 }
 
 /// Replaces each value, and each list of values, by `?`.

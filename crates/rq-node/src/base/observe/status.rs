@@ -58,6 +58,17 @@ pub enum Impairment {
         /// Who sent the statement. Only the node that received the statement knows that.
         client: Option<String>,
     },
+    /// A call of an interactive transaction occupies the leader's writer for long; other writes wait for it.
+    SlowTransaction {
+        /// The transaction's ID.
+        id: u64,
+        /// How long the call has been running, in seconds.
+        seconds: u64,
+        /// The call's statement, without its values.
+        statement: Option<String>,
+        /// Who sent the statement.
+        client: String,
+    },
     /// The log exceeds its limit and cannot be purged, because no entries are being applied (another impairment says
     /// why). It grows until the disk is full.
     LogGrows {

@@ -16,7 +16,7 @@ use super::{
     error::{self, SessionError, StatementError},
     lock::{AbortReason, Claimant, LockUseGuard},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
-    writer_use::WriterUse,
+    writer_use::{InterruptOnDrop, WriterUse},
 };
 use crate::{
     Error, Level, Request,
@@ -65,14 +65,16 @@ impl Transactions {
         self.writes.check_session_rules()?;
         let LeaderCall { id, releases_lock, .. } = call;
         let user = credentials.map(|it| it.username().to_owned());
-        let _in_use = self.take_lock(Claimant { id, user, node: call.node.clone() }).await?;
+        let _in_use =
+            self.take_lock(Claimant { id, user: user.clone(), node: call.node.clone() }).await?;
         // The first directory may have been created while this call waited for the lock.
         self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
         let shapes = match &call.action {
             Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
         };
-        let reply = self.run(call).await;
+        let interrupter = self.writer_use.begin(id, user, shapes.first().cloned());
+        let reply = self.run(call, interrupter).await;
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
             self.writes.count(&shapes, std::slice::from_ref(result));
         }
@@ -137,8 +139,11 @@ impl Transactions {
     }
 
     /// Executes the action of a call that holds the write lock.
-    async fn run(&self, call: LeaderCall) -> Result<Reply, SessionError> {
-        let interrupter = self.writer_use.begin(call.id);
+    async fn run(
+        &self,
+        call: LeaderCall,
+        interrupter: InterruptOnDrop,
+    ) -> Result<Reply, SessionError> {
         let context = WriterContext {
             cancel: interrupter.0.clone(),
             rules: self.replication.consensus.rules(),
@@ -157,6 +162,8 @@ impl Transactions {
                 return Ok(Reply::SendTranscript);
             }
         };
+        // A commit can no longer be aborted, and is reported as an entry from now on.
+        drop(interrupter);
         match advance {
             Ok(WriterOutcome::Reply(reply)) => Ok(reply),
             Ok(WriterOutcome::Error(error)) => Err(error),

@@ -1,9 +1,23 @@
-//! Keeps one transaction from occupying the leader's writer: interrupts its statement, and adds up its revalidations.
+//! Keeps one transaction from occupying the leader's writer: reports and interrupts its statement, and adds up its revalidations.
 
-use std::{collections::VecDeque, sync::Mutex, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use rq_sqlite::CancelFlag;
 use rq_sync::lock;
+use tokio::time::Instant;
+
+use crate::{
+    Impairment,
+    base::observe::{
+        clients::Client,
+        shapes::{Shape, abbreviate},
+    },
+    state_machine::progress::SLOW_ENTRY,
+};
 
 /// The maximum number of transactions whose revalidation time is remembered.
 const TRANSACTIONS_MAX: usize = 256;
@@ -13,10 +27,20 @@ const NEGLIGIBLE: Duration = Duration::from_millis(1);
 /// Tracks the running call of a transaction on the writer, and each transaction's revalidation time.
 #[derive(Debug, Default)]
 pub(crate) struct WriterUse {
-    /// The transaction of the latest call, and the flag that interrupts that call.
-    latest: Mutex<Option<(u64, CancelFlag)>>,
+    latest: Mutex<Option<WriterCall>>,
     /// The total time for which each transaction was revalidated, least recent first.
     revalidations: Mutex<VecDeque<(u64, Duration)>>,
+}
+
+/// A call that uses the writer, or has used it.
+#[derive(Debug)]
+struct WriterCall {
+    transaction: u64,
+    user: Option<String>,
+    statement: Option<Arc<Shape>>,
+    since: Instant,
+    /// Interrupts the call, and is also set when the call has ended.
+    cancel: CancelFlag,
 }
 
 /// Interrupts a call when dropped, because nobody waits for it any more.
@@ -24,16 +48,35 @@ pub(super) struct InterruptOnDrop(pub(super) CancelFlag);
 
 impl WriterUse {
     /// Registers a call that is about to use the writer.
-    pub(super) fn begin(&self, id: u64) -> InterruptOnDrop {
-        let cancel = CancelFlag::new();
-        *lock(&self.latest) = Some((id, cancel.clone()));
-        InterruptOnDrop(cancel)
+    pub(super) fn begin(
+        &self,
+        transaction: u64,
+        user: Option<String>,
+        statement: Option<Arc<Shape>>,
+    ) -> InterruptOnDrop {
+        let (since, cancel) = (Instant::now(), CancelFlag::new());
+        let interrupter = InterruptOnDrop(cancel.clone());
+        *lock(&self.latest) = Some(WriterCall { transaction, user, statement, since, cancel });
+        interrupter
+    }
+
+    /// The running call, if it is slow enough to report.
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
+        let latest = lock(&self.latest);
+        let call = latest.as_ref().filter(|it| !it.cancel.is_cancelled())?;
+        let time = call.since.elapsed();
+        (time >= SLOW_ENTRY).then(|| Impairment::SlowTransaction {
+            id: call.transaction,
+            seconds: time.as_secs(),
+            statement: call.statement.as_ref().map(|it| abbreviate(&it.sql)),
+            client: Client { user: call.user.clone(), address: None }.to_string(),
+        })
     }
 
     /// Interrupts the call of this transaction, if one is running.
     pub(super) fn interrupt(&self, id: u64) {
-        if let Some((_, cancel)) = lock(&self.latest).take_if(|(running, _)| *running == id) {
-            cancel.cancel();
+        if let Some(call) = lock(&self.latest).take_if(|it| it.transaction == id) {
+            call.cancel.cancel();
         }
     }
 
