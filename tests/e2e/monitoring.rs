@@ -263,7 +263,7 @@ fn status_names_a_transaction_with_a_slow_statement_until_it_is_aborted() {
     let report = status();
     assert!(report.contains(&endless.replace("'secret'", "?")), "{report}");
     assert!(report.contains("rqctl transaction abort"), "{report}");
-    desk.ok(&format!("rqctl transaction abort {}", &after(&report, "transaction ")[..16]));
+    desk.ok(&format!("rqctl transaction abort --yes {}", &after(&report, "transaction ")[..16]));
     node.execute(r#"["INSERT INTO t VALUES (1)"]"#);
     desk.expect("rqctl status", 0, "All is well");
 }

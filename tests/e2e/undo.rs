@@ -98,7 +98,7 @@ fn an_application_is_restored_only_with_a_way_back_and_despite_a_hangup() {
     desk.expect(&format!("rqctl {restore}"), 4, "use the administrator's profile");
     desk.expect(
         &format!("{admin}; XDG_STATE_HOME=old.db rqctl {restore}"),
-        1,
+        2,
         "nothing was restored",
     );
     assert_eq!(identity(), before);
