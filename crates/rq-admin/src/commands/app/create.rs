@@ -37,12 +37,7 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
     };
     let files = original.as_ref().map_or_else(|| Ok(empty()), Original::scan)?;
     warn_about(&files);
-    // This is no reason to refuse, because the process is often the operator's shell.
-    for process in original.iter().flat_map(|it| processes_within(&it.path)).take(WARNINGS_MAX) {
-        warn(&format!(
-            "the working directory of {process} is among these files; if that process is the application, stop it first"
-        ));
-    }
+    original.iter().for_each(warn_about_working_directories);
     let used = files.tree.used();
     let limit = existing
         .as_ref()
@@ -129,6 +124,15 @@ fn empty() -> LocalFiles {
         },
     );
     files
+}
+
+/// Such a process is no reason to refuse, because it is often the operator's shell.
+fn warn_about_working_directories(original: &Original) {
+    for process in processes_within(&original.path).take(WARNINGS_MAX) {
+        warn(&format!(
+            "the working directory of {process} is among these files; if that process is the application, stop it first"
+        ));
+    }
 }
 
 fn warn_about(files: &LocalFiles) {

@@ -162,7 +162,7 @@ impl Transactions {
                 return Ok(Reply::SendTranscript);
             }
         };
-        // A commit can no longer be aborted, and is reported as an entry from now on.
+        // A proposed commit cannot be interrupted, and is reported as an entry if it is slow.
         drop(interrupter);
         match advance {
             Ok(WriterOutcome::Reply(reply)) => Ok(reply),
