@@ -96,6 +96,7 @@ impl Checks {
     /// Like [`Self::repair`], but also on the leader: the operator may choose a node that cannot become the leader.
     pub(crate) async fn copy_from(&self, from: &RaftMember) -> Result<(), String> {
         let _guard = self.repair_lock.lock().await;
+        self.wait_for_log_of(from.raft_id, &from.peer).await?;
         let (pause, received) = self.fetch(from.raft_id, &from.peer, 0).await?;
         let evidence = self.link_database();
         let index = self.install(pause, received).await?;
@@ -122,8 +123,26 @@ impl Checks {
         index: u64,
     ) -> Result<(), String> {
         let _guard = self.repair_lock.lock().await;
+        self.wait_for_log_of(raft_id, peer).await?;
+        // A snapshot may have brought the entry.
+        if self.state.progress.applied().index >= index {
+            return Ok(());
+        }
         let (pause, received) = self.fetch(raft_id, peer, index).await?;
         self.wait_until_resumed(self.install(pause, received).await?).await
+    }
+
+    /// Waits until this node's log has what the source of a copy has applied. A copy cannot be installed earlier, and
+    /// would occupy the receiver, through which a lagging log may have to get a snapshot.
+    async fn wait_for_log_of(&self, raft_id: u64, peer: &Peer) -> Result<(), String> {
+        let address = self.base.identity.address(raft_id, &peer.raft_addr);
+        let report = self.replication.client.metadata(&address, CONTACT_TIMEOUT).await;
+        self.wait_for_log(report.map_err(|error| error.to_string())?.applied_index).await
+    }
+
+    async fn wait_for_log(&self, index: u64) -> Result<(), String> {
+        let has_entry = || self.replication.consensus.view().commit_index >= index;
+        until(has_entry, "this node's log is not up to date").await
     }
 
     /// Pauses the applier, and receives a database that holds `index` and all entries that are applied here.
@@ -177,11 +196,7 @@ impl Checks {
         (arrival, done): ReceivedDatabase,
     ) -> Result<u64, String> {
         let index = arrival.state.applied.unwrap_or_default().index;
-        until(
-            || self.replication.consensus.view().commit_index >= index,
-            "this node's log is not up to date",
-        )
-        .await?;
+        self.wait_for_log(index).await?;
         pause.replace(arrival).await?;
         let _sender_may_be_gone = done.send(());
         lock(&self.checksums).clear();

@@ -192,6 +192,33 @@ fn a_rollout_never_waits_for_the_stopped_node() {
 }
 
 #[test]
+fn a_copy_does_not_keep_out_the_snapshot_that_the_log_needs() {
+    check(3, Release::Current, &[OLD, OLD], &async |story| {
+        story.roll_out(2, Release::Next).await;
+        story.ask(0, INSERT).await.unwrap();
+        while story.waits_for(2).is_empty() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        story.cut_off(2);
+        for sql in ["SELECT 1", "SELECT 2", "SELECT 3", INSERT] {
+            story.ask(0, sql).await.unwrap();
+        }
+        seconds(10).await;
+        story.life(0).node.snapshot(Some(0)).await.unwrap();
+        // The parked node reaches only the follower, whose database is ahead of its own log.
+        story.air.heal();
+        story.air.cut(&address("a"), &address("c"));
+        story.air.cut(&address("c"), &address("a"));
+        seconds(10).await;
+        assert_ne!(story.waits_for(2), "");
+        story.air.heal();
+        seconds(10).await;
+        assert_eq!(story.waits_for(2), "");
+        assert_eq!(story.life(2).node.inner().base.metrics.restores.get(), 1);
+    });
+}
+
+#[test]
 fn a_downgrade_and_a_joining_node_keep_the_effects_of_both_versions() {
     check(3, Release::Current, &[NEW, OLD], &async |story| {
         for release in [Release::Next, Release::Current] {
