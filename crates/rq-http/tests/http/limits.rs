@@ -464,8 +464,10 @@ fn readiness_does_not_wait_for_a_reader_longer_than_its_timeout() {
         client.send(format!("GET {ENDLESS} HTTP/1.1\r\nHost: x\r\n\r\n"));
     }
     eventually("all connections are taken", || node.status().database.readers_busy == 16);
-    let response = fixture.get("/readyz?timeout=300ms");
-    response.expect(
+    // A query can release its connection once, when it turns out to be long.
+    let probe = || fixture.get("/readyz?timeout=300ms");
+    eventually("the queries keep their connections", || probe().status != 200);
+    probe().expect(
         503,
         "[+]node ok\n[+]leader ok\n[+]store ok\n[+]db not ok: (timeout waiting for a read, [])",
     );
