@@ -1,4 +1,5 @@
-//! Durations as Go writes and reads them: `1m30s`, `378.2µs`, `-1.5h`, `0`.
+//! Durations as Go writes and reads them: `1m30s`, `378.2µs`, `-1.5h`, `0`. Unlike in Go, input may also count days of 24
+//! hours: `7d`.
 //!
 //! Used in query parameters, flags, configuration files and status documents. A duration is a signed number of
 //! nanoseconds in 64 bits, about ±292 years; a longer one is an error.
@@ -37,6 +38,7 @@ const MILLISECOND: u64 = 1_000 * MICROSECOND;
 const SECOND: u64 = 1_000 * MILLISECOND;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
 
 /// The magnitude of the most negative duration, in nanoseconds.
 const MAGNITUDE_MAX: u64 = 1 << 63;
@@ -146,6 +148,7 @@ fn leading_part<'a>(text: &str, rest: &'a str) -> Result<(u64, &'a str), Duratio
         "s" => SECOND,
         "m" => MINUTE,
         "h" => HOUR,
+        "d" => DAY,
         _ => {
             return Err(DurationError::UnknownUnit {
                 unit: unit.to_owned(),
@@ -334,12 +337,19 @@ mod tests {
     }
 
     #[test]
+    fn a_day_has_24_hours() {
+        for (text, hours) in [("7d", 168), ("1.5d", 36), ("1d12h", 36)] {
+            assert_eq!(text.parse(), Ok(GoDuration::from_seconds(hours * 3600)), "{text}");
+        }
+    }
+
+    #[test]
     fn invalid_durations_are_rejected_as_in_go() {
         for (text, message) in [
             ("", r#"time: invalid duration """#),
             ("-", r#"time: invalid duration "-""#),
             ("5", r#"time: missing unit in duration "5""#),
-            ("5d", r#"time: unknown unit "d" in duration "5d""#),
+            ("5w", r#"time: unknown unit "w" in duration "5w""#),
             ("1 s", r#"time: unknown unit " s" in duration "1 s""#),
             ("s", r#"time: invalid duration "s""#),
             (".s", r#"time: invalid duration ".s""#),

@@ -3,6 +3,7 @@
 //! - [`decode`] validates UTF-8 and strips a byte-order mark.
 //! - [`json`] reads configuration files by the rules of Go's `encoding/json`.
 //! - [`duration`] parses and prints durations in Go's notation.
+//! - [`size`] parses sizes with units.
 //! - [`expand()`] replaces references to environment variables.
 //! - [`without_credentials`] redacts secrets before text is logged or displayed.
 
@@ -10,6 +11,7 @@ mod credentials;
 pub mod duration;
 mod expand;
 pub mod json;
+pub mod size;
 mod words;
 
 use std::fmt;
