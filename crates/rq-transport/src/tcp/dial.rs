@@ -36,14 +36,14 @@ pub(crate) trait Resolve: Send + Sync + Debug {
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 }
 
-/// The operating system's resolver.
+/// The operating system's resolver, with the fallback of `rq-resolver`.
 #[derive(Debug)]
 pub(crate) struct SystemResolver;
 
 impl Resolve for SystemResolver {
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
-        let host = host.to_owned();
-        async move { Ok(tokio::net::lookup_host((host, port)).await?.collect()) }.boxed()
+        let address = format!("{host}:{port}");
+        async move { rq_resolver::resolve(&address).await }.boxed()
     }
 }
 

@@ -118,7 +118,9 @@ impl TcpNetwork {
     pub async fn bind(candidates: &[String], options: TcpOptions) -> Result<Arc<Self>, BindError> {
         let mut failure = io::Error::other("no address to listen on");
         for candidate in candidates {
-            match TcpListener::bind(candidate).await {
+            let binding =
+                async { TcpListener::bind(&*rq_resolver::resolve(candidate).await?).await };
+            match binding.await {
                 Ok(listener) => return Self::start(listener, options),
                 Err(error) => failure = error,
             }
