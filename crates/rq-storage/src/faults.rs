@@ -400,6 +400,11 @@ impl File for FaultFile {
         Ok(())
     }
 
+    fn allocate(&self, length: u64) -> io::Result<()> {
+        // An allocation takes space and can be lost, as a write of zeros does.
+        File::write_at(self, &vec![0; position(length)], 0)
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         let admitted = self.files.admit(OperationKind::Sync, &self.path, Some(self.generation));
         match admitted {

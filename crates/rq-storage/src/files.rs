@@ -24,6 +24,11 @@ pub trait File: Debug + Send + Sync {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Truncates the file, or extends it with zeros. Not durable yet.
     fn set_length(&self, length: u64) -> io::Result<()>;
+    /// Extends an empty file with zeros and reserves their space, without writing them. Not durable yet. Fails on a file
+    /// system that cannot do that.
+    fn allocate(&self, _length: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Makes all earlier writes of this file durable, and its length. After an error it is unknown
     /// what is durable, and the caller must not retry.
     fn sync_data(&self) -> io::Result<()>;
@@ -143,6 +148,11 @@ impl File for fs::File {
 
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.set_len(length)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn allocate(&self, length: u64) -> io::Result<()> {
+        Ok(rustix::fs::fallocate(self, rustix::fs::FallocateFlags::empty(), 0, length)?)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -296,6 +296,8 @@ impl Flusher {
             return Ok(FlushOutcome::NoSpace);
         }
         self.set_health(Health::Working);
+        // The record that overflows a segment most likely has the size that accounts for most of the bytes.
+        self.preparer.expect_records_of(first.stored_bytes());
         self.preparer.request(self.newest_number + 1);
         Ok(FlushOutcome::Done)
     }

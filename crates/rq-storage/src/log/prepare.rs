@@ -5,12 +5,18 @@
 //! helper (a thread, or the caller of an inline log) creates it. If it is not ready when needed, the
 //! flusher waits for it or creates it itself: slower, but equally correct.
 //!
+//! Written zeros make small appends faster, because their syncs change no metadata. For large appends they only double
+//! the bytes written, so the file is then allocated instead. Both kinds of file read as zeros.
+//!
 //! A prepared file is complete and synced, and its name is durable, before it is handed to the flusher.
 
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use rq_sync::lock;
@@ -29,6 +35,9 @@ const ZEROS_BYTES: usize = 64 << 10;
 /// longer.
 const SYNCED_BYTES: u64 = 256 << 10;
 
+/// Records are large if a segment holds at most this many of them: from 64 KiB, by default.
+const LARGE_RECORDS_PER_SEGMENT: u64 = 256;
+
 /// A preallocated segment file, filled with zeros.
 #[derive(Debug)]
 pub(super) struct PreparedSegment {
@@ -44,6 +53,7 @@ pub(super) struct Preparer {
     files: Arc<dyn Files>,
     directory: PathBuf,
     segment_bytes: u64,
+    expects_large_records: AtomicBool,
     slot: Mutex<Slot>,
     changed: Condvar,
 }
@@ -83,7 +93,21 @@ impl Preparer {
     pub(super) fn new(files: Arc<dyn Files>, directory: PathBuf, segment_bytes: u64) -> Self {
         let segment_bytes = segment::length_for(0, segment_bytes);
         let slot = Mutex::new(Slot::Idle);
-        Self { files, directory, segment_bytes, slot, changed: Condvar::new() }
+        let expects_large_records = AtomicBool::new(false);
+        Self {
+            files,
+            directory,
+            segment_bytes,
+            expects_large_records,
+            slot,
+            changed: Condvar::new(),
+        }
+    }
+
+    /// Prepares later segments for records of about this size.
+    pub(super) fn expect_records_of(&self, bytes: usize) {
+        let is_large = bytes as u64 >= self.segment_bytes / LARGE_RECORDS_PER_SEGMENT;
+        self.expects_large_records.store(is_large, Ordering::Relaxed);
     }
 
     /// Requests a segment from the helper, which must not hold one already.
@@ -229,13 +253,19 @@ impl Preparer {
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
         let prepared =
             PreparedSegment { number, path: path.to_owned(), file, length: self.segment_bytes };
+        // If the allocation fails, writing the zeros either works or reports the cause.
+        let is_allocated = self.expects_large_records.load(Ordering::Relaxed)
+            && prepared.file.allocate(self.segment_bytes).is_ok();
+        let zeroed_bytes = if is_allocated { self.segment_bytes } else { 0 };
         // Report a failed sync as an ordinary error, not a fatal one: the file holds no records yet.
-        zero(&*prepared.file, path, 0, self.segment_bytes).map_err(|error| match error {
-            Error::Io { operation, path, source } => {
-                Error::io(operation, &path, io::Error::new(source.kind(), source))
-            }
-            other => other,
-        })?;
+        zero(&*prepared.file, path, zeroed_bytes, self.segment_bytes).map_err(
+            |error| match error {
+                Error::Io { operation, path, source } => {
+                    Error::io(operation, &path, io::Error::new(source.kind(), source))
+                }
+                other => other,
+            },
+        )?;
         self.files
             .sync_directory(&self.directory)
             .map_err(|error| Error::io("sync", &self.directory, error))?;
@@ -247,7 +277,7 @@ impl Preparer {
     }
 }
 
-/// Writes zeros over `from..to` of a file, and syncs them in chunks.
+/// Writes zeros over `from..to` of a file, and syncs them in chunks. The file is synced even if the range is empty.
 pub(super) fn zero(file: &dyn File, path: &Path, from: u64, to: u64) -> Result<(), Error> {
     let chunk = usize::try_from(to.saturating_sub(from)).unwrap_or(ZEROS_BYTES).min(ZEROS_BYTES);
     let zeros = vec![0; chunk];

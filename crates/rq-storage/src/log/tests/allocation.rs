@@ -1,0 +1,56 @@
+//! Segments for large records are allocated instead of being filled with zeros.
+
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use crate::{
+    FaultFiles, Log, LogOptions, Operation, OperationKind, RealFiles, Verdict,
+    testing::{Hook, all, inline_options, ok, open_with, records},
+};
+
+const SEGMENT_BYTES: u64 = 256 << 10;
+
+fn options() -> LogOptions {
+    LogOptions { segment_bytes: SEGMENT_BYTES, ..inline_options(1) }
+}
+
+#[test]
+fn only_large_records_cause_allocations_and_a_failed_one_is_harmless() {
+    let unsupported = Verdict::Fail(io::ErrorKind::Unsupported);
+    for (record_bytes, verdict) in
+        [(500, Verdict::Proceed), (5000, Verdict::Proceed), (5000, unsupported)]
+    {
+        let allocations = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&allocations);
+        let files = Arc::new(FaultFiles::new(Arc::new(Hook(move |operation: &Operation<'_>| {
+            // The simulated disk shows an allocation as one write of the whole file.
+            if operation.kind != OperationKind::Write || operation.length != SEGMENT_BYTES {
+                return Verdict::Proceed;
+            }
+            counted.fetch_add(1, Ordering::Relaxed);
+            verdict
+        }))));
+        let directory = tempfile::tempdir().unwrap();
+        let open = || open_with(&files, directory.path(), options()).unwrap().0;
+        let written = records(1..1_000_000 / record_bytes as u64, 1, record_bytes);
+        open().append(written.clone(), ok()).unwrap();
+        assert!(all(&open()) == written);
+        assert_eq!(allocations.load(Ordering::Relaxed) > 0, record_bytes == 5000);
+    }
+}
+
+#[test]
+fn the_unwritten_end_of_a_real_segment_is_not_taken_for_damage() {
+    let directory = tempfile::tempdir().unwrap();
+    let open = || Log::open(Arc::new(RealFiles), directory.path(), options()).unwrap();
+    let written = records(1..120, 1, 5000);
+    open().0.append(written.clone(), ok()).unwrap();
+    let (log, recovery) = open();
+    assert_eq!((recovery.segments, recovery.torn_tail), (3, None));
+    assert!(all(&log) == written);
+}
