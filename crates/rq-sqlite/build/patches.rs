@@ -35,6 +35,9 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The authorizer sees every call and every scan, whatever part of the schema it comes from.
     ("sqlite3VdbeAddFunctionCall", "sqlite3AuthCheck(pParse, RQ_CALL, pFunc->zName, 0, 0);"),
     ("whereLoopAddVirtual", "if( rq_authorize_scan(pBuilder) ) return SQLITE_AUTH;"),
+    // The variables of `WAL_IO`.
+    ("walFrames", "RqFrameRun rq_run; rq_run.length = 0;"),
+    ("walCheckpoint", "RqPageRun rq_run = {0};"),
     // Rules 1 to 4 belong to SQLite 3.54.1.
     (
         "versionFunc",
@@ -69,6 +72,29 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "sqlite3DbFree(db, preupdate.aRecord);",
         "sqlite3DbFree(db, preupdate.aRecord); \
       if( rq_restores ){ rq_cursor->info.nSize = 0; rq_cursor->curFlags &= rq_flags & ~BTCF_ValidOvfl; }",
+    ),
+];
+
+/// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).
+const WAL_IO: &[(&str, &str)] = &[
+    (
+        "rc = walWriteOneFrame(&w, p, nDbSize, iOffset);",
+        "rc = rq_combines_writes(pWal) ? rq_append_frame(pWal, &rq_run, p, nDbSize, iOffset) \
+         : walWriteOneFrame(&w, p, nDbSize, iOffset);",
+    ),
+    (
+        "if( isCommit && pWal->iReCksum ){",
+        "rc = rq_flush_frames(pWal, &rq_run, iOffset); if( rc ) return rc; if( isCommit && pWal->iReCksum ){",
+    ),
+    ("rc = sqlite3OsRead(pWal->pWalFd, zBuf, szPage, iOffset);", ""),
+    (
+        "rc = sqlite3OsWrite(pWal->pDbFd, zBuf, szPage, iOffset);",
+        "rc = rq_backfill_page(pWal, &rq_run, iFrame, iDbpage);",
+    ),
+    (
+        "sqlite3OsFileControl(pWal->pDbFd, SQLITE_FCNTL_CKPT_DONE, 0);",
+        "if( rc==SQLITE_OK ) rc = rq_flush_pages(pWal, &rq_run); \
+         sqlite3OsFileControl(pWal->pDbFd, SQLITE_FCNTL_CKPT_DONE, 0);",
     ),
 ];
 
@@ -174,7 +200,7 @@ pub(crate) fn apply(mut source: String) -> String {
     for (body, prologue) in prologues.into_iter().rev() {
         source.insert_str(body, prologue);
     }
-    for (old, new) in CORRECTIONS.iter().chain(OLDER_RULES).chain(charges::REPLACEMENTS) {
+    for (old, new) in [CORRECTIONS, WAL_IO, OLDER_RULES, charges::REPLACEMENTS].concat() {
         let start = offset_of(&source, old);
         source.replace_range(start..start + old.len(), new);
     }

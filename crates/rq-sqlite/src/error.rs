@@ -40,7 +40,7 @@ pub enum OpenError {
     #[error(
         "{path} is a SQLite database that was not made by this program ({reason}); \
          move it out of the data directory and put this node's own database back. If other nodes of the cluster \
-         are running, you can instead start the node with an empty data directory and -join"
+         are running, you can instead move the whole directory aside and start the node with -join"
     )]
     Foreign {
         /// The database file.

@@ -2,9 +2,11 @@
 
 #include "patches.h"
 #include "cost.h"
+#include "wal_io.h"
 #include "sqlite3.c"
 #include "cost.c"
 #include "pages.c"
+#include "wal_io.c"
 
 /* Passes the module and the name of a virtual table that a statement scans to the authorizer. */
 static int rq_authorize_scan(WhereLoopBuilder *builder){

@@ -1,5 +1,7 @@
 //! Checkpoint tests: the WAL stays bounded under a running writer, and readers do not block it.
 
+mod wal_io;
+
 use std::thread;
 
 use rq_sql::Value;

@@ -227,7 +227,7 @@ fn operations_name_their_file() {
     let has = |file, matches: fn(&OperationKind) -> bool| {
         seen.iter().any(|(found, kind)| *found == file && matches(kind))
     };
-    assert!(has(FileKind::Wal, |kind| matches!(kind, OperationKind::Write { length: 4096, .. })));
+    assert!(has(FileKind::Wal, |kind| matches!(kind, OperationKind::Write { length: 4096.., .. })));
     assert!(has(FileKind::Wal, |kind| *kind == OperationKind::Sync));
     assert!(has(FileKind::Database, |kind| matches!(kind, OperationKind::Write { .. })));
     assert!(has(FileKind::Database, |kind| *kind == OperationKind::Sync));
