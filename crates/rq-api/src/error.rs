@@ -7,6 +7,9 @@ use std::fmt;
 
 use rq_sql::ErrorKind;
 
+/// The start of the message with which a node reports that it has failed to relay a request to another member.
+pub const RELAY_FAILURE: &str = "cannot relay to node";
+
 /// What is known about the effect of a request that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome {

@@ -12,9 +12,11 @@ pub const DETAIL: &str = "x-rq-detail";
 pub const LEVEL: &str = "x-rq-level";
 /// The last log entry in a backup.
 pub const INDEX: &str = "x-rq-index";
-/// The ID of the cluster that a backup was taken from.
+/// The ID of the cluster that a backup or a list of members is from, or for which a relayed request is meant.
 pub const CLUSTER: &str = "x-rq-cluster";
 /// The SHA-256 of a backup; a trailer if it is not known before.
 pub const SHA256: &str = "x-rq-sha256";
 /// With the value 1 in a request, strings are never interpreted as BLOBs, and each failed result has an error code.
 pub const STRICT: &str = "x-rq-strict";
+/// The percent-encoded ID of the node that served a request below [`RELAY`](crate::paths::RELAY).
+pub const NODE: &str = "x-rq-node";

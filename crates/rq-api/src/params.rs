@@ -362,7 +362,9 @@ impl<'a> Values<'a> {
 
     fn duration(&self, key: &'static str, value: &mut GoDuration) -> Result<(), ParamsError> {
         if let Some(text) = self.get(key) {
-            *value = text.parse().map_err(|_| ParamsError::Duration(key))?;
+            // rqlite's API rejects days.
+            let parsed = text.parse().ok().filter(|_| !text.contains('d'));
+            *value = parsed.ok_or(ParamsError::Duration(key))?;
         }
         Ok(())
     }

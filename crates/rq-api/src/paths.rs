@@ -10,6 +10,8 @@ pub const REQUEST: &str = "/db/request";
 pub const BACKUP: &str = "/db/backup";
 /// Replaces the database with a file, or runs a SQL script.
 pub const LOAD: &str = "/db/load";
+/// Blocks writes between a backup and a load.
+pub const HOLD: &str = "/db/hold";
 /// Lists and cancels long-running reads.
 pub const RUNNING: &str = "/db/running";
 /// Lists and aborts open transactions.
@@ -56,3 +58,17 @@ pub const METRICS: &str = "/metrics";
 pub const DEBUG_VARS: &str = "/debug/vars";
 /// Profiles, which this server does not offer here.
 pub const DEBUG_PPROF: &str = "/debug/pprof";
+/// Followed by a node ID and another path: runs the request on that member.
+pub const RELAY: &str = "/relay/";
+
+/// Percent-encodes a node ID, for a path below [`RELAY`] or for a header.
+pub fn encode_node_id(id: &str) -> String {
+    let encode = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-._:".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    id.bytes().map(encode).collect()
+}

@@ -5,13 +5,20 @@
 //! repeated unchanged.
 
 mod admin;
+mod deployment;
 mod validation;
 
 use bytes::Bytes;
 use prost::Message;
 
 pub use self::{
-    admin::{AdminAction, AdminCall, Description, Publication, Staging},
+    admin::{
+        AdminAction, AdminCall, Description, LocalPatterns, PatternChange, Publication, Staging,
+    },
+    deployment::{
+        DEPLOYMENT_BYTES_MAX, DeploymentChange, DeploymentRecord, HostPreparation, Preparation,
+        ProjectReport,
+    },
     validation::{FileType, parse_name},
 };
 use crate::{Leases, Renewal};
@@ -24,6 +31,8 @@ pub const ROOT: u32 = 1;
 pub const CHUNK_BYTES: u32 = 16 << 10;
 /// A host closes a batch at this encoded size.
 pub const BATCH_BYTES: usize = 256 << 10;
+/// How much a host lets a whole directory grow on full nodes, for journals and checkpoints. The leader admits that.
+pub const OVERDRAFT_BYTES: u64 = 16 << 20;
 /// The maximum total length of the lists in a batch.
 pub const BATCH_RECORDS_MAX: usize = 8192;
 /// The maximum number of ranges in a read.
@@ -59,7 +68,7 @@ pub struct DirectoryCall {
     #[prost(fixed64, tag = "2")]
     pub host: u64,
     /// The operation; `None` if this version does not know the operation.
-    #[prost(oneof = "Operation", tags = "3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "Operation", tags = "3, 4, 5, 6, 7, 8, 9, 10")]
     pub operation: Option<Operation>,
 }
 
@@ -87,6 +96,9 @@ pub enum Operation {
     /// Describes the directory, linearizably.
     #[prost(message, tag = "9")]
     Describe(()),
+    /// Reads the candidate with this revision. If there is none, reads the current deployment, linearizably.
+    #[prost(fixed64, tag = "10")]
+    ReadDeployment(u64),
 }
 
 /// A request that concerns the exclusive lease.
@@ -162,7 +174,7 @@ pub struct Space {
     /// What the applied batches use.
     #[prost(uint64, tag = "2")]
     pub used: u64,
-    /// How much more the fullest voter can hold, apart from its reserve.
+    /// How much more a majority of the voters can hold, the leader among them, apart from their reserves.
     #[prost(uint64, tag = "3")]
     pub available: u64,
 }
@@ -343,13 +355,19 @@ pub struct Renewed {
     /// The directory's random ID, which tells it from an earlier directory of the same name.
     #[prost(fixed64, tag = "4")]
     pub id: u64,
+    /// The revision of the deployment; 0 for none.
+    #[prost(fixed64, tag = "5")]
+    pub deployment: u64,
+    /// The revision of the candidate for which hosts should prepare; 0 for none.
+    #[prost(fixed64, tag = "6")]
+    pub candidate: u64,
 }
 
 /// The response to a [`DirectoryCall`].
 #[derive(Clone, PartialEq, Message)]
 pub struct DirectoryReply {
     /// The result; `None` if this version does not know the result.
-    #[prost(oneof = "DirectoryOutcome", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "DirectoryOutcome", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub outcome: Option<DirectoryOutcome>,
 }
 
@@ -386,4 +404,10 @@ pub enum DirectoryOutcome {
     /// The directory to describe does not exist.
     #[prost(message, tag = "10")]
     Absent(()),
+    /// A deployment.
+    #[prost(message, tag = "11")]
+    Deployment(DeploymentRecord),
+    /// Which hosts could run a candidate.
+    #[prost(message, tag = "12")]
+    Prepared(Preparation),
 }

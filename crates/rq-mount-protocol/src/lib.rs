@@ -8,11 +8,12 @@
 mod application;
 pub mod directory;
 pub mod patterns;
+pub mod sqlite_files;
 mod stream;
 
 use std::time::Duration;
 
-pub use application::{Condition, Control, Departure, KnownWrites};
+pub use application::{ADDRESSES_MAX, Briefing, Condition, Control, Departure, KnownWrites};
 use bytes::Bytes;
 pub use prost::Message;
 pub use stream::{PageStreamHeader, PageStreamReader};
@@ -228,6 +229,9 @@ pub struct Leases {
     /// When the latest recorded term began, or 0. The time identifies the term even if its number is reused.
     #[prost(int64, tag = "13")]
     pub term_start_ms: i64,
+    /// The state of the application, for a host that competes for its lease. A leader before 0.5.0 omits this.
+    #[prost(message, optional, boxed, tag = "14")]
+    pub briefing: Option<Box<Briefing>>,
 }
 
 /// The acknowledgement of a commit.

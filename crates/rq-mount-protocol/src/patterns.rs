@@ -29,9 +29,9 @@ pub fn check_pattern(pattern: &str) -> Result<(), String> {
     Err(format!("the pattern {pattern:?} {problem}"))
 }
 
-/// A set of patterns.
+/// A set of patterns, each as written and as a sequence of names.
 #[derive(Clone, Debug, Default)]
-pub struct Patterns(Vec<Vec<String>>);
+pub struct Patterns(Vec<(String, Vec<String>)>);
 
 impl Patterns {
     /// Prepares patterns that [`check_pattern`] accepts.
@@ -39,7 +39,7 @@ impl Patterns {
         let split = |pattern: &String| {
             let any_depth = (!pattern.trim_end_matches('/').contains('/')).then_some("**");
             let names = any_depth.into_iter().chain(pattern.trim_matches('/').split('/'));
-            names.chain(["**"]).map(str::to_owned).collect()
+            (pattern.clone(), names.chain(["**"]).map(str::to_owned).collect())
         };
         Self(patterns.iter().map(split).collect())
     }
@@ -51,14 +51,22 @@ impl Patterns {
 
     /// Whether a pattern matches this path, which is relative to the root, or a subdirectory that contains the path.
     pub fn matches(&self, path: &[u8]) -> bool {
+        self.find(path).is_some()
+    }
+
+    /// The first pattern for which [`Self::matches`] holds.
+    pub fn find(&self, path: &[u8]) -> Option<&str> {
         let database = COMPANION_SUFFIXES.iter().find_map(|it| path.strip_suffix(it.as_bytes()));
         let names: Vec<_> = database.unwrap_or(path).split(|byte| *byte == b'/').collect();
         let matches_name = |pattern: &String, name: &&[u8]| {
             let accepts = |wanted: &u8, byte: &u8| *wanted == b'?' || wanted == byte;
             matches_sequence(pattern.as_bytes(), name, |it| *it == b'*', accepts)
         };
-        !path.is_empty()
-            && self.0.iter().any(|it| matches_sequence(it, &names, |it| it == "**", matches_name))
+        let found = self
+            .0
+            .iter()
+            .find(|(_, parts)| matches_sequence(parts, &names, |part| part == "**", matches_name));
+        found.filter(|_| !path.is_empty()).map(|(text, _)| text.as_str())
     }
 }
 

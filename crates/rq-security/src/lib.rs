@@ -32,4 +32,4 @@ pub use tls::{
     OutboundTls, PairFiles, Pem, PresentedChain, ServerCertificates, ServerTls, ServerTlsOptions,
     ServerTrust, TlsCounts, explain, explain_certificate, server_verifier,
 };
-pub use users::{Decision, StoredPassword, Users};
+pub use users::{AccessDecision, StoredPassword, Users};

@@ -38,7 +38,7 @@ const EVERYBODY: &str = "*";
 
 /// The result of a permission check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub enum AccessDecision {
     /// The operation is allowed.
     Allow,
     /// The operation is denied: the credentials are missing or wrong, or lack the permission.
@@ -156,8 +156,12 @@ impl Users {
     ///
     /// May block for the time of a password hash (tens of milliseconds, more under many
     /// attempts): on an async thread, call [`Users::check_at_once`] first.
-    pub fn check(&self, credentials: Option<&Credentials>, access: impl Into<Access>) -> Decision {
-        self.decide(credentials, &access.into(), Verifier::verify).unwrap_or(Decision::Deny)
+    pub fn check(
+        &self,
+        credentials: Option<&Credentials>,
+        access: impl Into<Access>,
+    ) -> AccessDecision {
+        self.decide(credentials, &access.into(), Verifier::verify).unwrap_or(AccessDecision::Deny)
     }
 
     /// Like [`Users::check`], but returns `None` instead of computing a password hash.
@@ -167,7 +171,7 @@ impl Users {
         &self,
         credentials: Option<&Credentials>,
         access: impl Into<Access>,
-    ) -> Option<Decision> {
+    ) -> Option<AccessDecision> {
         self.decide(credentials, &access.into(), Verifier::verify_at_once)
     }
 
@@ -176,14 +180,14 @@ impl Users {
         credentials: Option<&Credentials>,
         access: &Access,
         verify: fn(&Verifier, &Secret, &str) -> Verdict,
-    ) -> Option<Decision> {
-        let Some(source) = &self.source else { return Some(Decision::Allow) };
+    ) -> Option<AccessDecision> {
+        let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
         let table = source.current();
         // Permissions granted to `*` apply even with wrong credentials.
         if table.everybody.allow(access) {
-            return Some(Decision::Allow);
+            return Some(AccessDecision::Allow);
         }
-        let Some(credentials) = credentials else { return Some(Decision::Deny) };
+        let Some(credentials) = credentials else { return Some(AccessDecision::Deny) };
         let verify = |secret| verify(&source.verifier, secret, credentials.password());
         let user = table.users.get(credentials.username());
         let mut verdict = user.map_or(Verdict::Mismatch, |user| verify(&user.secret));
@@ -196,10 +200,10 @@ impl Users {
         }
         match verdict {
             Verdict::Match if user.is_some_and(|user| user.permissions.allow(access)) => {
-                Some(Decision::Allow)
+                Some(AccessDecision::Allow)
             }
-            Verdict::Match | Verdict::Mismatch => Some(Decision::Deny),
-            Verdict::Busy => Some(Decision::Busy),
+            Verdict::Match | Verdict::Mismatch => Some(AccessDecision::Deny),
+            Verdict::Busy => Some(AccessDecision::Busy),
             Verdict::NeedsHash => None,
         }
     }

@@ -29,6 +29,8 @@ pub const WRITES_WAIT: &str = ", and later writes wait for it";
 
 /// The prefix of the impairment of a node that was removed from its cluster.
 pub const REMOVED: &str = "removed from the cluster at ";
+/// The prefix of the impairment of an empty node that has met a member with data.
+pub const AWAITS_CLUSTER: &str = "waiting for the existing cluster: ";
 /// The prefix of the impairment of a node that has excluded itself from its cluster.
 pub const EXCLUDED: &str = "the node takes no part in its cluster any more: ";
 

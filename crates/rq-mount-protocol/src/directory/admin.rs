@@ -5,14 +5,17 @@
 
 use prost::Message;
 
-use super::{Space, Version};
+use super::{DeploymentChange, DeploymentRecord, Space, Version};
 
 /// A request that needs the permission for all directories.
 #[derive(Clone, PartialEq, Message)]
 pub struct AdminCall {
     /// The action; `None` if this version does not know the action.
-    #[prost(oneof = "AdminAction", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "AdminAction", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub action: Option<AdminAction>,
+    /// For a suspension: the application resumes unless the call is repeated within this many milliseconds. 0 means never.
+    #[prost(uint32, tag = "15")]
+    pub expiry_ms: u32,
 }
 
 /// The action of an [`AdminCall`].
@@ -39,6 +42,37 @@ pub enum AdminAction {
     /// Removes the staged copy with this ID, unless the copy has been published.
     #[prost(fixed64, tag = "7")]
     Discard(u64),
+    /// Replaces the local patterns of a stopped application.
+    #[prost(message, tag = "8")]
+    SetLocal(PatternChange),
+    /// Makes a deployment the *candidate*, whose images the hosts fetch. That lasts while the call is repeated.
+    #[prost(message, tag = "9")]
+    Prepare(DeploymentRecord),
+    /// Replaces the deployment, and ends the suspension.
+    #[prost(message, tag = "10")]
+    Deploy(DeploymentChange),
+    /// Waits a limited time until the archive has every change.
+    #[prost(message, tag = "11")]
+    AwaitArchive(()),
+}
+
+/// The patterns of the paths that stay on the host.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct LocalPatterns {
+    /// The patterns.
+    #[prost(string, repeated, tag = "1")]
+    pub patterns: Vec<String>,
+}
+
+/// The request to replace the local patterns.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct PatternChange {
+    /// The new patterns.
+    #[prost(string, repeated, tag = "1")]
+    pub patterns: Vec<String>,
+    /// A new random epoch, so that no host keeps local files that the old patterns selected.
+    #[prost(fixed64, tag = "2")]
+    pub epoch: u64,
 }
 
 /// The settings of a staged copy.
@@ -56,6 +90,9 @@ pub struct Staging {
     /// The patterns of the paths that stay on the host.
     #[prost(string, repeated, tag = "4")]
     pub local_patterns: Vec<String>,
+    /// The deployment of a Compose project.
+    #[prost(message, optional, tag = "5")]
+    pub deployment: Option<DeploymentRecord>,
 }
 
 /// The request to publish a staged copy.
@@ -87,4 +124,10 @@ pub struct Description {
     /// A warning that the size limits together exceed what the nodes can hold.
     #[prost(string, optional, tag = "5")]
     pub warning: Option<String>,
+    /// The local patterns; `None` from a leader before 0.5.0.
+    #[prost(message, optional, tag = "6")]
+    pub local: Option<LocalPatterns>,
+    /// The revision of the deployment; 0 for none.
+    #[prost(fixed64, tag = "7")]
+    pub deployment: u64,
 }

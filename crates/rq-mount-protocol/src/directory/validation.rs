@@ -4,9 +4,9 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{
-    AdminAction, AdminCall, BATCH_RECORDS_MAX, Batch, CALL_BYTES_MAX, DirectoryCall, Entry,
-    FILE_BYTES_MAX, Inode, MESSAGE_BYTES_MAX, NAME_BYTES_MAX, Operation, RANGES_MAX, ROOT,
-    ReadRequest, SIZE_LIMITS, TARGET_BYTES_MAX,
+    AdminAction, AdminCall, BATCH_RECORDS_MAX, Batch, CALL_BYTES_MAX, DEPLOYMENT_BYTES_MAX,
+    DeploymentRecord, DirectoryCall, Entry, FILE_BYTES_MAX, Inode, MESSAGE_BYTES_MAX,
+    NAME_BYTES_MAX, Operation, RANGES_MAX, ROOT, ReadRequest, SIZE_LIMITS, TARGET_BYTES_MAX,
 };
 
 /// The maximum total length of a directory's local patterns.
@@ -50,6 +50,14 @@ fn check_limit(limit: u64) -> Result<(), &'static str> {
     require(SIZE_LIMITS.contains(&limit), "the size limit must be between 1 MB and 1 PiB")
 }
 
+fn check_patterns(patterns: &[String]) -> Result<(), &'static str> {
+    require(patterns.concat().len() <= PATTERN_BYTES_MAX, "the local patterns exceed 2,048 bytes")?;
+    require(
+        patterns.iter().all(|pattern| !pattern.is_empty() && !pattern.contains(char::is_control)),
+        "a local pattern is empty or has a control character",
+    )
+}
+
 impl DirectoryCall {
     /// Decodes and validates a call.
     ///
@@ -61,21 +69,7 @@ impl DirectoryCall {
         match &call.operation {
             Some(Operation::Write(batch)) => batch.check()?,
             Some(Operation::Read(read)) => read.check()?,
-            Some(Operation::Admin(AdminCall { action: Some(AdminAction::Resize(limit)) })) => {
-                check_limit(*limit)?;
-            }
-            Some(Operation::Admin(AdminCall { action: Some(AdminAction::Stage(staging)) })) => {
-                let patterns = &staging.local_patterns;
-                check_limit(staging.limit)?;
-                require(
-                    patterns.concat().len() <= PATTERN_BYTES_MAX,
-                    "the local patterns exceed 2,048 bytes",
-                )?;
-                require(
-                    patterns.iter().all(|it| !it.is_empty() && !it.contains(char::is_control)),
-                    "a local pattern is empty or has a control character",
-                )?;
-            }
+            Some(Operation::Admin(AdminCall { action: Some(action), .. })) => action.check()?,
             _ => {}
         }
         Ok(call)
@@ -86,6 +80,37 @@ impl DirectoryCall {
         matches!(
             self.operation,
             Some(Operation::Admin(_) | Operation::Write(Batch { grant: 0, .. }))
+        )
+    }
+}
+
+impl AdminAction {
+    fn check(&self) -> Result<(), &'static str> {
+        match self {
+            Self::Resize(limit) => check_limit(*limit),
+            Self::Stage(staging) => {
+                check_limit(staging.limit)?;
+                check_patterns(&staging.local_patterns)?;
+                staging.deployment.iter().try_for_each(DeploymentRecord::check)
+            }
+            Self::SetLocal(change) => check_patterns(&change.patterns),
+            Self::Prepare(record) => record.check(),
+            Self::Deploy(change) => change.record.check(),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl DeploymentRecord {
+    /// Validates the revision and the size.
+    ///
+    /// # Errors
+    /// What is wrong with the record.
+    pub fn check(&self) -> Result<(), &'static str> {
+        require(self.revision != 0, "a deployment has no revision")?;
+        require(
+            self.document.len() <= DEPLOYMENT_BYTES_MAX,
+            "the project's configuration exceeds 768 KiB; move inline content into files",
         )
     }
 }

@@ -26,14 +26,14 @@ fn open(json: impl AsRef<[u8]>) -> Result<Fixture, Error> {
 
 impl Fixture {
     /// Checks a permission as `name:password`, or anonymously if `caller` is empty.
-    fn check(&self, caller: &str, permission: Permission) -> Decision {
+    fn check(&self, caller: &str, permission: Permission) -> AccessDecision {
         let credentials =
             caller.split_once(':').and_then(|(name, word)| Credentials::new(name, word));
         self.users.check(credentials.as_ref(), permission)
     }
 
     fn allows(&self, caller: &str, permission: Permission) -> bool {
-        self.check(caller, permission) == Decision::Allow
+        self.check(caller, permission) == AccessDecision::Allow
     }
 }
 
@@ -42,9 +42,9 @@ fn without_a_file_everything_is_allowed() {
     let users = Users::unrestricted();
     assert!(!users.is_restricted());
     for permission in Permission::EVERY {
-        assert_eq!(users.check(None, permission), Decision::Allow);
+        assert_eq!(users.check(None, permission), AccessDecision::Allow);
         let anybody = Credentials::new("anybody", "anything");
-        assert_eq!(users.check_at_once(anybody.as_ref(), permission), Some(Decision::Allow));
+        assert_eq!(users.check_at_once(anybody.as_ref(), permission), Some(AccessDecision::Allow));
     }
 }
 
@@ -73,8 +73,11 @@ fn each_caller_has_the_permissions_in_the_file() {
     ];
     for (caller, allowed) in rows {
         for permission in Permission::EVERY {
-            let expected =
-                if allowed.contains(&permission) { Decision::Allow } else { Decision::Deny };
+            let expected = if allowed.contains(&permission) {
+                AccessDecision::Allow
+            } else {
+                AccessDecision::Deny
+            };
             assert_eq!(fixture.check(caller, permission), expected, "{caller:?} {permission:?}");
         }
     }
@@ -214,7 +217,7 @@ fn a_hashed_password_works_and_the_hash_itself_does_not() {
     assert!(!fixture.allows(&format!("a:{HASH_OF_SESAME}"), Permission::Query));
     assert!(!fixture.allows("a:", Permission::Query));
     assert!(fixture.allows("a:sesame", Permission::Query));
-    assert_eq!(at_once(&right), Some(Decision::Allow));
+    assert_eq!(at_once(&right), Some(AccessDecision::Allow));
     assert!(!fixture.allows("a:sesame", Permission::Execute), "the permission is missing");
 }
 
@@ -258,15 +261,18 @@ fn a_denial_computes_a_hash_whether_or_not_the_user_exists() {
         ("nobody", "sesame"),
     ] {
         assert_eq!(at_once(name, word), None, "{name}:{word} takes a hash");
-        assert_eq!(fixture.check(&format!("{name}:{word}"), Permission::Query), Decision::Deny);
+        assert_eq!(
+            fixture.check(&format!("{name}:{word}"), Permission::Query),
+            AccessDecision::Deny
+        );
         assert_eq!(at_once(name, word), None, "{name}:{word} takes a hash each time");
     }
-    assert_eq!(at_once("plain", "p"), Some(Decision::Allow), "who is right need not wait");
+    assert_eq!(at_once("plain", "p"), Some(AccessDecision::Allow), "who is right need not wait");
     fs::write(&fixture.path, r#"[{"username": "plain", "password": "p", "perms": ["query"]}]"#)
         .unwrap();
     assert_eq!(
         at_once("nobody", "x"),
-        Some(Decision::Deny),
+        Some(AccessDecision::Deny),
         "where nothing is hashed nobody waits"
     );
 }
@@ -319,7 +325,7 @@ fn the_digest_covers_names_permissions_and_hashes_but_no_plain_password() {
         (crate::generate_password().unwrap(), crate::generate_password().unwrap());
     let users = open(&[("a", &hash, r#""query", "ui""#), ("b", "x", "")]);
     let credentials = Credentials::new("a", password);
-    assert_eq!(users.check(credentials.as_ref(), Permission::Query), Decision::Allow);
+    assert_eq!(users.check(credentials.as_ref(), Permission::Query), AccessDecision::Allow);
     let digest = users.digest();
     assert_eq!(open(&[("b", "y", ""), ("a", &hash, r#""ui", "query""#)]).digest(), digest);
     assert_ne!(open(&[("a", &other, r#""query", "ui""#), ("b", "x", "")]).digest(), digest);
