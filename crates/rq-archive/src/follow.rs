@@ -102,7 +102,7 @@ impl Mirror {
         for file in files {
             let mut decoder = Decoder::begin(file, &mut input)?;
             if decoder.header.page_size as usize != writer.page_size() {
-                let advice = "the page size of the database has changed; restart with an empty data directory";
+                let advice = "the page size of the database has changed; move the data directory aside, and restart";
                 return Err(Error::Database(advice.to_owned()));
             }
             while let Some((number, page)) = decoder.next()? {

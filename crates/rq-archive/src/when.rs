@@ -80,13 +80,8 @@ fn time(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<Time
     standard.parse().ok()
 }
 
-/// Parses a Go duration, or a whole number of days such as `7d`.
 fn duration(text: &str) -> Option<Duration> {
-    let (text, factor) = match text.trim().strip_suffix('d') {
-        Some(days) => (format!("{}h", days.parse::<u16>().ok()?), 24),
-        None => (text.trim().to_owned(), 1),
-    };
-    Some(text.parse::<GoDuration>().ok()?.positive()? * factor)
+    text.trim().parse::<GoDuration>().ok()?.positive()
 }
 
 #[cfg(test)]
@@ -118,7 +113,7 @@ mod tests {
     #[test]
     fn ambiguous_input_is_rejected() {
         assert_eq!("90s, 1h,2d".parse(), Ok(Tiers([90, 3600, 172_800].map(Duration::from_secs))));
-        for text in ["", "1d", "1d,7d", "7d,1d,30d", "0s,1h,1d", "1,2,3", "1h,1h,1h2d"] {
+        for text in ["", "1d", "1d,7d", "7d,1d,30d", "0s,1h,1d", "1,2,3", "1h,1h,2w"] {
             assert!(text.parse::<Tiers>().is_err(), "{text}");
         }
         assert_eq!("12".parse(), Ok(At::Index(12)));

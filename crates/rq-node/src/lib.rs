@@ -94,6 +94,7 @@ pub use control::cluster::latency::LatencyWarning;
 pub use control::cluster::recovery::{RecoveryBase, recovery_bases};
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
+pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
 pub use rq_sqlite::{
     AdoptError, Budget, Counters, ExtensionError, LONGEST_TEXT, ScriptError, SessionState,
     TimedOutcome, check_file, extensions, missing_in_schema, sqlite_version, use_extensions,
@@ -121,3 +122,4 @@ pub use state_machine::cdc::{
     Recorded, Start, Subscription,
     excerpt::{FetchOutcome, Wanted},
 };
+pub use state_machine::space::SpaceShortage;

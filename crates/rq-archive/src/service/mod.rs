@@ -85,6 +85,13 @@ pub trait Database: Send + Sync + 'static {
     fn track(&self, gently: bool) -> Result<Moments, Error>;
     /// Whether the disk has this much free space.
     fn has_space_for(&self, bytes: u64) -> bool;
+    /// Checks that the disk has space for a temporary copy of the database, which is less urgent than its changes.
+    ///
+    /// # Errors
+    /// The copy does not fit.
+    fn admit_copy(&self, bytes: u64) -> Result<(), Error> {
+        if self.has_space_for(bytes) { Ok(()) } else { Err(record::disk_full(bytes)) }
+    }
     /// The highest index that a client waits for.
     fn awaited(&self) -> u64;
     /// Reports that everything up to `index` is archived.

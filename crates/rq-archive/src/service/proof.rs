@@ -17,7 +17,7 @@ use rq_sqlite::PageSet;
 use rq_sync::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{POLL_INTERVAL, ServiceState, is_older, record::disk_full};
+use super::{POLL_INTERVAL, ServiceState, is_older};
 use crate::{Archive, At, Catalog, Depth, Error, Head, Pace, archive::json};
 
 const PROOF: &str = "rq/proof.json";
@@ -173,9 +173,7 @@ fn restore_and_compare(shared: &ServiceState, proof: &mut Proof, file: &Path) ->
     let restored = catalog.plan(At::Latest).and_then(|plan| {
         let point = plan.point;
         catalog.check_keys(&plan)?;
-        if !database.has_space_for(point.database_bytes) {
-            return Err(disk_full(point.database_bytes));
-        }
+        database.admit_copy(point.database_bytes)?;
         let compared =
             catalog.restore(point.txid, file, Pace::Gentle, &mut drop).and_then(|sums| {
                 match unchanged.iter().find(|page| sums.get(*page) != live.get(*page)) {

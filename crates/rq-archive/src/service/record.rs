@@ -272,7 +272,9 @@ impl<'a> Recorder<'a> {
         let waiting = self.uploads.waiting.load(Ordering::Relaxed);
         // During a gap, drain the spool completely first. Otherwise every finished upload would be followed by a new gap.
         let is_within = waiting == 0 || (self.gap.is_none() && waiting < settings.spool_bytes);
-        if is_within && database.has_space_for(draft.bytes()) {
+        // A backlog must leave the reserve of the directories alone.
+        let is_admitted = || waiting == 0 || database.admit_copy(draft.bytes()).is_ok();
+        if is_within && is_admitted() && database.has_space_for(draft.bytes()) {
             return true;
         }
         if waiting == 0 {
@@ -315,7 +317,7 @@ impl<'a> Recorder<'a> {
         let [.., snapshots] = settings.levels.0;
         if self.tip.txid > self.snapshot.0 && is_older(self.snapshot.1, snapshots) {
             let bytes = self.tip.sums.bytes();
-            let lack = (!database.has_space_for(bytes)).then(|| disk_full(bytes).to_string());
+            let lack = database.admit_copy(bytes).err().map(|error| error.to_string());
             lock(&self.shared.status).snapshot_error.clone_from(&lack);
             if lack.is_none() {
                 return Some(SNAPSHOTS);
@@ -336,7 +338,7 @@ impl<'a> Recorder<'a> {
             _ => (0, (1..=self.tip.sums.page_count()).collect()),
         };
         let draft = FilePlan { layout: self.head.layout, level, from, to: self.tip.clone(), pages };
-        if !self.shared.database.has_space_for(draft.bytes()) {
+        if self.shared.database.admit_copy(draft.bytes()).is_err() {
             return;
         }
         self.note_level(level);

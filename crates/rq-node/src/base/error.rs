@@ -83,7 +83,9 @@ pub enum Error {
     #[error("too many writes are waiting; try again later")]
     Overloaded,
     /// A load is blocking writes, and this write has timed out.
-    #[error("writes are blocked while a long SQL script is being loaded; try again later")]
+    #[error(
+        "writes are blocked during a restore, or while a long SQL script is being loaded; try again later"
+    )]
     Loading,
     /// The node is stopping.
     #[error("node is shutting down")]
@@ -205,7 +207,7 @@ pub enum OpenError {
     /// The parts of the data directory do not belong together.
     #[error(
         "the parts of {} do not belong together: {doubt}. The node cannot safely keep its old identity. Restore the \
-         missing or replaced files, or start with an empty data directory",
+         missing or replaced files, or move the directory aside and start with an empty one",
         directory.display()
     )]
     Doubtful {
@@ -217,8 +219,8 @@ pub enum OpenError {
     /// The database lacks entries that have been purged from the log.
     #[error(
         "{} {}, but the log begins after entry {purged}: acknowledged writes would be missing. The file was removed \
-         or replaced by an older one: bring it back with its -wal file, or restore a backup into an empty data \
-         directory. If there is a rescued.sqlite, remove the -wal and -shm files and rename it to db.sqlite instead",
+         or replaced by an older one: bring it back with its -wal file, or move the directory aside and restore a \
+         backup. If there is a rescued.sqlite, remove the -wal and -shm files and rename it to db.sqlite instead",
         path.display(), reach(*applied)
     )]
     DatabaseBehind {
@@ -232,7 +234,7 @@ pub enum OpenError {
     /// The log holds another entry where the database has applied one.
     #[error(
         "entry {index} has term {applied} in the database, but term {logged} in the raft log: this node has \
-         diverged from its cluster. Keep the data directory if its data may be needed, and rejoin with an empty one"
+         diverged from its cluster. Move the data directory aside, and rejoin with an empty one"
     )]
     Diverged {
         /// The entry that was applied last.

@@ -34,6 +34,9 @@ pub struct Request {
     pub session: Option<SessionState>,
     /// For a query: whether its last statement is only compiled, for its columns.
     pub describes: bool,
+    /// For [`RequestKind::Execute`]: the mark of [`crate::Node::hold_writes`]. The write then passes the hold, but fails
+    /// unless the mark is still current.
+    pub unless_changed: Option<u64>,
 }
 
 /// What the statements of a request may do.

@@ -154,7 +154,7 @@ impl Engine {
         }
         let wal = "db.sqlite-wal, a part of the database, was removed or moved while the node ran";
         let database = "db.sqlite was removed, moved or replaced while the node ran";
-        let rejoin_advice = "give it an empty directory and -join, or a backup";
+        let rejoin_advice = "move its data directory aside, and start it with -join or a backup";
         Some(match self.applier.with_writer(Writer::rescue)?? {
             Rescue::Wal(Ok(())) => {
                 format!("{wal}; what it held is saved in db.sqlite. Start the node again")
@@ -276,8 +276,8 @@ impl Engine {
     ///
     /// # Errors
     /// [`Error::DiskFull`] with the space that is needed.
-    pub(crate) fn check_space_for_vacuum(&self) -> Result<(), Error> {
-        let needed = self.readers.size().map_or(0, |size| 2 * size.used);
+    pub(crate) fn check_space_for_vacuum(&self, reserve: u64) -> Result<(), Error> {
+        let needed = self.readers.size().map_or(0, |size| 2 * size.used).saturating_add(reserve);
         match self.free_bytes() {
             Some(free) if free < needed => Err(Error::DiskFull { free, floor: needed }),
             _ => Ok(()),

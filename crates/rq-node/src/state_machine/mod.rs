@@ -7,6 +7,7 @@ pub(crate) mod current_entry;
 pub(crate) mod engine;
 pub(crate) mod parking;
 pub(crate) mod progress;
+pub(crate) mod space;
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use std::sync::Arc;
 pub(crate) struct StateLayer {
     pub(crate) engine: Arc<engine::Engine>,
     pub(crate) progress: Arc<progress::Progress>,
+    pub(crate) space: Arc<space::DiskSpace>,
     pub(crate) copier: backup::DatabaseCopier,
     pub(crate) changes: Arc<cdc::Changes>,
 }

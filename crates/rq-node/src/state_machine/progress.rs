@@ -54,8 +54,6 @@ pub(crate) struct Progress {
     contact_resumptions: watch::Sender<u64>,
     /// Revoked when the node stops: after a failed sync, the database may lose entries without a reboot.
     fence: Option<Arc<Fence>>,
-    /// Notified by [`Self::record_earlier_incarnation`].
-    earlier_incarnation_signal: tokio::sync::Notify,
 }
 
 /// After this long without contact, the leader may have been considered unreachable.
@@ -167,7 +165,6 @@ impl Progress {
             leader: Mutex::default(),
             contact_resumptions: watch::Sender::new(0),
             fence: None,
-            earlier_incarnation_signal: tokio::sync::Notify::new(),
         }
     }
 
@@ -389,15 +386,10 @@ impl Progress {
     /// data.
     pub(crate) fn record_earlier_incarnation(&self, cluster: &str) {
         lock(&self.health).earlier_incarnation = Some(cluster.to_owned());
-        self.earlier_incarnation_signal.notify_one();
     }
 
-    /// The cluster in which this node was a member before it lost its data. Waits up to `timeout` to learn of one.
-    pub(crate) async fn earlier_incarnation(&self, timeout: Duration) -> Option<String> {
-        if !timeout.is_zero() {
-            let _timed_out =
-                tokio::time::timeout(timeout, self.earlier_incarnation_signal.notified()).await;
-        }
+    /// The cluster in which this node was a member before it lost its data.
+    pub(crate) fn earlier_cluster(&self) -> Option<String> {
         lock(&self.health).earlier_incarnation.clone()
     }
 

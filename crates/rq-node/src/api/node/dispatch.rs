@@ -17,7 +17,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use rq_security::{Access, Credentials, Decision, Permission};
+use rq_security::{Access, AccessDecision, Credentials, Permission};
 use rq_transport::{Handler, Lane};
 
 use crate::{
@@ -43,6 +43,7 @@ use crate::{
         },
         snapshot::Receiver,
     },
+    serving::load::LoadCondition,
     serving::{
         ServingLayer,
         read::ROUND_TIMEOUT,
@@ -142,6 +143,8 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Mount(_) => ("mount", &[Permission::Mount]),
         // The permission depends on the name and the operation.
         RpcRequest::Directory(_) => return None,
+        // The HTTP server checks the credentials in the request.
+        RpcRequest::Relay(_) => return None,
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -163,6 +166,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::Revoke(_)
         | RpcRequest::Status(_)
         | RpcRequest::Statements(_)
+        | RpcRequest::Relay(_)
         | RpcRequest::Mount(_)
         | RpcRequest::Directory(_)
         | RpcRequest::DirectLoad(_) => return,
@@ -194,7 +198,7 @@ impl Node {
             | RpcRequest::Notify(_)
             | RpcRequest::Bootstrap(_) => false,
             // A member that has restarted with an empty disk belongs to no cluster, and its status shows that.
-            RpcRequest::Status(_) => inner.base.identity.id().is_some(),
+            RpcRequest::Status(_) | RpcRequest::Relay(_) => inner.base.identity.id().is_some(),
             _ => true,
         };
         if is_for_members {
@@ -286,6 +290,7 @@ impl Node {
             RpcRequest::Session(bytes) => inner.serve_session(bytes, credentials).await,
             RpcRequest::Mount(call) => mounts.serve(call).await.map(RpcResponse::Mount),
             RpcRequest::Directory(call) => inner.serve_directory(call, credentials).await,
+            RpcRequest::Relay(call) => inner.serve_relay(call).await,
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
@@ -307,8 +312,9 @@ impl Node {
                     .await
                     .map(RpcResponse::Done)
             }
-            RpcRequest::Load(LoadStep { step, unless_changed }) => {
-                loads.step_here(load_step(step)?, unless_changed).await.map(RpcResponse::Index)
+            RpcRequest::Load(LoadStep { step, unless_changed, is_restore }) => {
+                let condition = unless_changed.map(|mark| LoadCondition { mark, is_restore });
+                loads.step_here(load_step(step)?, condition).await.map(RpcResponse::Index)
             }
             RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
                 let marker = UnloggedMarker { begun, holders };
@@ -384,13 +390,13 @@ impl Inner {
             None => {
                 let (users, credentials) = (Arc::clone(users), credentials.cloned());
                 let check = move || users.check(credentials.as_ref(), access);
-                tokio::task::spawn_blocking(check).await.unwrap_or(Decision::Deny)
+                tokio::task::spawn_blocking(check).await.unwrap_or(AccessDecision::Deny)
             }
         };
         match decision {
-            Decision::Allow => Ok(()),
-            Decision::Deny => Err(Error::Unauthorized(name.to_owned())),
-            Decision::Busy => Err(Error::Overloaded),
+            AccessDecision::Allow => Ok(()),
+            AccessDecision::Deny => Err(Error::Unauthorized(name.to_owned())),
+            AccessDecision::Busy => Err(Error::Overloaded),
         }
     }
 

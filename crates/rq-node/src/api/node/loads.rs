@@ -1,10 +1,10 @@
 //! Entry points for replacing the database (`load`).
 
-use std::{path::Path, sync::atomic::Ordering};
+use std::{num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
-    LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
-    replication::rpc::forward::Route,
+    Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
+    SpaceShortage, replication::rpc::forward::Route,
 };
 
 impl Node {
@@ -13,7 +13,15 @@ impl Node {
         self.inner().serving.loads.state.copier.new_file()
     }
 
-    /// Whether the disk has space for this many more bytes, in addition to the reserve.
+    /// Checks that a temporary file of this size fits beside the node's reserve.
+    ///
+    /// # Errors
+    /// The file does not fit.
+    pub fn admit_temporary_file(&self, bytes: u64) -> Result<(), SpaceShortage> {
+        self.inner().state.space.admit(bytes)
+    }
+
+    /// Whether the disk has space for this many more bytes, in addition to the minimum of free space.
     pub fn has_space_for(&self, bytes: u64) -> bool {
         let inner = self.inner();
         let free = inner.state.engine.free_bytes().unwrap_or(u64::MAX);
@@ -30,7 +38,38 @@ impl Node {
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
-        self.inner.serving.loads.replace_database(replacement, route, progress).await
+        self.replace_database_unless_changed(replacement, None, route, progress).await
+    }
+
+    /// Like [`Self::replace_database`], but only if a `mark` from [`Self::hold_writes`] is still current.
+    ///
+    /// # Errors
+    /// See [`ReplacementError`].
+    pub async fn replace_database_unless_changed(
+        &self,
+        replacement: Replacement,
+        mark: Option<u64>,
+        route: &Route,
+        progress: &LoadProgress,
+    ) -> Result<u64, ReplacementError> {
+        self.inner.serving.loads.replace_database(replacement, mark, route, progress).await
+    }
+
+    /// Blocks the cluster's writes for a few seconds, or renews that hold, and waits until this node has applied the
+    /// earlier writes. Returns a mark that changes with the next write or election.
+    ///
+    /// # Errors
+    /// The cluster accepts no writes.
+    pub async fn hold_writes(&self, id: NonZeroU64, route: &Route) -> Result<u64, Error> {
+        self.inner.serving.loads.hold_writes(id, route).await
+    }
+
+    /// Ends a hold before it expires.
+    ///
+    /// # Errors
+    /// The leader cannot be reached.
+    pub async fn release_writes(&self, id: NonZeroU64, route: &Route) -> Result<(), Error> {
+        self.inner.serving.loads.release_writes(id, route).await
     }
 
     /// Runs a SQL script on a copy while the script is still being uploaded, and stores the run in `place`. Drop this

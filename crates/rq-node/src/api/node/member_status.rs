@@ -19,7 +19,7 @@ use crate::{
 pub(super) type StatusSource = Box<dyn Fn() -> Option<Bytes> + Send + Sync>;
 
 /// The suffixes of the errors with which older versions reject an unknown request.
-const UNKNOWN_REQUEST: [&str; 2] = ["a request without content", "empty request"];
+pub(super) const UNKNOWN_REQUEST: [&str; 2] = ["a request without content", "empty request"];
 
 impl Node {
     /// Sets the function that serves [`Self::member_status`] here. Only the first call has an effect.

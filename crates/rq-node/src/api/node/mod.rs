@@ -11,6 +11,7 @@ mod members;
 mod mounts;
 mod opening;
 pub(crate) mod peers;
+mod relay;
 mod repairs;
 mod report;
 pub(crate) mod requests;
@@ -56,6 +57,7 @@ pub(crate) struct Inner {
     caught_up: AtomicBool,
     maintenance_threads: Mutex<Vec<PeriodicThread>>,
     session_host: OnceLock<Weak<dyn session_host::SessionHost>>,
+    relay_handler: OnceLock<relay::RelayHandler>,
     status_source: OnceLock<member_status::StatusSource>,
 
     pub(crate) base: Arc<BaseLayer>,

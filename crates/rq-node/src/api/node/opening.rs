@@ -57,6 +57,7 @@ use crate::{
     serving::{directory, mount::renewal},
     state_machine::{
         StateLayer, backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress,
+        space::DiskSpace,
     },
 };
 
@@ -160,7 +161,6 @@ impl LowerLayers {
         let Stores { cluster, paths, log, database, metrics, changes } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
         let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
-        let readers = database.readers.clone();
         let progress = Progress::new(applied, options.limits.free_bytes_min);
         let progress = Arc::new(progress.with_fence(Arc::clone(&parking.fence)));
         let root = &options.directory;
@@ -204,8 +204,8 @@ impl LowerLayers {
         let consensus =
             Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)
                 .await?;
-        let wal = engine.wal.clone();
-        let copier = DatabaseCopier::new(readers, wal, environment, &paths, &options.limits);
+        let space = Arc::new(DiskSpace::new(&engine, &paths.scratch, options));
+        let copier = DatabaseCopier::new(&engine, &space, environment, &paths, &options.limits);
         let (receiver, repair) = receiver(environment, paths, &consensus, &cluster, &engine);
         let base = Arc::new(BaseLayer {
             options: Arc::clone(options),
@@ -215,7 +215,7 @@ impl LowerLayers {
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });
-        let state = Arc::new(StateLayer { engine, progress, copier, changes });
+        let state = Arc::new(StateLayer { engine, progress, space, copier, changes });
         let router = router(&base, &consensus);
         let client = router.client.clone();
         let replication = ReplicationLayer { consensus, log, client, router, transfers, receiver };

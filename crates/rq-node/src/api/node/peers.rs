@@ -1,15 +1,17 @@
 //! Contacts the other members: whether each responds, how fast, and what it reports about itself.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use futures_util::future::join_all;
 
-use rq_sqlite::Settings;
-use rq_transport::{PEER_IS_STARTING, REJECTED_BY_PEER};
-
 use crate::{
-    Error, Latency, LatencyWarning, Member, Node, api::node::Inner,
-    control::cluster::settings::difference, replication::rpc::message::Metadata,
+    Error, Latency, LatencyWarning, Member, Node,
+    api::node::Inner,
+    control::cluster::settings::difference,
+    replication::rpc::{client::is_from_a_node, message::Metadata},
 };
 
 /// The result of contacting a member.
@@ -61,6 +63,11 @@ impl Node {
             Ok(metadata) => metadata.cluster.is_some(),
             Err(error) => is_from_a_node(&error),
         }
+    }
+
+    /// Whether this empty node has met a member with data, and so waits for that member's cluster.
+    pub fn knows_of_survivor(&self) -> bool {
+        self.inner().control.membership.bootstrap_objection().is_some()
     }
 
     /// Every member, sorted by id, as this node knows them.
@@ -123,11 +130,18 @@ impl Node {
         let contacts = members.into_iter().map(|member| inner.contact(member, timeout, retries));
         let contacts = join_all(contacts).await;
         let leader = contacts.iter().find(|(contact, _)| contact.leads);
-        let leader = leader.and_then(|(_, settings)| *settings);
-        let compared = contacts.into_iter().map(|(contact, settings)| {
-            let both = settings.zip(leader);
-            let differing = both.and_then(|(own, leader)| difference(&own, &leader));
-            Contact { differing, ..contact }
+        let leader = leader.and_then(|(_, metadata)| metadata.clone()).unwrap_or_default();
+        let compared = contacts.into_iter().map(|(mut contact, metadata)| {
+            let both = metadata.and_then(|metadata| metadata.settings).zip(leader.settings);
+            contact.differing =
+                both.and_then(|(own, leader)| difference(&own.into(), &leader.into()));
+            if let (Err(error), Some(refusal)) =
+                (&mut contact.reached, leader.refusals.get(&contact.member.id))
+                && !error.contains(" answers as ")
+            {
+                *error = format!("{error}; at its last contact with the leader: {refusal}");
+            }
+            contact
         });
         Ok(compared.collect())
     }
@@ -144,31 +158,44 @@ impl Node {
 }
 
 impl Inner {
-    /// Contacts a member; also returns its settings, if it reports them.
+    /// The IDs of the clusters from which this node's cluster was recovered.
+    pub(super) fn recovered_from(&self) -> Vec<String> {
+        self.serving.mounts.leases.with_table(|table| {
+            table.history.predecessors.iter().map(|earlier| earlier.cluster.clone()).collect()
+        })
+    }
+
+    /// Why members were last refused, by node ID.
+    pub(super) fn refusals(&self) -> BTreeMap<String, String> {
+        let consensus = &self.replication.consensus;
+        let members = consensus.members().into_iter();
+        members
+            .filter_map(|member| Some((member.peer.name, consensus.refusals.of(member.raft_id)?)))
+            .collect()
+    }
+
+    /// Contacts a member; also returns its whole response.
     async fn contact(
         &self,
         member: Member,
         timeout: Duration,
         retries: u32,
-    ) -> (Contact, Option<Settings>) {
+    ) -> (Contact, Option<Metadata>) {
         let leads =
             self.replication.consensus.leader().is_some_and(|leader| leader.id == member.id);
         let began = Instant::now();
         if member.id == self.base.identity.name {
             let own = self.metadata();
             let reached = MemberReport {
-                api_url: own.api_url,
-                version: own.version,
+                api_url: own.api_url.clone(),
+                version: own.version.clone(),
                 commit_index: own.commit_index,
                 free_bytes: own.free_bytes,
                 elapsed: began.elapsed(),
             };
-            return (
-                Contact { member, leads, reached: Ok(reached), differing: None },
-                own.settings.map(Into::into),
-            );
+            return (Contact { member, leads, reached: Ok(reached), differing: None }, Some(own));
         }
-        let (mut reached, mut settings) = (Err(String::new()), None);
+        let (mut reached, mut response) = (Err(String::new()), None);
         let prober = self.control.membership.prober();
         for _ in 0..=retries {
             let began = Instant::now();
@@ -177,11 +204,24 @@ impl Inner {
                     Err(format!("{} answers as node {}", member.raft_addr, metadata.name))
                 }
                 // The peer has founded its own cluster, or was recovered without this node.
-                Ok(Metadata { cluster: Some(theirs), .. }) if !self.base.identity.is(&theirs) => {
-                    Err(format!("{} answers as a node of cluster {theirs}", member.raft_addr))
+                Ok(Metadata { cluster: Some(theirs), recovered_from, .. })
+                    if !self.base.identity.is(&theirs) =>
+                {
+                    let descent =
+                        if recovered_from.iter().any(|earlier| self.base.identity.is(earlier)) {
+                            ", which was recovered from this cluster"
+                        } else if self.recovered_from().contains(&theirs) {
+                            ", from which this cluster was recovered"
+                        } else {
+                            ""
+                        };
+                    Err(format!(
+                        "{} answers as a node of cluster {theirs}{descent}",
+                        member.raft_addr
+                    ))
                 }
                 Ok(metadata) => {
-                    settings = metadata.settings.map(Into::into);
+                    response = Some(metadata.clone());
                     Ok(MemberReport {
                         api_url: metadata.api_url,
                         version: metadata.version,
@@ -196,18 +236,6 @@ impl Inner {
                 break;
             }
         }
-        (Contact { member, leads, reached, differing: None }, settings)
-    }
-}
-
-/// Whether an error came from an rq node. A node that is starting, or rejects this one, still responds in the internode
-/// protocol.
-fn is_from_a_node(error: &Error) -> bool {
-    match error {
-        Error::NotOpen => true,
-        Error::Unreachable(reason) => {
-            [PEER_IS_STARTING, REJECTED_BY_PEER].iter().any(|words| reason.contains(words))
-        }
-        _ => false,
+        (Contact { member, leads, reached, differing: None }, response)
     }
 }

@@ -15,7 +15,7 @@ use crate::{
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
     replication::{raft::consensus::View, rpc::message::Metadata},
-    serving::read::gather::ValueCollector,
+    serving::{directory::has_space_to_lead, read::gather::ValueCollector},
 };
 
 /// VM steps allowed for a query of page statistics.
@@ -53,6 +53,9 @@ impl Node {
             database: inner.database_status(),
             directory: inner.base.options.directory.clone(),
             free_bytes: inner.state.progress.free_bytes(),
+            temporary_bytes: inner.state.space.temporary_bytes(),
+            lagging_voters: inner.control.membership.lagging_voters(),
+            snapshot_error: inner.replication.receiver.recent_failure(),
             replaced_database: inner.control.checks.replaced_database(),
             settings: inner.settings_status(),
             // A node is not ready until it has caught up after startup, even if it knows a leader.
@@ -106,6 +109,7 @@ impl Inner {
                 *client = self.slow_client().map(|client| client.to_string());
             }
         }
+        impairments.extend(self.control.membership.waiting_impairment());
         impairments.extend(self.serving.transactions.writer_use.impairment());
         impairments.extend(self.control.maintainer.unpurgeable_log_bytes().map(|bytes| {
             Impairment::LogGrows { bytes, max: self.base.options.snapshots.log_bytes_max }
@@ -277,6 +281,8 @@ impl Inner {
         let has_stopped = self.state.progress.stop_reason().is_some();
         let disk = if has_stopped { DiskState::Stuck } else { self.state.progress.disk() };
         let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
+        let space = (self.state.space.directory_reserve() > 0).then(|| self.state.space.measure());
+        let may_lead = may_lead && space.is_none_or(has_space_to_lead);
         Metadata {
             name: self.base.identity.name.clone(),
             raft_id: self.base.identity.raft_id,
@@ -291,7 +297,10 @@ impl Inner {
             settings: Some(self.base.options.settings().into()),
             process: (!has_stopped).then_some(self.control.membership.process),
             free_bytes: self.state.engine.free_bytes(),
+            space,
             bootstraps: self.control.membership.candidates.is_candidate(),
+            recovered_from: self.recovered_from(),
+            refusals: if view.leads { self.refusals() } else { [].into() },
             database_user: self.state.engine.other_user(),
             changes_delivered: self.state.changes.delivered(),
             checks: lock(&self.control.checks.checksums).clone(),

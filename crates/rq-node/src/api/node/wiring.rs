@@ -47,6 +47,7 @@ impl LowerLayers {
             caught_up: AtomicBool::new(false),
             maintenance_threads: Mutex::default(),
             session_host: OnceLock::new(),
+            relay_handler: OnceLock::new(),
             status_source: OnceLock::new(),
         })
     }
@@ -139,6 +140,9 @@ impl LowerLayers {
             joins: tokio::sync::Mutex::default(),
             leadership: Mutex::default(),
             is_retired: AtomicBool::new(false),
+            opened_at: tokio::time::Instant::now(),
+            survivor: Mutex::default(),
+            awaited_entries: Mutex::default(),
             base: Arc::clone(base),
             state: Arc::clone(state),
             replication: Arc::clone(replication),

@@ -49,6 +49,11 @@ use crate::base::{
 
 /// Commands beyond this many encoded bytes are compressed.
 const COMPRESS_FROM_BYTES: usize = 16 * 1024;
+/// From this size on, a sample decides whether a command is compressed.
+const SAMPLE_FROM_BYTES: usize = 128 * 1024;
+/// The sample consists of this many evenly spaced parts of [`SAMPLE_PART_BYTES`].
+const SAMPLE_PARTS: usize = 16;
+const SAMPLE_PART_BYTES: usize = 512;
 /// A compressed command may decompress to this many bytes; more is treated as corruption.
 const PLAIN_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 /// zstd's level: 1 costs about 2 ms a megabyte and finds nearly all repetition of SQL text.
@@ -265,6 +270,19 @@ pub(crate) fn size(statement: &Statement) -> usize {
     statement.sql.len() + values.sum::<usize>() + 8
 }
 
+/// Whether a sample of a large command shrinks by less than a sixteenth, as media and encrypted files do.
+fn seems_incompressible(plain: &[u8]) -> bool {
+    if plain.len() < SAMPLE_FROM_BYTES {
+        return false;
+    }
+    let sections = plain.chunks_exact(plain.len() / SAMPLE_PARTS);
+    let parts: Vec<_> =
+        sections.map(|section| &section[section.len() / 3..][..SAMPLE_PART_BYTES]).collect();
+    let sample = parts.concat();
+    zstd::bulk::compress(&sample, COMPRESSION_LEVEL)
+        .is_ok_and(|compressed| compressed.len() > sample.len() - sample.len() / 16)
+}
+
 impl fmt::Debug for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Payload({} bytes)", self.bytes.len())
@@ -378,7 +396,7 @@ impl Command {
         let mut plain = Vec::with_capacity(length + 2);
         plain.extend_from_slice(&[rules, PLAIN]);
         message.encode_raw(&mut plain);
-        if length < COMPRESS_FROM_BYTES {
+        if length < COMPRESS_FROM_BYTES || seems_incompressible(&plain) {
             return plain.into();
         }
         match zstd::bulk::compress(&plain[2..], COMPRESSION_LEVEL) {
@@ -398,7 +416,7 @@ impl Command {
     ///
     /// # Errors
     /// Newer rules, or bytes that are not a command.
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, CommandError> {
+    pub(crate) fn decode(bytes: &Bytes) -> Result<Self, CommandError> {
         let damaged = |reason: &str| CommandError::Damaged(reason.to_owned());
         let (&rules, rest) = bytes.split_first().ok_or_else(|| damaged("it is empty"))?;
         if !(OLDEST_RULES..=NEWEST_RULES).contains(&rules.into()) {
@@ -406,7 +424,8 @@ impl Command {
         }
         let (&packing, rest) = rest.split_first().ok_or_else(|| damaged("it ends early"))?;
         let message = match packing {
-            PLAIN => CommandMessage::decode(rest),
+            // From a slice, prost would copy each value twice.
+            PLAIN => CommandMessage::decode(bytes.slice_ref(rest)),
             ZSTD => {
                 let (length, rest) =
                     rest.split_first_chunk::<8>().ok_or_else(|| damaged("it ends early"))?;
@@ -417,7 +436,7 @@ impl Command {
                 let length = usize::try_from(length).map_err(|_| damaged("it is too long"))?;
                 let plain = zstd::bulk::decompress(rest, length)
                     .map_err(|error| CommandError::Damaged(error.to_string()))?;
-                CommandMessage::decode(plain.as_slice())
+                CommandMessage::decode(Bytes::from(plain))
             }
             _ => return Err(damaged("its compression is unknown")),
         };
@@ -521,20 +540,32 @@ mod tests {
     }
 
     #[test]
+    fn compression_is_skipped_only_if_no_large_part_shrinks() {
+        let random = crate::testing::simulator::seeded::Seeded::new(1, 0);
+        let noise: Vec<u8> =
+            (0..SAMPLE_FROM_BYTES / 8).flat_map(|_| random.next().to_le_bytes()).collect();
+        let text = b"some text ".repeat(noise.len() / 30);
+        assert!(seems_incompressible(&noise));
+        assert!(!seems_incompressible(&noise[1..]), "too short for a sample");
+        assert!(!seems_incompressible(&[&noise[..], &text].concat()));
+        assert!(!seems_incompressible(&[&text[..], &noise].concat()));
+    }
+
+    #[test]
     fn every_truncation_and_many_mutations_are_refused_or_decoded_but_never_panic() {
         let bytes = command(Work::Batch(requests())).encode();
         for length in 0..bytes.len() {
-            drop(Command::decode(&bytes[..length]));
+            drop(Command::decode(&bytes.slice(..length)));
         }
         for position in 0..bytes.len() {
             for bit in 0..8 {
                 let mut mutated = bytes.to_vec();
                 mutated[position] ^= 1 << bit;
-                drop(Command::decode(&mutated));
+                drop(Command::decode(&mutated.into()));
             }
         }
-        assert_eq!(Command::decode(&[99, 0]), Err(CommandError::Rules(99)));
+        assert_eq!(Command::decode(&vec![99, 0].into()), Err(CommandError::Rules(99)));
         let absurd = [&[1, 1][..], &u64::MAX.to_le_bytes(), &[0; 8]].concat();
-        assert!(matches!(Command::decode(&absurd), Err(CommandError::Damaged(_))));
+        assert!(matches!(Command::decode(&absurd.into()), Err(CommandError::Damaged(_))));
     }
 }

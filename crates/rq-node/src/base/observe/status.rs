@@ -103,6 +103,11 @@ pub enum Impairment {
         /// Whether this node is the leader, so that all writes wait too.
         blocks_writes: bool,
     },
+    /// The node is empty, and creates no cluster because a member of an existing one has data.
+    AwaitsCluster {
+        /// Which member has the data, and what the operator can do.
+        sentence: String,
+    },
     /// The node was removed from its cluster and gets no more data.
     Removed {
         /// When the node learned of its removal, in milliseconds since 1970.
@@ -152,6 +157,12 @@ pub struct Status {
     pub directory: PathBuf,
     /// Free bytes on the data directory's file system, as of the last check.
     pub free_bytes: Option<u64>,
+    /// The disk space that backups, loads and snapshots in progress take.
+    pub temporary_bytes: u64,
+    /// On the leader: the voters that do not catch up, by node ID, each with a log index that is overdue there.
+    pub lagging_voters: BTreeMap<String, u64>,
+    /// Why this node has lately failed to receive a snapshot.
+    pub snapshot_error: Option<String>,
     /// The database that the last repair replaced, until the operator removes the file.
     pub replaced_database: Option<PathBuf>,
     /// The node's Raft and maintenance settings.

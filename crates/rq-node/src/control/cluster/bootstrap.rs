@@ -15,6 +15,7 @@
 //! - A candidate that has stopped announcing itself expires (`candidates`), and is no longer waited for.
 //! - A proposal names the recipient's node ID and Raft ID. So a node that has disappeared never becomes a voter, even
 //!   if another node has taken over its address.
+//! - A node that knows of a member with data accepts no proposal (`survivors`).
 //! - All candidates must support the oldest apply rules, and have distinct node IDs and addresses.
 //! - Proposals are sent one at a time, in the order of node IDs. If they were sent in parallel, two founders could
 //!   livelock, each holding some of the nodes that both need. The first rejection ends the round.
@@ -216,6 +217,9 @@ impl Membership {
         validate_newcomer(&founder)?;
         check_rules(&founder, OLDEST_RULES)?;
         self.check_different(&founder)?;
+        if let Some(objection) = self.listen_for_survivors().await {
+            return refuse(objection);
+        }
         if self.replication.consensus.is_initialized().await? {
             return refuse(format!(
                 "node {} is already a member of a cluster",

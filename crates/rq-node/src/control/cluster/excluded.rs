@@ -37,7 +37,7 @@ impl Membership {
         let duplicate = |address: &str| {
             format!(
                 "node {} is already running at {address}: the data directory of the node at {} is a copy of it. Stop \
-                 the duplicate; start a new node with an empty data directory",
+                 the duplicate; to make it a new node, move the copy aside and give it another node ID",
                 known.name, newcomer.raft_addr
             )
         };
@@ -72,10 +72,20 @@ impl Membership {
             return None;
         }
         let reason = acknowledged::exclusion_reason(reach, acknowledged);
+        self.replication.consensus.refusals.record(newcomer.raft_id, &reason);
         self.base
             .log_limit
             .warn("store", &format!("node {} was rejected: {reason}", newcomer.name));
         Some(reason)
+    }
+
+    /// Remembers why a node with the node ID of a member was not allowed to join.
+    pub(super) fn record_refusal(&self, newcomer: &Newcomer, error: &crate::Error) {
+        let consensus = &self.replication.consensus;
+        for member in consensus.members().iter().filter(|member| member.peer.name == newcomer.name)
+        {
+            consensus.refusals.record(member.raft_id, &error.to_string());
+        }
     }
 
     /// Marks this node as excluded, and stops its Raft.

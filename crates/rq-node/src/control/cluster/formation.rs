@@ -36,11 +36,11 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
-    control::cluster::{Membership, membership::validate_newcomer},
+    control::cluster::Membership,
     replication::{
-        raft::{Peer, handler::earlier_incarnation},
+        raft::handler::earlier_incarnation,
         rpc::{
-            client::{CONTACT_TIMEOUT, unexpected},
+            client::{CONTACT_TIMEOUT, is_from_a_node, unexpected},
             message::{Joined, Newcomer, RpcRequest, RpcResponse},
         },
     },
@@ -180,6 +180,9 @@ impl Membership {
                     }
                 }
                 // A member that is rejected and has no leader may belong to an abandoned cluster.
+                if was_member && is_refused && self.finds_leader_after_restart().await {
+                    return Ok(());
+                }
                 let own = self.base.identity.raft_id;
                 let commit =
                     self.replication.consensus.wait_for_committed_member(own, Instant::now());
@@ -211,7 +214,7 @@ impl Membership {
 
 /// A join attempt failed at all addresses.
 struct JoinFailure {
-    /// Whether a leader rejected this node, as opposed to being unreachable.
+    /// Whether another node rejected this node, as opposed to being unreachable.
     refused: bool,
 }
 
@@ -234,7 +237,7 @@ impl Membership {
                     .to_owned(),
             ));
         }
-        self.listen_for_earlier_incarnation().await?;
+        self.refuse_beside_survivor().await?;
         tracing::info!(component = "store", "bootstrapping single new node");
         // Always use a new ID: the stored one may belong to a cluster that other nodes are bootstrapping without this
         // one.
@@ -245,26 +248,17 @@ impl Membership {
             .await
     }
 
-    /// Waits briefly for Raft requests from an existing cluster, which would mean that this node has lost its data.
-    ///
-    /// # Errors
-    /// Such a request arrived.
-    async fn listen_for_earlier_incarnation(&self) -> Result<(), Error> {
-        match self
-            .state
-            .progress
-            .earlier_incarnation(self.base.options.listen_before_founding)
-            .await
-        {
-            Some(cluster) => {
-                Err(Error::Membership(earlier_incarnation(&self.base.identity.name, &cluster)))
-            }
-            None => Ok(()),
-        }
+    /// Fails if a cluster knows this node, which has then lost its data. Without addresses, the node cannot wait to join.
+    async fn refuse_beside_survivor(&self) -> Result<(), Error> {
+        let Some(objection) = self.listen_for_survivors().await else { return Ok(()) };
+        Err(Error::Membership(match self.state.progress.earlier_cluster() {
+            Some(cluster) => earlier_incarnation(&self.base.identity.name, &cluster),
+            None => format!("this node must be started with -join: {objection}"),
+        }))
     }
 
     /// Applies the timeout for joining or bootstrapping. An existing member waits indefinitely, because its peers may
-    /// start later.
+    /// start later. So does a node that knows of a survivor, because a restart would forget it.
     async fn with_timeout(
         &self,
         timeout: Duration,
@@ -280,6 +274,7 @@ impl Membership {
                 );
                 bootstrap.await
             }
+            Err(_) if self.bootstrap_objection().is_some() => bootstrap.await,
             Err(_) => Err("boot timeout".to_owned()),
         }
     }
@@ -293,6 +288,12 @@ impl Membership {
                 .consensus
                 .wait_for_committed_member(self.base.identity.raft_id, deadline)
                 .await
+    }
+
+    /// Waits for an election. Restarted members hold none until the lease of their last leader has ended.
+    async fn finds_leader_after_restart(&self) -> bool {
+        let timeout = self.replication.consensus.timeouts().leader_contact_max * 3;
+        tokio::time::timeout(timeout, self.leader_known()).await.is_ok() && self.has_joined().await
     }
 
     /// Whether this node is a member of a multi-node cluster, according to its own log.
@@ -309,8 +310,8 @@ impl Membership {
             && only.raft_id == self.base.identity.raft_id
         {
             return Err("node is the only node in a single-node cluster, joining other clusters not supported: it \
-                 would lose its data. Remove -join from its flags, or discard its data by starting it with an empty \
-                 data directory"
+                 would lose its data. Remove -join from its flags, or move its data directory aside if that data is no longer \
+                 needed"
                 .to_owned());
         }
         Ok(())
@@ -342,7 +343,11 @@ impl Membership {
     }
 
     /// Like [`Self::join_and_log`], but does not log addresses that are not reachable yet.
-    async fn join_quietly(&self, addresses: &[String], credentials: Option<&Credentials>) -> bool {
+    async fn join_quietly(
+        &self,
+        addresses: &[String],
+        credentials: Option<&Credentials>,
+    ) -> Result<(), JoinFailure> {
         let failures = match self.join_and_announce(addresses, credentials).await {
             Ok(at) => {
                 tracing::info!(
@@ -350,10 +355,12 @@ impl Membership {
                     "succeeded directly joining cluster via node at {at} as {}",
                     if self.base.options.replica { "NON_VOTER" } else { "VOTER" }
                 );
-                return true;
+                return Ok(());
             }
             Err(failures) => failures,
         };
+        // A node that is starting, or that rejects the connection, may have data.
+        let refused = failures.iter().any(|(_, error)| is_refusal(error) || is_from_a_node(error));
         for (address, error) in failures {
             if !matches!(error, Error::Unreachable(_) | Error::LeaderNotFound | Error::NotOpen) {
                 self.base.log_limit.warn(
@@ -365,7 +372,7 @@ impl Membership {
                 );
             }
         }
-        false
+        Err(JoinFailure { refused })
     }
 
     /// Joins through any of the addresses, and announces this node to them in parallel. Returns the address of the
@@ -400,7 +407,14 @@ impl Membership {
         let mut failures = Vec::new();
         while let Some((address, probe)) = probes.next().await {
             let joined = match probe {
-                Ok(_) => self.join_at(address, credentials, &mut unreachable).await,
+                Ok(metadata) => {
+                    let joined = self.join_at(address, credentials, &mut unreachable).await;
+                    // A rejection by a leader is an error in the configuration, for which the timeout applies.
+                    if joined.as_ref().is_err_and(|error| !(metadata.leads && is_refusal(error))) {
+                        self.record_if_survivor(address, &metadata);
+                    }
+                    joined
+                }
                 Err(error) => Err(error),
             };
             match joined {
@@ -499,15 +513,23 @@ impl Membership {
             };
             let addresses = match lookup {
                 Lookup::Nodes(addresses) => addresses,
+                Lookup::NoCluster if self.listen_for_survivors().await.is_some() => Vec::new(),
                 Lookup::NoCluster => {
                     return self.start_without_join().await.map_err(|error| error.to_string());
                 }
             };
-            if self.join_quietly(&addresses, credentials).await {
+            let Err(JoinFailure { refused }) = self.join_quietly(&addresses, credentials).await
+            else {
                 return Ok(());
-            }
+            };
             self.candidates.expect(self.founders_needed(&addresses, expect).await);
-            if !self.base.options.replica
+            if let Some(objection) = self.bootstrap_objection() {
+                self.base.log_limit.warn("cluster-bootstrap", &objection);
+            } else if refused {
+                let reason =
+                    "no cluster is created while a listed node is starting or rejects this one";
+                self.base.log_limit.log_info("cluster-bootstrap", reason);
+            } else if !self.base.options.replica
                 && let Err(error) = self.bootstrap_if_ready(credentials).await
             {
                 tracing::info!(component = "cluster-bootstrap", "not bootstrapped yet: {error}");
@@ -559,102 +581,10 @@ impl Membership {
             }
         }
     }
+}
 
-    /// Announces this node to these addresses if it is a member or a bootstrap candidate. A member also announces
-    /// itself to the other members.
-    pub(crate) async fn announce(&self, addresses: &[String], credentials: Option<&Credentials>) {
-        let Ok(own) = self.newcomer().await else { return };
-        if own.cluster.is_none() && !self.register_self(own.clone()) {
-            // Nothing to announce: this node is neither a member nor a bootstrap candidate.
-            return;
-        }
-        let joins = !addresses.is_empty();
-        let members = self.replication.consensus.members().into_iter();
-        let members = members.map(|member| self.current_address(member.raft_id, &member.peer));
-        let mut to: BTreeSet<String> = addresses.iter().cloned().chain(members).collect();
-        to.remove(&own.raft_addr);
-        let announcements = to.into_iter().map(|address| {
-            let request = RpcRequest::Notify(own.clone());
-            async move {
-                let response = self
-                    .replication
-                    .client
-                    .call(&address, request, credentials.cloned(), CONTACT_TIMEOUT)
-                    .await;
-                match response {
-                    Err(error @ Error::Membership(_)) => self.base.log_limit.warn(
-                        "cluster-bootstrap",
-                        &format!("{address} rejected this node's announcement: {error}"),
-                    ),
-                    Err(error) => tracing::debug!(
-                        component = "cluster-bootstrap",
-                        "{address} could not be notified: {}",
-                        error_without_address(&address, &error)
-                    ),
-                    Ok(RpcResponse::Excluded(reason)) => self.exclude_itself(&reason),
-                    // With addresses to join, this node joins again instead.
-                    Ok(RpcResponse::Removed(())) if !joins => self.record_removed(),
-                    Ok(_) => {}
-                }
-            }
-        });
-        join_all(announcements).await;
-    }
-
-    /// Records that the cluster does not list this node, unless the node is still joining.
-    pub(crate) fn record_removed(&self) {
-        if self.is_joining.load(Ordering::Relaxed) {
-            return;
-        }
-        let now_ms = self.now_ms();
-        if self.state.progress.is_stopping() || !self.state.progress.record_removed(now_ms) {
-            return;
-        }
-        if let Err(reason) = self.base.identity.record_removed(Some(now_ms)) {
-            tracing::warn!(
-                component = "store",
-                "cannot record that this node was removed: {reason}"
-            );
-        }
-    }
-
-    fn current_address(&self, raft_id: u64, peer: &Peer) -> String {
-        self.base.identity.address(raft_id, &peer.raft_addr)
-    }
-
-    /// Handles the announcement of a bootstrap candidate, or of a member that reports its address.
-    ///
-    /// # Errors
-    /// Raft has stopped, the candidate is invalid, or its host name does not resolve.
-    pub(crate) async fn notified(&self, newcomer: Newcomer) -> Result<RpcResponse, Error> {
-        if !self.replication.consensus.is_initialized().await? {
-            return self.register_candidate(newcomer).map(|()| RpcResponse::Done(()));
-        }
-        let same_cluster =
-            newcomer.cluster.as_ref().is_some_and(|theirs| self.base.identity.is(theirs));
-        let members = self.replication.consensus.members();
-        let known = members.iter().find(|member| member.raft_id == newcomer.raft_id);
-        let Some(known) = known.filter(|_| same_cluster) else {
-            // Only the leader can tell: other nodes may not know yet that the sender is a member.
-            let was_removed = same_cluster && self.replication.consensus.leads();
-            return Ok(if was_removed { RpcResponse::Removed(()) } else { RpcResponse::Done(()) });
-        };
-        if self.current_address(known.raft_id, &known.peer) != newcomer.raft_addr {
-            validate_newcomer(&newcomer)?;
-            self.replication.client.resolve(&newcomer.raft_addr).await?;
-            if let Some(reason) = self.find_duplicate(&newcomer, &known.peer).await {
-                return Ok(RpcResponse::Excluded(reason));
-            }
-            tracing::info!(
-                component = "store",
-                "node {} announced its new address {}",
-                known.peer.name,
-                newcomer.raft_addr
-            );
-            self.base.identity.record_address(newcomer.raft_id, &newcomer.raft_addr);
-        }
-        Ok(RpcResponse::Done(()))
-    }
+fn is_refusal(error: &Error) -> bool {
+    matches!(error, Error::Membership(_) | Error::Unauthorized(_))
 }
 
 /// The text of an error without its address prefix, for a message that already names the address.

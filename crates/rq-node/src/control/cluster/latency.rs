@@ -136,6 +136,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         }
         let (prober, targets) = (node.prober(), node.probe_targets());
         let committed = node.replication.consensus.view().commit_index;
+        let applied = node.state.progress.applied().index;
         // A slow probe must not keep a stopped node alive.
         drop(node);
         prober.latencies.retain(|node_id| targets.iter().any(|(target, _)| target == node_id));
@@ -148,6 +149,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             .latencies
             .set_voter_round_trip(farthest.min(node.replication.consensus.timeouts().lease));
         log_changes(&mut logged, &node.latency_warnings());
+        node.track_lag(&reports, applied);
         node.follow_priority(&mut preference, &reports, committed).await;
         drop(node);
         tokio::time::sleep(PROBE_INTERVAL).await;

@@ -49,7 +49,8 @@ impl Membership {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
-        check_newcomer(&newcomer, &cluster, self.replication.consensus.rules())?;
+        check_newcomer(&newcomer, &cluster, self.replication.consensus.rules())
+            .inspect_err(|error| self.record_refusal(&newcomer, error))?;
         let is_present = |member: &RaftMember| {
             member.raft_id == newcomer.raft_id && member.peer.raft_addr == newcomer.raft_addr
         };
@@ -397,7 +398,7 @@ fn check_newcomer(newcomer: &Newcomer, cluster: &str, rules: u32) -> Result<(), 
         let name = &newcomer.name;
         return Err(Error::Membership(format!(
             "node {name} holds data of cluster {theirs}, but this is cluster {cluster}; list nodes of its own cluster \
-             in -join. Only if its data is no longer needed, start it with an empty data directory"
+             in -join. Only if its data is no longer needed, move its data directory aside"
         )));
     }
     check_rules(newcomer, rules)

@@ -1,6 +1,7 @@
 //! Cluster membership: bootstrap, joining, addresses, failover, and recovery from a lost quorum.
 
 pub(crate) mod address;
+mod announcements;
 pub(crate) mod bootstrap;
 pub(crate) mod candidates;
 pub(crate) mod early_election;
@@ -8,6 +9,7 @@ pub(crate) mod excluded;
 pub(crate) mod failover;
 pub(crate) mod formation;
 pub(crate) mod inspection;
+mod lag;
 pub(crate) mod latency;
 pub(crate) mod leader_watch;
 pub(crate) mod member_watch;
@@ -17,6 +19,7 @@ pub(crate) mod quorum_watch;
 pub(crate) mod recovery;
 pub(crate) mod removed_leader;
 pub(crate) mod settings;
+mod survivors;
 mod upgrade;
 
 use std::{
@@ -49,6 +52,12 @@ pub(crate) struct Membership {
     pub(crate) leadership: Mutex<Option<(u64, tokio::time::Instant)>>,
     /// Whether Raft was stopped on purpose, because this node was removed from its cluster.
     pub(crate) is_retired: AtomicBool,
+    /// When this node began to accept calls.
+    pub(crate) opened_at: tokio::time::Instant,
+    /// Describes the first member of another cluster that this node has met.
+    pub(crate) survivor: Mutex<Option<String>>,
+    /// On the leader: an entry that each lagging voter has yet to apply, by node ID.
+    pub(crate) awaited_entries: Mutex<std::collections::BTreeMap<String, lag::AwaitedEntry>>,
 
     pub(crate) base: Arc<BaseLayer>,
     pub(crate) state: Arc<StateLayer>,

@@ -1,5 +1,5 @@
 //! Logs once when the quorum is lost, and once when it is restored. Operators need this one line, rather than one for
-//! each failed attempt to reach each member.
+//! each failed attempt to reach each member. A member without a leader also looks for empty nodes (`survivors`).
 
 use std::{
     sync::{Arc, Weak},
@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use crate::{control::cluster::Membership, replication::raft::change::RaftMember};
 
-/// How often to check whether there is a leader.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often to check whether there is a leader. An empty node listens for survivors for at least two intervals.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long there must be no leader before this is logged; elections take less.
 const LEADERLESS_GRACE: Duration = Duration::from_secs(4);
 /// The timeout for probing a voter.
@@ -39,6 +39,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             }
             continue;
         }
+        node.announce_to_empty_members().await;
         let since = *leaderless_since.get_or_insert_with(Instant::now);
         if logged.is_none()
             && since.elapsed() >= LEADERLESS_GRACE

@@ -27,11 +27,7 @@ impl Checks {
         let link = link?;
         let path = self.base.options.directory.join(REPLACED);
         drop(Disposable(path.clone()));
-        let needed =
-            fs::metadata(&link.0)?.len().saturating_add(self.base.options.limits.free_bytes_min);
-        if self.state.engine.free_bytes().is_some_and(|free| free < needed) {
-            return Err(io::Error::other("the disk has too little free space"));
-        }
+        self.state.space.admit(fs::metadata(&link.0)?.len()).map_err(io::Error::other)?;
         fs::rename(&link.0, &path).map(|()| path)
     }
 }

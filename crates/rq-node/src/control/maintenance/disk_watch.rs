@@ -9,7 +9,8 @@
 //! Disks of one cluster tend to fill up together. Leadership only goes to a member whose disk is in a better state, so
 //! it stays where it is if all are equal.
 //!
-//! A leader whose SQLite version may not lead hands over in the same way (`upgrading`).
+//! A leader whose SQLite version may not lead hands over in the same way (`upgrading`). So does one that has little
+//! space for directories, while a majority has more (`serving/directory/space.rs`).
 //!
 //! This is a task of its own because the cluster's other background tasks wait for entries to be committed, which a
 //! disk that does not respond may prevent.
@@ -187,10 +188,16 @@ impl Maintainer {
             .filter(|(_, seen)| must_yield && now < *seen + HAND_BACK_DELAY)
             .map(|(raft_id, _)| raft_id);
         let rating = if must_yield { DiskState::Stuck } else { state };
+        let successors = if rating == DiskState::Stuck {
+            Vec::new()
+        } else {
+            self.serving.directories.successors()
+        };
+        let rating = if successors.is_empty() { rating } else { DiskState::Short };
         if rating == DiskState::Healthy || !watch.handovers.is_due(now) || !consensus.leads() {
             return;
         }
-        let Some(to) = self.healthier_voter(rating, excluded).await else {
+        let Some(to) = self.healthier_voter(rating, excluded, &successors).await else {
             watch.handovers.last_search = Some(now);
             return;
         };
@@ -224,15 +231,18 @@ impl Maintainer {
 
     /// The voter whose disk is in the best state, if that is better than this node's; among equals, the one with the
     /// most of the log. Voters that lag are left out: they cannot be elected, and trying would only cost an election.
+    /// If there are `successors`, only they are considered.
     async fn healthier_voter(
         &self,
         own_state: DiskState,
         excluded: Option<u64>,
+        successors: &[String],
     ) -> Option<RaftMember> {
         let last = self.replication.log.state().last.map_or(0, |last| last.index);
         let others = self.replication.consensus.members().into_iter().filter(|member| {
             member.voter
                 && Some(member.raft_id) != excluded
+                && (successors.is_empty() || successors.contains(&member.peer.name))
                 && self.replication.consensus.may_lead(member.peer.sqlite_version())
                 && member.raft_id != self.base.identity.raft_id
                 && member.since_response.is_some_and(|elapsed| elapsed < RECENT)

@@ -15,7 +15,7 @@ pub(super) struct Report {
 pub(super) type Reports = BTreeMap<u64, Report>;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Decision {
+pub(super) enum SkipDecision {
     Skip,
     /// Another node has passed the entries up to `confirmed`, and has applied all but the `skipped` ones.
     Follow {
@@ -32,7 +32,7 @@ pub(super) fn decide(
     deciders: &[u64],
     voters: &[u64],
     reports: &Reports,
-) -> Option<Decision> {
+) -> Option<SkipDecision> {
     let index = parked.index;
     if !matches!(parked.obstacle, Obstacle::FailedAlone(_)) {
         let has_promised =
@@ -40,13 +40,13 @@ pub(super) fn decide(
         if reports.values().any(|report| report.parking.skipped.contains(&index))
             || (!deciders.is_empty() && deciders.iter().all(has_promised))
         {
-            return Some(Decision::Skip);
+            return Some(SkipDecision::Skip);
         }
         let knows = |report: &&Report| {
             (report.parking.skips_known_from..=report.applied_index).contains(&index)
         };
         if let Some(Report { applied_index, parking }) = reports.values().find(knows) {
-            return Some(Decision::Follow {
+            return Some(SkipDecision::Follow {
                 confirmed: *applied_index,
                 skipped: parking.skipped.clone(),
             });
@@ -54,7 +54,7 @@ pub(super) fn decide(
     }
     let has_passed =
         |id: &&u64| reports.get(id).is_some_and(|report| report.applied_index >= index);
-    voters.iter().filter(has_passed).nth(voters.len() / 2).copied().map(Decision::Repair)
+    voters.iter().filter(has_passed).nth(voters.len() / 2).copied().map(SkipDecision::Repair)
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
         nodes: &[u64],
         applied_index: u64,
         parking: ParkingReport,
-    ) -> Option<Decision> {
+    ) -> Option<SkipDecision> {
         let parked = ParkedEntry {
             index: 10,
             obstacle,
@@ -95,7 +95,7 @@ mod tests {
             )
         };
         assert_eq!(promised(&[1, 2, 4]), None);
-        assert_eq!(promised(&[1, 2, 3]), Some(Decision::Skip));
+        assert_eq!(promised(&[1, 2, 3]), Some(SkipDecision::Skip));
     }
 
     #[test]
@@ -104,7 +104,7 @@ mod tests {
             decision(Obstacle::FailedAlone(String::new()), nodes, 10, ParkingReport::default())
         };
         assert_eq!(applied(&[2, 4]), None);
-        assert_eq!(applied(&[2, 3]), Some(Decision::Repair(3)));
+        assert_eq!(applied(&[2, 3]), Some(SkipDecision::Repair(3)));
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
         let forgotten = ParkingReport { skips_known_from: 11, ..ParkingReport::default() };
         assert_eq!(
             decision(Obstacle::NotDecider, &[2, 3], 900, forgotten),
-            Some(Decision::Repair(3))
+            Some(SkipDecision::Repair(3))
         );
     }
 }

@@ -33,7 +33,7 @@ use futures_util::{Stream, StreamExt as _};
 use rq_sqlite::Writer;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::decision::{Decision, Report, Reports, decide};
+use self::decision::{Report, Reports, SkipDecision, decide};
 use crate::{
     control::{consistency::Checks, upgrading},
     replication::{
@@ -139,7 +139,7 @@ pub(crate) async fn force(node: &Checks, index: u64) -> Result<(), String> {
         }
     }
     tracing::warn!(component = "store", "skipping entry {index} at the operator's request");
-    case.carry_out(node, Decision::Skip).await?;
+    case.carry_out(node, SkipDecision::Skip).await?;
     if node.state.engine.parking.is_skipped(index) {
         Ok(())
     } else {
@@ -202,10 +202,10 @@ impl Case {
         })
     }
 
-    async fn carry_out(&self, node: &Checks, decision: Decision) -> Result<(), String> {
+    async fn carry_out(&self, node: &Checks, decision: SkipDecision) -> Result<(), String> {
         let index = self.parked.index;
         match decision {
-            Decision::Skip => {
+            SkipDecision::Skip => {
                 self.while_parked(node, move |parking, writer| parking.skip(writer, &[index]))
                     .await?;
                 // A single node may have a bad disk, and a mount may have committed damaged pages to all nodes.
@@ -215,7 +215,7 @@ impl Case {
                     node.state.progress.record_possible_damage(index, failure.clone());
                 }
             }
-            Decision::Follow { confirmed, mut skipped } => {
+            SkipDecision::Follow { confirmed, mut skipped } => {
                 skipped.retain(|skipped| *skipped > index);
                 let follow = move |parking: &Parking, writer: &mut Writer| {
                     parking.skip(writer, &skipped)?;
@@ -223,7 +223,7 @@ impl Case {
                 };
                 self.while_parked(node, follow).await?;
             }
-            Decision::Repair(id) => {
+            SkipDecision::Repair(id) => {
                 self.report_stall(
                     node,
                     "most voters have applied it, so this node is being repaired",

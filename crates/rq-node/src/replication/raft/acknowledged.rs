@@ -32,7 +32,7 @@ pub(crate) fn exclusion_reason(reach: u64, acknowledged: u64) -> String {
     format!(
         "it has lost entries that it had acknowledged: its log ends at index {reach}, but it had acknowledged index \
          {acknowledged}. Its data directory was restored from an older copy, or its disk has lost data. Restore the \
-         newest data directory, or remove the node, and let it join with an empty one"
+         newest data directory, or move this one aside, and let the node join with an empty one"
     )
 }
 

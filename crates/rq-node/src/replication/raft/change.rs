@@ -16,7 +16,7 @@ use openraft::{
 };
 use tokio::time::Instant;
 
-use super::{Peer, TypeConfig, consensus::Consensus};
+use super::{Peer, TypeConfig, consensus::Consensus, joint::MembershipStep};
 use crate::{EffectKnown, Error};
 
 /// The delay before retrying a change that openraft rejected for a reason that its metrics do not show.
@@ -42,6 +42,8 @@ enum ChangeProposal {
     Unsent,
     /// The change was first proposed while the membership had this log ID.
     Sent { membership_id: Option<LogIdOf<TypeConfig>> },
+    /// The first of two entries is committed.
+    Joint,
 }
 
 impl Consensus {
@@ -214,6 +216,7 @@ impl Consensus {
         let result = self.try_step(change, retain, deadline, &mut proposal).await;
         let has_begun = match proposal {
             ChangeProposal::Unsent => false,
+            ChangeProposal::Joint => true,
             ChangeProposal::Sent { membership_id } => membership_id != self.membership_id(),
         };
         match result {
@@ -234,7 +237,7 @@ impl Consensus {
     /// Proposes the change, retrying while another is in progress. Records the first proposal in `proposal`.
     async fn try_step(
         &self,
-        change: ChangeMembers<u64, Peer>,
+        mut change: ChangeMembers<u64, Peer>,
         retain: bool,
         deadline: Instant,
         proposal: &mut ChangeProposal,
@@ -255,12 +258,21 @@ impl Consensus {
             if matches!(proposal, ChangeProposal::Unsent) {
                 *proposal = ChangeProposal::Sent { membership_id: self.membership_id() };
             }
-            let changing = self.raft().change_membership(change.clone(), retain);
+            let changing = self.raft().change_membership(MembershipStep(change.clone()), retain);
             let changed = tokio::time::timeout_at(deadline, changing).await;
             let changed = changed.map_err(|_| {
                 Error::OutcomeUnknown("the membership change was not committed in time".to_owned())
             })?;
             match changed {
+                Ok(response)
+                    if response
+                        .membership
+                        .as_ref()
+                        .is_some_and(|stored| stored.get_joint_config().len() > 1) =>
+                {
+                    *proposal = ChangeProposal::Joint;
+                    change = ChangeMembers::AddVoterIds(BTreeSet::new());
+                }
                 Ok(_) => return Ok(()),
                 Err(RaftError::Fatal(fatal)) => return Err(Error::Stopped(fatal.to_string())),
                 Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(

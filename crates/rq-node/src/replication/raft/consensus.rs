@@ -38,6 +38,7 @@ use super::{
     latency::Latencies,
     membership,
     network::Connector,
+    refusals::Refusals,
     timing::{self, Timeouts},
 };
 use super::{installer::SnapshotInstaller, log::LogStore, state_machine::StateMachine};
@@ -84,6 +85,7 @@ pub(crate) struct Consensus {
     transferred_term: Arc<AtomicU64>,
     progress: Arc<Progress>,
     acknowledged: Arc<Acknowledgements>,
+    pub(crate) refusals: Arc<Refusals>,
     /// Locked while the membership is being changed.
     change: Arc<tokio::sync::Mutex<()>>,
 }
@@ -141,6 +143,7 @@ impl Consensus {
         let (config, timeouts) = timing::configure(timing).map_err(OpenError::Raft)?;
         let raft_id = connector.raft_id();
         let connector = connector.with_lease(timeouts.lease);
+        let refusals = Arc::clone(&connector.refusals);
         let latencies = connector.latencies();
         let (leads, acknowledged) = (connector.leads(), connector.acknowledged());
         let raft = Raft::new(raft_id, Arc::new(config), connector, log, machine)
@@ -166,6 +169,7 @@ impl Consensus {
             transferred_term: Arc::default(),
             progress,
             acknowledged,
+            refusals,
             change: Arc::default(),
         })
     }
@@ -540,7 +544,7 @@ impl Consensus {
 
     /// Stops Raft: nothing is proposed, appended or applied any more.
     pub(crate) async fn shutdown(&self) {
-        if let Err(error) = shut_down(&self.raft).await {
+        if let Err(error) = self.raft.try_shutdown().await {
             tracing::warn!(component = "raft", "raft did not stop cleanly: {error}");
         }
     }
@@ -646,10 +650,4 @@ pub(crate) fn member(peer: &Peer, voter: bool) -> Member {
         api_url: peer.api_url.clone(),
         voter,
     }
-}
-
-/// Stops Raft in a task, so that the caller may stop waiting. After a cancelled `Raft::shutdown`, other calls panic.
-pub(super) async fn shut_down(raft: &Raft) -> Result<(), tokio::task::JoinError> {
-    let raft = raft.clone();
-    tokio::spawn(async move { raft.shutdown().await }).await?
 }

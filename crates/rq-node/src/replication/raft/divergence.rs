@@ -15,7 +15,7 @@ pub(super) fn stop_reason(applied: EntryId) -> String {
     let EntryId { term, index } = applied;
     format!(
         "applied entry {index} of term {term} is not in the cluster's log: this node has diverged, because a data \
-         directory was copied or restored. Keep this directory if its data may be needed, and rejoin with an empty \
+         directory was copied or restored. Move this directory aside, and rejoin with an empty \
          one"
     )
 }

@@ -6,10 +6,7 @@ use bytes::Bytes;
 use openraft::{
     EntryPayload, Membership,
     entry::RaftEntry as _,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-        VoteResponse,
-    },
+    raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse},
     type_config::alias::{EntryOf, VoteOf},
 };
 use rq_sqlite::EntryId;
@@ -17,7 +14,9 @@ use rq_transport::fuzzing::Decoder;
 
 use super::{
     LogId, Peer, TypeConfig, log_id,
-    wire::{Header, RaftRequest, RaftResponse, RawRequest, decode_vote, encode_vote},
+    wire::{
+        AppendResponse, Header, RaftRequest, RaftResponse, RawRequest, decode_vote, encode_vote,
+    },
 };
 use crate::base::command::Payload;
 
@@ -125,11 +124,11 @@ fn requests() -> Vec<Bytes> {
 
 fn responses() -> Vec<Bytes> {
     [
-        RaftResponse::Append(AppendEntriesResponse::Success),
-        RaftResponse::Append(AppendEntriesResponse::PartialSuccess(Some(at(3, 7)))),
+        RaftResponse::Append(AppendResponse::Success),
+        RaftResponse::Append(AppendResponse::PartialSuccess(Some(at(3, 7)))),
         RaftResponse::AppendedUnread,
-        RaftResponse::Append(AppendEntriesResponse::Conflict),
-        RaftResponse::Append(AppendEntriesResponse::HigherVote(sample_vote())),
+        RaftResponse::Append(AppendResponse::Conflict),
+        RaftResponse::Append(AppendResponse::HigherVote(sample_vote())),
         RaftResponse::Vote(VoteResponse::new(sample_vote(), Some(at(3, 7)), true)),
         RaftResponse::Transfer(Ok(())),
         RaftResponse::Transfer(Err("not now".to_owned())),

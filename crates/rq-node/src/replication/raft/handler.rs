@@ -10,16 +10,13 @@
 //! - A node without a cluster durably adopts the first cluster that sends a request to its Raft ID, before it responds.
 //!   This is safe because the Raft ID is random, and known only to nodes that this node has contacted.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use openraft::{
     EntryPayload,
     errors::{Infallible, RaftError},
-    raft::{
-        AppendEntriesRequest,
-        AppendEntriesResponse::{HigherVote, Success},
-    },
+    raft::{AppendEntriesRequest, AppendError, VoteRequest},
     rt::WatchReceiver as _,
     type_config::alias::EntryOf,
 };
@@ -30,13 +27,16 @@ use super::{
     Raft, TypeConfig,
     acknowledged::exclusion_reason,
     divergence,
-    wire::{Header, RaftRequest, RaftResponse, RawRequest},
+    wire::{AppendResponse, Header, RAFT_NOT_RUNNING, RaftRequest, RaftResponse, RawRequest},
 };
 use crate::{
-    base::{identity::LocalIdentity, log_limit::LogLimit},
+    base::{disk_state::DiskState, identity::LocalIdentity, log_limit::LogLimit},
     replication::raft::log_capacity::has_capacity,
     state_machine::progress::Progress,
 };
+
+/// How often a delayed heartbeat checks whether the log has been written.
+const HUNG_LOG_POLL: Duration = Duration::from_millis(50);
 
 /// Handles the Raft requests of other members.
 pub(crate) struct RaftHandler {
@@ -110,37 +110,67 @@ impl RaftHandler {
                 let entries_last = request.entries.last().map(|entry| entry.log_id.index());
                 let committed = request.leader_commit.map(|id| id.index());
                 let response = self.raft.append_entries(request).await;
-                let is_accepted =
-                    matches!(&response, Ok(response) if !matches!(response, HigherVote(_)));
+                let is_accepted = matches!(&response, Ok(response) if !matches!(response, Err(AppendError::HigherVote(_))));
                 // A heartbeat from a leader that has lost its quorum does not count as contact with the cluster.
                 if is_accepted && leads {
                     self.progress.record_leader_contact(entries_last, committed);
                 }
+                if entries_last.is_none() {
+                    self.wait_while_log_hangs().await;
+                }
                 match response {
-                    Ok(Success) if self.progress.demand.count_append() => {
+                    Ok(Ok(_)) if self.progress.demand.count_append() => {
                         RaftResponse::AppendedUnread
                     }
-                    response => response.map_or_else(refusal_response, RaftResponse::Append),
+                    Ok(Ok(_)) => RaftResponse::Append(AppendResponse::Success),
+                    Ok(Err(AppendError::Conflict { .. })) => {
+                        RaftResponse::Append(AppendResponse::Conflict)
+                    }
+                    Ok(Err(AppendError::HigherVote(vote))) => {
+                        RaftResponse::Append(AppendResponse::HigherVote(vote))
+                    }
+                    Err(error) => refusal_response(error),
                 }
             }
             RaftRequest::Vote(request) => {
                 self.raft.vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)
             }
+            RaftRequest::TransferVote(request) => self.transfer_vote(request).await,
             RaftRequest::PreVote(request) => {
                 self.raft.pre_vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)
             }
             RaftRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
             {
                 Ok(result) => RaftResponse::Transfer(result.map_err(|error| error.to_string())),
-                Err(fatal) => {
-                    RaftResponse::Refused(format!("Raft is not running on that node: {fatal}"))
-                }
+                Err(fatal) => RaftResponse::Refused(format!("{RAFT_NOT_RUNNING}: {fatal}")),
             },
         }
     }
 }
 
 impl RaftHandler {
+    /// Delays the response to a heartbeat while a write to the log hangs. Otherwise this node would renew the lease of a
+    /// leader that can commit nothing, and that leader's clients would wait without limit.
+    async fn wait_while_log_hangs(&self) {
+        let mut flushes = None;
+        while self.progress.disk() == DiskState::Stuck && !self.progress.is_stopping() {
+            let log = self.log.state();
+            if log.unflushed_bytes == 0 || *flushes.get_or_insert(log.flushes) != log.flushes {
+                return;
+            }
+            tokio::time::sleep(HUNG_LOG_POLL).await;
+        }
+    }
+
+    /// Votes after a leadership transfer. The transferring leader is the one of the term before the candidate's, and only
+    /// its lease is disregarded.
+    async fn transfer_vote(&self, mut request: VoteRequest<TypeConfig>) -> RaftResponse {
+        let own_vote = self.raft.metrics().borrow_watched().vote;
+        let is_next_term = own_vote.leader_id.term + 1 == request.vote.leader_id.term;
+        request.leadership_transfer_from = is_next_term.then_some(own_vote);
+        self.raft.vote(request).await.map_or_else(refusal_response, RaftResponse::Vote)
+    }
+
     /// Whether a current leader has a different entry at the last applied index. If so, stops the node and its Raft.
     fn is_diverged_from(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
         let applied = self.progress.applied();
@@ -152,11 +182,11 @@ impl RaftHandler {
         true
     }
 
-    /// Detects that this node has lost its data: a leader addresses it by its node ID, but with the Raft ID of an
+    /// Detects that this node has lost its data: a member addresses it by its node ID, but with the Raft ID of an
     /// earlier data directory.
     fn detect_earlier_incarnation(&self, header: &Header) {
         let own = &self.cluster;
-        if !header.leads || header.name != own.name || header.to == own.raft_id {
+        if header.name != own.name || header.to == own.raft_id {
             return;
         }
         if own.is(&header.cluster) {
@@ -166,7 +196,9 @@ impl RaftHandler {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let mut members = members.membership().nodes().map(|(id, _)| *id);
         let founded_alone = members.next() == Some(own.raft_id) && members.next().is_none();
+        // Without a lease, the sender may be a member that a recovery of this node has left behind.
         if founded_alone
+            && header.leads
             && self.progress.set_excluded(&earlier_incarnation(&own.name, &header.cluster))
         {
             self.progress.reject_all_reads();
@@ -211,8 +243,9 @@ impl RaftHandler {
 pub(crate) fn earlier_incarnation(name: &str, cluster: &str) -> String {
     format!(
         "node {name} is a member of cluster {cluster}, but its data directory is new: on its own it would become a \
-         second, separate database. Start it with an empty data directory and with -join, so that it gets its data \
-         from the other nodes; or remove {name} from that cluster, or give this node another -node-id"
+         second, separate database. Move its data directory aside and start it with -join, so that it gets its data \
+         from the other nodes; if they have no leader, follow rqctl runbook lost-quorum. For a separate database, remove \
+         {name} from that cluster or stop that cluster's nodes"
     )
 }
 
@@ -237,8 +270,8 @@ pub(crate) fn admit(own: &LocalIdentity, header: &Header) -> Result<(), String> 
     }
     own.settle(cluster, false).map_err(|reason| {
         format!(
-            "{reason}. One of the two nodes was recovered without the other; the one that was left out must rejoin \
-             with an empty data directory"
+            "{reason}. Either one of the two nodes was recovered without the other, or their clusters are unrelated. Keep both \
+             data directories, and follow the advice of rqctl status"
         )
     })?;
     tracing::info!(component = "store", "this node now belongs to cluster {cluster}");
@@ -256,5 +289,5 @@ fn client_bytes(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
 
 #[expect(clippy::needless_pass_by_value, reason = "used as a function on errors")]
 fn refusal_response(error: RaftError<TypeConfig, Infallible>) -> RaftResponse {
-    RaftResponse::Refused(format!("Raft is not running on that node: {error}"))
+    RaftResponse::Refused(format!("{RAFT_NOT_RUNNING}: {error}"))
 }

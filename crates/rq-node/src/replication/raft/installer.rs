@@ -95,7 +95,7 @@ async fn install(
     if divergence::is_contradicted_by_database(own, applied) {
         let reason = divergence::stop_reason(own);
         progress.set_stopped(reason.clone());
-        drop(super::consensus::shut_down(raft).await);
+        drop(raft.shutdown().await);
         return Err(reason);
     }
     let meta = SnapshotMeta {

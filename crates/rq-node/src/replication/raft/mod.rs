@@ -34,11 +34,13 @@ mod divergence;
 pub(crate) mod fuzzing;
 pub(crate) mod handler;
 pub(crate) mod installer;
+mod joint;
 pub(crate) mod latency;
 pub(crate) mod log;
 pub(crate) mod log_capacity;
 pub(crate) mod membership;
 pub(crate) mod network;
+pub(crate) mod refusals;
 pub(crate) mod runtime;
 pub(crate) mod state_machine;
 pub(crate) mod timing;
@@ -57,7 +59,9 @@ impl RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Payload, u64, Peer>;
+    type Membership = openraft::impls::Membership<u64, Peer>;
+    type MembershipEdit = joint::MembershipStep;
+    type Payload = EntryPayload<Payload, Self::Membership>;
     type Entry = openraft::Entry<<Self::LeaderId as RaftLeaderId>::Committed, Self::Payload>;
     type AsyncRuntime = runtime::Runtime;
     type Responder<T>

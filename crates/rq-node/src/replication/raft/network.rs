@@ -17,7 +17,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use futures_util::{
     Stream, StreamExt as _,
     future::BoxFuture,
@@ -28,11 +27,10 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
-        StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-        VoteResponse,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
-    type_config::alias::{EntryOf, LogIdOf, SnapshotOf, VoteOf},
+    type_config::alias::{EntryOf, SnapshotOf, VoteOf},
 };
 
 use rq_sqlite::WalSize;
@@ -43,8 +41,12 @@ use super::{
     acknowledged::Acknowledgements,
     commit_notices::CommitNotices,
     latency::Latencies,
+    refusals::Refusals,
     state_machine::DurableFile,
-    wire::{Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
+    wire::{
+        AppendResponse, Header, RAFT_NOT_RUNNING, RaftRequest, RaftResponse, decode_vote,
+        encode_vote,
+    },
 };
 use crate::{
     base::{identity::LocalIdentity, log_limit::LogLimit},
@@ -82,6 +84,7 @@ pub(crate) struct Connector {
     incoming_loads: Arc<IncomingLoads>,
     log_limit: Arc<LogLimit>,
     acknowledged: Arc<Acknowledgements>,
+    pub(super) refusals: Arc<Refusals>,
     /// Returns whether this node is the leader with a valid lease; set once Raft runs.
     leads: Arc<OnceLock<LeadershipCheck>>,
 }
@@ -125,6 +128,7 @@ impl Connector {
             incoming_loads,
             log_limit: Arc::default(),
             acknowledged: Arc::default(),
+            refusals: Arc::default(),
             leads: Arc::default(),
         }
     }
@@ -222,14 +226,27 @@ impl Connection {
         let (to, request) = (self.address(), request.encode(header));
         let call = Call { to, lane, request, timeout, revocable: false };
         let response = self.connector.network.call(call);
-        async move { decode_response(&peer, response.await, &log_limit) }
+        let (member, refusals) = (self.to, Arc::clone(&self.connector.refusals));
+        async move {
+            let response = response.await.map(RaftResponse::decode);
+            match &response {
+                // A member says this during every shutdown, also one that an earlier refusal has caused.
+                Ok(Ok(RaftResponse::Refused(reason))) if reason.starts_with(RAFT_NOT_RUNNING) => {}
+                Ok(Ok(RaftResponse::Refused(reason))) => refusals.record(member, reason),
+                Ok(Ok(
+                    RaftResponse::AppendedUnread | RaftResponse::Append(AppendResponse::Success),
+                )) => refusals.clear(member),
+                _ => {}
+            }
+            convert_response(&peer, response, &log_limit)
+        }
     }
 }
 
 /// Converts a response or a network error to openraft's result.
-fn decode_response(
+fn convert_response(
     peer: &Peer,
-    response: Result<Bytes, CallError>,
+    response: Result<Result<RaftResponse, String>, CallError>,
     log_limit: &LogLimit,
 ) -> Result<RaftResponse, RPCError<TypeConfig>> {
     let unreachable = |reason: &str| {
@@ -238,7 +255,7 @@ fn decode_response(
             peer.name
         ))))
     };
-    match response.map(RaftResponse::decode) {
+    match response {
         Ok(Ok(RaftResponse::Refused(reason))) => {
             log_limit.warn("raft", &format!("{peer} rejected this node's request: {reason}"));
             Err(unreachable(&reason))
@@ -265,7 +282,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let bytes = request.entries.iter().map(size).sum();
         append(self, request, bytes).await
     }
@@ -300,7 +317,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = self.connector.lease;
-        match self.call(Lane::Control, RaftRequest::Vote(request), timeout).await? {
+        self.connector.refusals.clear_all();
+        let request = match request.leadership_transfer_from {
+            Some(_) => RaftRequest::TransferVote(request),
+            None => RaftRequest::Vote(request),
+        };
+        match self.call(Lane::Control, request, timeout).await? {
             RaftResponse::Vote(response) => Ok(response),
             _ => Err(mismatch(&self.peer)),
         }
@@ -410,16 +432,14 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     }
 }
 
-type AppendStream<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
-type Range = (Option<LogIdOf<TypeConfig>>, Option<LogIdOf<TypeConfig>>);
+type AppendStream<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// Sends one append request.
 fn append(
     connection: &Connection,
     request: AppendEntriesRequest<TypeConfig>,
     bytes_in_flight: u64,
-) -> impl Future<Output = Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>>> + Send + use<>
-{
+) -> impl Future<Output = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>> + Send + use<> {
     let lane = connection.append_lane;
     let peer = connection.peer.clone();
     let timeout = match lane {
@@ -427,12 +447,12 @@ fn append(
         _ => APPEND_TIMEOUT + Duration::from_secs(bytes_in_flight / SLOWEST_LINK),
     };
     let term = request.vote.leader_id.term;
-    let previous = request.prev_log_id.map(|id| id.index());
-    let last = request.entries.last().map(|entry| entry.log_id.index()).or(previous);
+    let previous = request.prev_log_id;
+    let last = request.entries.last().map(|entry| entry.log_id).or(previous);
     // Read before the request is sent: the member must still have what it had acknowledged by then.
     let acknowledged_index = connection
         .acknowledged(term)
-        .filter(|acknowledged_index| previous.is_some_and(|at| at <= *acknowledged_index));
+        .filter(|acknowledged_index| previous.is_some_and(|id| id.index() <= *acknowledged_index));
     let (to, connector) = (connection.to, connection.connector.clone());
     let is_unread = Arc::clone(&connection.is_unread);
     let may_apply = request.entries.is_empty() || connector.incoming_loads.unlogged.permits(to);
@@ -449,23 +469,25 @@ fn append(
         is_unread.store(matches!(response, RaftResponse::AppendedUnread), Ordering::Relaxed);
         let response = match response {
             RaftResponse::Append(response) => response,
-            RaftResponse::AppendedUnread => AppendEntriesResponse::Success,
+            RaftResponse::AppendedUnread => AppendResponse::Success,
             _ => return Err(mismatch(&peer)),
         };
-        let confirmed_index = match &response {
-            AppendEntriesResponse::Success => last,
-            AppendEntriesResponse::PartialSuccess(matched) => matched.map(|id| id.index()),
-            AppendEntriesResponse::Conflict
-                if let Some(acknowledged_index) = acknowledged_index =>
-            {
+        let result = match response {
+            AppendResponse::Success => Ok(last),
+            AppendResponse::PartialSuccess(matched) => Ok(matched),
+            AppendResponse::Conflict if let Some(acknowledged_index) = acknowledged_index => {
                 return Err(lost_entries_error(&peer, acknowledged_index, &connector.log_limit));
             }
-            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
+            AppendResponse::Conflict => {
+                let log_id = previous.ok_or_else(|| mismatch(&peer))?;
+                Err(AppendError::Conflict { log_id, hint: None })
+            }
+            AppendResponse::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
         };
-        if let Some(confirmed_index) = confirmed_index {
-            connector.acknowledged.record(to, term, confirmed_index);
+        if let Ok(Some(confirmed)) = &result {
+            connector.acknowledged.record(to, term, confirmed.index());
         }
-        Ok(response)
+        Ok(result)
     }
 }
 
@@ -479,7 +501,7 @@ fn lost_entries_error(
 ) -> RPCError<TypeConfig> {
     let reason = format!(
         "{peer} has lost entries that it had acknowledged, up to index {acknowledged_index}, and does not count towards the quorum: \
-         stop it, and let it join with an empty data directory"
+         stop it, move its data directory aside, and start it with -join"
     );
     log_limit.warn("raft", &reason);
     RPCError::Unreachable(Unreachable::new(&io::Error::other(reason)))
@@ -497,9 +519,8 @@ fn size(entry: &EntryOf<TypeConfig>) -> u64 {
 struct Pipeline<'s, S> {
     connection: &'s mut Connection,
     input: futures_util::stream::Fuse<S>,
-    in_flight: FuturesOrdered<
-        BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>,
-    >,
+    in_flight:
+        FuturesOrdered<BoxFuture<'static, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>>,
     /// The bytes of each request in flight.
     bytes: VecDeque<u64>,
     notices: CommitNotices<AppendEntriesRequest<TypeConfig>>,
@@ -514,9 +535,7 @@ where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
 {
     /// Sends requests while the pipeline has capacity, and returns the next response.
-    async fn next(
-        &mut self,
-    ) -> Option<Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>> {
+    async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>> {
         if self.has_ended {
             return None;
         }
@@ -561,12 +580,12 @@ where
     /// response is read. Unchanged, that response would tell openraft that the follower has lost entries.
     fn in_order(
         &mut self,
-        response: Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>,
-    ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+        response: Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>,
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         match &response {
             Ok(Ok(Some(id))) => self.confirmed_index = self.confirmed_index.max(Some(id.index())),
-            Ok(Err(StreamAppendError::Conflict(at)))
-                if self.confirmed_index >= Some(at.index()) =>
+            Ok(Err(AppendError::Conflict { log_id, .. }))
+                if self.confirmed_index >= Some(log_id.index()) =>
             {
                 let reason = format!("{}: requests arrived out of order", self.connection.peer);
                 return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(reason))));
@@ -577,14 +596,8 @@ where
     }
 
     fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) {
-        let last = request.entries.last().map(|entry| entry.log_id);
-        let range: Range = (request.prev_log_id, last.or(request.prev_log_id));
         self.bytes.push_back(request.entries.iter().map(size).sum());
         let response = append(self.connection, request, self.bytes.iter().sum());
-        self.in_flight.push_back(Box::pin(async move {
-            let response = response.await?;
-            let (previous, last) = range;
-            Ok(response.into_stream_result(previous, last))
-        }));
+        self.in_flight.push_back(Box::pin(response));
     }
 }

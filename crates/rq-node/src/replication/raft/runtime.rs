@@ -1,4 +1,4 @@
-//! openraft's runtime: tokio, with a seedable random number generator and a minimum for request timeouts.
+//! openraft's runtime: tokio, with a seedable random number generator.
 //!
 //! openraft draws its election timeouts from the generator of its runtime. Each generator is seeded with the machine's
 //! randomness, or in a simulation by `seed_this_thread`, so that a run can be repeated. Tasks run on the thread
@@ -14,11 +14,6 @@ use openraft::{
 };
 
 use crate::base::environment::{Entropy as _, SystemEntropy};
-
-/// The minimum for openraft's request timeouts. openraft would discard a heartbeat response after one heartbeat interval
-/// and a vote after the shortest election timeout, which a distant member always exceeds. With this minimum, the
-/// timeouts in [`super::network`] apply instead.
-const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 /// A runtime whose generator depends only on the seed it is given.
 type Seeded = DeterministicRng<TokioRuntime>;
@@ -71,7 +66,7 @@ impl AsyncRuntime for Runtime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration.max(REQUEST_TIMEOUT_MIN), future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

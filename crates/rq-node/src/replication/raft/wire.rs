@@ -13,10 +13,7 @@
 use bytes::Bytes;
 use openraft::{
     entry::RaftEntry as _,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-        VoteResponse,
-    },
+    raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse},
     type_config::alias::{EntryOf, VoteOf},
 };
 use prost::Message as _;
@@ -33,6 +30,9 @@ use crate::base::{
 };
 
 type Vote = VoteOf<TypeConfig>;
+
+/// Begins the refusal of a node whose Raft has stopped.
+pub(super) const RAFT_NOT_RUNNING: &str = "Raft is not running on that node";
 
 /// The greatest valid term or index. No cluster ever comes near it.
 const NUMBER_MAX: u64 = u64::MAX / 2;
@@ -69,6 +69,8 @@ pub(crate) struct RawRequest {
 pub(crate) enum RaftRequest {
     Append(AppendEntriesRequest<TypeConfig>),
     Vote(VoteRequest<TypeConfig>),
+    /// A vote request that follows a leadership transfer. The message does not name the transferring leader.
+    TransferVote(VoteRequest<TypeConfig>),
     PreVote(VoteRequest<TypeConfig>),
     Transfer(TransferLeaderRequest<TypeConfig>),
 }
@@ -76,7 +78,7 @@ pub(crate) enum RaftRequest {
 /// The response to a Raft request.
 #[derive(Debug)]
 pub(crate) enum RaftResponse {
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(AppendResponse),
     /// An append has succeeded on a node that nobody reads from; see `commit_notices`. To an older version, this is a
     /// plain success.
     AppendedUnread,
@@ -86,6 +88,17 @@ pub(crate) enum RaftResponse {
     /// The request was rejected before it reached Raft, for example because it is meant for another node or Raft has
     /// stopped.
     Refused(String),
+}
+
+/// The response to an append. Unlike openraft's result, it does not repeat the log IDs of the request.
+#[derive(Debug)]
+pub(crate) enum AppendResponse {
+    Success,
+    /// The log matches only up to this entry.
+    PartialSuccess(Option<LogId>),
+    /// The log lacks the entry that precedes those of the request.
+    Conflict,
+    HigherVote(Vote),
 }
 
 impl Header {
@@ -138,6 +151,9 @@ impl RawRequest {
                 }
                 RaftRequest::Append(read_append(AppendMessage::decode(bytes).map_err(invalid)?)?)
             }
+            RequestBody::Vote(message) if message.transfer => {
+                RaftRequest::TransferVote(read_vote_request(message)?)
+            }
             RequestBody::Vote(message) => RaftRequest::Vote(read_vote_request(message)?),
             RequestBody::PreVote(message) => RaftRequest::PreVote(read_vote_request(message)?),
             RequestBody::Transfer(message) => RaftRequest::Transfer(TransferLeaderRequest::new(
@@ -165,6 +181,9 @@ impl RaftRequest {
                 return bytes.into();
             }
             Self::Vote(request) => RequestBody::Vote(vote_message(&request)),
+            Self::TransferVote(request) => {
+                RequestBody::Vote(VoteRequestMessage { transfer: true, ..vote_message(&request) })
+            }
             Self::PreVote(request) => RequestBody::PreVote(vote_message(&request)),
             Self::Transfer(request) => RequestBody::Transfer(TransferMessage {
                 vote: Some(write_vote(request.from_leader())),
@@ -183,7 +202,7 @@ impl RaftResponse {
             Self::Append(response) => ResponseBody::Append(write_appended(&response)),
             Self::AppendedUnread => ResponseBody::Append(AppendResponseMessage {
                 is_unread: true,
-                ..write_appended(&AppendEntriesResponse::Success)
+                ..write_appended(&AppendResponse::Success)
             }),
             Self::Vote(response) => ResponseBody::Vote(VoteResponseMessage {
                 vote: Some(write_vote(&response.vote)),
@@ -273,12 +292,12 @@ fn read_append(message: AppendMessage) -> Result<AppendEntriesRequest<TypeConfig
     })
 }
 
-fn write_appended(response: &AppendEntriesResponse<TypeConfig>) -> AppendResponseMessage {
+fn write_appended(response: &AppendResponse) -> AppendResponseMessage {
     let (end, reached, vote) = match response {
-        AppendEntriesResponse::Success => (APPENDED, None, None),
-        AppendEntriesResponse::PartialSuccess(reached) => (APPENDED_PARTLY, reached.as_ref(), None),
-        AppendEntriesResponse::Conflict => (APPEND_CONFLICT, None, None),
-        AppendEntriesResponse::HigherVote(vote) => (APPEND_HIGHER_VOTE, None, Some(vote)),
+        AppendResponse::Success => (APPENDED, None, None),
+        AppendResponse::PartialSuccess(reached) => (APPENDED_PARTLY, reached.as_ref(), None),
+        AppendResponse::Conflict => (APPEND_CONFLICT, None, None),
+        AppendResponse::HigherVote(vote) => (APPEND_HIGHER_VOTE, None, Some(vote)),
     };
     AppendResponseMessage {
         end,
@@ -288,16 +307,14 @@ fn write_appended(response: &AppendEntriesResponse<TypeConfig>) -> AppendRespons
     }
 }
 
-fn read_appended(
-    message: AppendResponseMessage,
-) -> Result<AppendEntriesResponse<TypeConfig>, String> {
+fn read_appended(message: AppendResponseMessage) -> Result<AppendResponse, String> {
     Ok(match message.end {
-        APPENDED => AppendEntriesResponse::Success,
+        APPENDED => AppendResponse::Success,
         APPENDED_PARTLY => {
-            AppendEntriesResponse::PartialSuccess(message.reached.map(read_id).transpose()?)
+            AppendResponse::PartialSuccess(message.reached.map(read_id).transpose()?)
         }
-        APPEND_CONFLICT => AppendEntriesResponse::Conflict,
-        APPEND_HIGHER_VOTE => AppendEntriesResponse::HigherVote(read_vote(message.vote)?),
+        APPEND_CONFLICT => AppendResponse::Conflict,
+        APPEND_HIGHER_VOTE => AppendResponse::HigherVote(read_vote(message.vote)?),
         other => return Err(format!("unknown response kind {other}")),
     })
 }
@@ -306,15 +323,13 @@ fn vote_message(request: &VoteRequest<TypeConfig>) -> VoteRequestMessage {
     VoteRequestMessage {
         vote: Some(write_vote(&request.vote)),
         last: request.last_log_id.as_ref().map(write_id),
-        transfer: request.leadership_transfer,
+        transfer: false,
     }
 }
 
 fn read_vote_request(message: VoteRequestMessage) -> Result<VoteRequest<TypeConfig>, String> {
     let vote = read_vote(message.vote)?;
-    let mut request = VoteRequest::new(vote, message.last.map(read_id).transpose()?);
-    request.leadership_transfer = message.transfer;
-    Ok(request)
+    Ok(VoteRequest::new(vote, message.last.map(read_id).transpose()?))
 }
 
 fn write_vote(vote: &Vote) -> VoteMessage {

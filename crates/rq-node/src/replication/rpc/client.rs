@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::Action;
 use rq_security::Credentials;
-use rq_transport::{Call, CallError, Lane, Network};
+use rq_transport::{Call, CallError, Lane, Network, PEER_IS_STARTING, REJECTED_BY_PEER};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
 use crate::{Error, base::identity::LocalIdentity};
@@ -102,6 +102,7 @@ pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
         RpcResponse::Status(_) => "its status",
         RpcResponse::Mount(_) => "the reply for a mount",
         RpcResponse::Directory(_) => "the reply for a directory",
+        RpcResponse::Relay(_) => "a relayed response",
         RpcResponse::Index(_) => "an index",
         RpcResponse::Changes(_) => "changes",
         RpcResponse::Joined(_) => "a membership",
@@ -131,6 +132,7 @@ impl RpcRequest {
             | Self::Remove(_)
             | Self::StepDown(_)
             | Self::SetVote(_) => true,
+            Self::Relay(call) => call.has_effect(),
             Self::Metadata(())
             | Self::Query(_)
             | Self::ReadIndex(())
@@ -159,6 +161,7 @@ impl RpcRequest {
                 | Self::Session(_)
                 | Self::Mount(_)
                 | Self::Directory(_)
+                | Self::Relay(_)
                 | Self::ReadIndex(())
         )
     }
@@ -175,5 +178,17 @@ impl RpcRequest {
             Self::Directory(call) if call.is_urgent => Lane::Control,
             _ => Lane::Service,
         }
+    }
+}
+
+/// Whether an error came from an rq node. A node that is starting, or rejects this one, still responds in the internode
+/// protocol.
+pub(crate) fn is_from_a_node(error: &Error) -> bool {
+    match error {
+        Error::NotOpen => true,
+        Error::Unreachable(reason) => {
+            [PEER_IS_STARTING, REJECTED_BY_PEER].iter().any(|words| reason.contains(words))
+        }
+        _ => false,
     }
 }

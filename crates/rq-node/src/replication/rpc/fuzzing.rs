@@ -108,6 +108,7 @@ fn requests() -> Vec<Bytes> {
         timeout: Some(Duration::from_secs(3)),
         min_index: Some(4),
         session: None,
+        unless_changed: None,
         describes: false,
     };
     // The samples that a release has recorded must not change, so newer fields go into another.
@@ -140,6 +141,7 @@ fn requests() -> Vec<Bytes> {
         }),
         RpcRequest::Remove("n".to_owned()),
         RpcRequest::Load(LoadStep {
+            is_restore: false,
             step: ReplacementStep::new(
                 7,
                 Part::Bytes { offset: 9, bytes: Bytes::from_static(b"piece") },
@@ -219,7 +221,10 @@ fn responses() -> Vec<Bytes> {
         ),
         process: Some(11),
         free_bytes: None,
+        space: None,
         bootstraps: true,
+        recovered_from: Vec::new(),
+        refusals: [].into(),
         database_user: Some(12),
         changes_delivered: Some(13),
         checks: [(14, 15)].into(),

@@ -9,7 +9,7 @@ use rq_sqlite::{Budget, SESSIONS, Settings};
 use crate::{
     base::{disk_state::DiskState, sqlite_version::SqliteVersion},
     replication::raft::Peer,
-    state_machine::parking::ParkingReport,
+    state_machine::{parking::ParkingReport, space::SpaceReport},
 };
 
 /// A node that wants to join or bootstrap a cluster.
@@ -122,6 +122,15 @@ pub(crate) struct Metadata {
     /// The index of the last entry that the node has applied.
     #[prost(uint64, tag = "23")]
     pub(crate) applied_index: u64,
+    /// The clusters from which the node's cluster was recovered, as far as this node took part.
+    #[prost(string, repeated, tag = "24")]
+    pub(crate) recovered_from: Vec<String>,
+    /// From a leader: why members were last refused, by node ID.
+    #[prost(btree_map = "string, string", tag = "25")]
+    pub(crate) refusals: BTreeMap<String, String>,
+    /// The node's space, if it stores directories.
+    #[prost(message, optional, tag = "35")]
+    pub(crate) space: Option<SpaceReport>,
     /// What the node knows about failing entries.
     #[prost(message, optional, boxed, tag = "40")]
     pub(crate) parking: Option<Box<ParkingReport>>,

@@ -12,7 +12,11 @@ use bytes::Bytes;
 use prost::Message as _;
 use rq_security::Credentials;
 
-use super::{failure::ErrorMessage, statements::EncodedRequest};
+use super::{
+    failure::ErrorMessage,
+    relay::{RelayCall, RelayedChunk},
+    statements::EncodedRequest,
+};
 pub(crate) use super::{
     introduction::{Metadata, Newcomer},
     results::Results,
@@ -121,6 +125,9 @@ pub(crate) enum RpcRequest {
     /// Runs a call for an application's directory.
     #[prost(message, tag = "61")]
     Directory(ForwardedCall),
+    /// Runs a step of an HTTP request that a client has addressed to the recipient.
+    #[prost(message, tag = "80")]
+    Relay(RelayCall),
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -181,6 +188,9 @@ pub(crate) struct LoadStep {
     /// The leader's change mark when the load began. The step fails if the leader has written anything since.
     #[prost(uint64, optional, tag = "2")]
     pub(crate) unless_changed: Option<u64>,
+    /// With `unless_changed`: whether an operator has chosen the data, as in every unconditional load.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_restore: bool,
 }
 
 /// A step of a database load that is sent directly to one member.
@@ -223,6 +233,7 @@ pub(crate) struct Repair {
 
 /// The response to a request. A new tag must also be listed in [`ResponseMessage`].
 #[derive(Clone, PartialEq, prost::Oneof)]
+#[expect(clippy::large_enum_variant, reason = "a response is used at once, and never stored")]
 pub(crate) enum RpcResponse {
     /// The node's metadata.
     #[prost(message, tag = "1")]
@@ -266,6 +277,9 @@ pub(crate) enum RpcResponse {
     /// The encoded reply to a call for a directory.
     #[prost(bytes = "bytes", tag = "61")]
     Directory(Bytes),
+    /// A part of the response to a relayed HTTP request.
+    #[prost(message, tag = "80")]
+    Relay(RelayedChunk),
 }
 
 /// The result of a successful join.
@@ -291,7 +305,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
@@ -301,7 +315,7 @@ struct EnvelopeMessage {
 /// The outer message of a response.
 #[derive(prost::Message)]
 struct ResponseMessage {
-    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61")]
+    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80")]
     response: Option<RpcResponse>,
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod forward;
 pub(crate) mod fuzzing;
 mod introduction;
 pub(crate) mod message;
+pub(crate) mod relay;
 pub(crate) mod results;
 pub(crate) mod statements;
 pub(crate) mod write_slots;

@@ -50,7 +50,9 @@ impl EncodedRequest {
         let statements = request.statements.iter().map(Into::into).collect();
         let timeout_ns = request.timeout.map(nanoseconds);
         let bytes = if kind == RequestKind::Execute {
-            WriteMessage { statements, transaction, timeout_ns, session }.encode_to_vec()
+            let unless_changed = request.unless_changed;
+            WriteMessage { statements, transaction, timeout_ns, session, unless_changed }
+                .encode_to_vec()
         } else {
             let message = ReadMessage {
                 statements,
@@ -76,10 +78,17 @@ impl EncodedRequest {
     pub(crate) fn decode(self, limits: RequestLimits) -> Result<Request, String> {
         let (statements, rest) = self.split(limits)?;
         if self.kind == RequestKind::Execute {
-            let WriteMessage { transaction, timeout_ns, session, .. } = decode(rest)?;
+            let WriteMessage { transaction, timeout_ns, session, unless_changed, .. } =
+                decode(rest)?;
             let (timeout, session) =
                 (timeout_ns.map(Duration::from_nanos), session.map(Into::into));
-            return Ok(Request { transaction, timeout, session, ..Request::execute(statements) });
+            return Ok(Request {
+                transaction,
+                timeout,
+                session,
+                unless_changed,
+                ..Request::execute(statements)
+            });
         }
         let message: ReadMessage = decode(rest)?;
         Ok(Request {
@@ -94,6 +103,7 @@ impl EncodedRequest {
             min_index: message.min_index,
             session: message.session.map(Into::into),
             describes: message.describes,
+            unless_changed: None,
         })
     }
 
@@ -153,6 +163,8 @@ struct WriteMessage {
     timeout_ns: Option<u64>,
     #[prost(message, optional, tag = "9")]
     session: Option<SessionMessage>,
+    #[prost(fixed64, optional, tag = "15")]
+    unless_changed: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -98,6 +98,8 @@ struct Shared {
     needed: AtomicU64,
     /// Whether a file could not be removed.
     leftover: AtomicBool,
+    /// The last local failure, and its time.
+    failure: Mutex<Option<(String, Instant)>>,
 }
 
 /// The current transfer.
@@ -135,8 +137,15 @@ impl Receiver {
             staging,
             needed,
             leftover,
+            failure: Mutex::default(),
         };
         Self { shared: Arc::new(shared) }
+    }
+
+    /// Why a snapshot could not be stored, if that happened within the last minute.
+    pub(crate) fn recent_failure(&self) -> Option<String> {
+        let (reason, at) = lock(&self.shared.failure).clone()?;
+        (at.elapsed() < Duration::from_secs(60)).then_some(reason)
     }
 
     /// Handles one call from a sender.
@@ -464,6 +473,7 @@ impl Shared {
     /// Logs a local failure once.
     fn log_failure(&self, error: &io::Error) -> CallRejection {
         tracing::warn!(component = "snapshot", "a snapshot could not be received: {error}");
+        *lock(&self.failure) = Some((error.to_string(), Instant::now()));
         let full =
             matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
         let refusal = if full { Refusal::NoSpace } else { Refusal::Failed };

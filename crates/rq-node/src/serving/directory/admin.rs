@@ -2,18 +2,24 @@
 //!
 //! An action checks the catalog to explain a rejection. Its transaction checks again, and fails if it lost a race.
 
+use std::time::Duration;
+
 use rq_mount_protocol::directory::{
-    AdminAction, Description, DirectoryOutcome, Publication, Staging,
+    AdminAction, Description, DirectoryOutcome, LocalPatterns, PatternChange, Publication, Staging,
 };
 use rq_sql::{Statement, Value};
 use rq_sync::lock;
+use tokio::time::Instant;
 
 use super::{
     CallError, CallResult, Directories,
     catalog::{DIRECTORIES_MAX, megabytes},
+    deployment,
     schema::{self, ControlRow, State, Tables, integer},
 };
 
+/// How long a call waits for the archive. A client tries another node after 15 seconds.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(12);
 const HAS_TABLES: &str = "this cluster has a SQL database, and cannot store directories too; set up a second \
     cluster on the same hosts with rqctl init --instance --name apps HOST:4011 ... and systemctl enable --now rqd@apps \
     (see rqctl manual apps)";
@@ -28,10 +34,18 @@ impl Directories {
             space,
             active_host: self.mounts.leases.active_host(name),
             warning: self.space_warning(),
+            deployment: row.deployment,
+            local: Some(LocalPatterns { patterns: row.local.lines().map(str::to_owned).collect() }),
         })
     }
 
-    pub(super) async fn administer(&self, name: &str, action: AdminAction) -> CallResult {
+    pub(super) async fn administer(
+        &self,
+        name: &str,
+        action: AdminAction,
+        expiry_ms: u32,
+    ) -> CallResult {
+        self.track_suspension(name, &action, expiry_ms);
         if matches!(action, AdminAction::Stage(_)) {
             self.survey_voters().await;
         }
@@ -45,6 +59,13 @@ impl Directories {
                 leases.resume(name, true).await?;
             }
             AdminAction::Resize(limit) => self.resize(name, limit).await?,
+            AdminAction::SetLocal(change) => self.set_local(name, change).await?,
+            AdminAction::Prepare(record) => return self.prepare(name, record),
+            AdminAction::Deploy(change) => {
+                self.deploy(name, change).await?;
+                leases.resume(name, false).await?;
+            }
+            AdminAction::AwaitArchive(()) => self.await_archive().await?,
             AdminAction::Remove(id) => {
                 if let Some(row) = self.find(name, |it| it.id == id) {
                     self.execute(vec![row.tables.sql(
@@ -64,8 +85,9 @@ impl Directories {
                 }
             }
             AdminAction::Suspend(()) => {
-                self.active(name)?;
-                if !leases.suspend(name).await? {
+                // The active host of a project may be the only one that has the next images.
+                let keeps_host = self.active(name)?.deployment != 0;
+                if !leases.suspend(name, expiry_ms, keeps_host).await? {
                     return Ok(self.describe(name));
                 }
             }
@@ -77,13 +99,58 @@ impl Directories {
         self.reload().await.map(|()| DirectoryOutcome::Done(()))
     }
 
+    async fn await_archive(&self) -> CallResult<()> {
+        let index = self.mounts.state.progress.applied().index;
+        let waiting = async { while self.mounts.base.archived.wait(index).await < index {} };
+        tokio::time::timeout(ARCHIVE_TIMEOUT, waiting)
+            .await
+            .map_err(|_| CallError::rejected("the archive has not caught up with the cluster"))
+    }
+
+    /// Records when a suspension expires. An expiry after the restore has ended changes nothing.
+    fn track_suspension(&self, name: &str, action: &AdminAction, expiry_ms: u32) {
+        if !matches!(action, AdminAction::Suspend(())) || self.active(name).is_err() {
+            return;
+        }
+        let mut suspensions = lock(&self.suspensions);
+        if expiry_ms == 0 {
+            suspensions.remove(name);
+        } else {
+            suspensions
+                .insert(name.to_owned(), Instant::now() + Duration::from_millis(expiry_ms.into()));
+        }
+    }
+
+    /// Resumes the applications whose restore was abandoned. A late publication fails once they have run again.
+    pub(super) async fn end_expired_suspensions(&self) -> CallResult<()> {
+        // A new leader does not know when a suspension was last renewed, and allows the full time.
+        for (name, expiry_ms) in self.mounts.leases.expiring_suspensions() {
+            let expiry = Instant::now() + Duration::from_millis(expiry_ms.into());
+            lock(&self.suspensions).entry(name).or_insert(expiry);
+        }
+        let (suspensions, now) = (lock(&self.suspensions).clone(), Instant::now());
+        for (name, expiry) in suspensions {
+            if expiry <= now && self.active(&name).is_ok() {
+                self.mounts.leases.resume(&name, false).await?;
+            }
+        }
+        lock(&self.suspensions).retain(|_, expiry| *expiry > now);
+        Ok(())
+    }
+
     pub(super) async fn discard(&self, id: u64) -> CallResult<()> {
         let sql = "UPDATE directory SET state = 'removed' WHERE state = 'staged' AND id = ?";
         self.execute(vec![Statement::with(sql, [integer(id)])]).await.map(drop)
     }
 
     async fn stage(&self, name: &str, staging: Staging) -> CallResult<()> {
-        let Staging { id, limit, bytes, local_patterns } = staging;
+        let Staging { id, limit, bytes, local_patterns, deployment } = staging;
+        if deployment.is_none() && self.active(name).is_ok_and(|row| row.deployment != 0) {
+            return Err(CallError::rejected(format!(
+                "{name} is a Compose project, whose files must be restored together with their images; use rqctl 0.5.0 \
+                 or later, and a restore point of that project"
+            )));
+        }
         if self.find(name, |it| it.id == id).is_some() {
             return Ok(());
         }
@@ -117,6 +184,7 @@ impl Directories {
             ),
             tables.create(),
         ]);
+        statements.extend(deployment.iter().flat_map(|record| deployment::store(id, record)));
         let result = self.execute(statements).await;
         kind.forget();
         drop(transition);
@@ -132,7 +200,7 @@ impl Directories {
             return Err(CallError::full(format!(
                 "the files need {}, but node {} has only {} beyond its reserve; add disk space, or lower -limit-log-bytes",
                 megabytes(bytes),
-                catalog.fullest,
+                catalog.voters.limiting_node,
                 megabytes(available)
             )));
         }
@@ -178,6 +246,31 @@ impl Directories {
         let mut statements: Vec<_> =
             current.iter().flat_map(|it| transition(it, "active", "removed")).collect();
         statements.extend(transition(&staged, "staged", "active"));
+        self.execute(statements).await.map(drop)
+    }
+
+    /// A takeover reads the patterns after it has changed the epoch, so no host runs with the old patterns.
+    async fn set_local(&self, name: &str, change: PatternChange) -> CallResult<()> {
+        let (row, patterns) = (self.active(name)?, change.patterns.join("\n"));
+        if row.local == patterns {
+            return Ok(());
+        }
+        if let Some(host) = self.mounts.leases.active_host(name) {
+            return Err(CallError::rejected(format!(
+                "{name} is running on {host}; stop it first with rqctl app stop {name}"
+            )));
+        }
+        let statements = vec![
+            row.tables.require(
+                "directory WHERE number = # AND state = 'active' AND epoch = ?",
+                [integer(row.version.epoch)],
+            ),
+            // The first epoch means that the application has never run.
+            row.tables.sql(
+                "UPDATE directory SET local = ?, epoch = iif(epoch = id, id, ?) WHERE number = #",
+                [Value::text(patterns), integer(change.epoch)],
+            ),
+        ];
         self.execute(statements).await.map(drop)
     }
 

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use rq_mount_protocol::directory::{
-    Batch, CHUNK_BYTES, DirectoryOutcome, Extent, FILES_MAX, Ownership, Space, TakeOver, Version,
+    Batch, CHUNK_BYTES, DirectoryOutcome, Extent, FILES_MAX, Ownership, RECORD_BYTES, Space,
+    TakeOver, Version,
 };
 use rq_sql::{ErrorKind, SqlError, Statement, Value};
 use rq_sync::lock;
 
 use super::{
     CallError, CallResult, Directories,
-    schema::{ControlRow, State, Tables, chunk_id, integer},
+    schema::{ControlRow, Row, State, Tables, chunk_id, integer},
+    sweep::garbage_checks,
 };
 
 /// Ends a batch. Each check violates the constraint of another column, so the error says which one failed.
@@ -75,15 +77,18 @@ impl Directories {
 
     /// Commits a batch, unless an earlier attempt has.
     pub(super) async fn write(&self, name: &str, host: u64, batch: &Batch) -> CallResult {
+        // A restore ends the grant, so the check comes after the wait.
+        self.mounts.writes.batcher.wait_for_holds(None).await?;
         let row = match self.target(name, host, batch) {
             Ok(row) => row,
             Err(_) => Box::pin(self.sync()).await.and_then(|()| self.target(name, host, batch))?,
         };
-        let ceiling = lock(&self.catalog).ceiling(&row);
-        let failure = match self.execute(statements(&row, batch, ceiling)).await {
+        let failure = match self.commit(&row, batch).await {
             Ok(Some(mut result)) => {
                 let (limit, used, mut catalog) =
                     (result.size(), result.size(), lock(&self.catalog));
+                let growth = i128::from(used) - i128::from(row.used);
+                catalog.voters.record(row.version.epoch, growth, stored_bytes(batch));
                 catalog.record(
                     row.id,
                     Version { serial: batch.base.serial + 1, ..batch.base },
@@ -108,6 +113,19 @@ impl Directories {
         }
     }
 
+    /// Runs the transaction of a batch, after freeing any large amount of garbage in its way.
+    async fn commit(&self, row: &ControlRow, batch: &Batch) -> CallResult<Option<Row>> {
+        let may_grow = lock(&self.catalog).voters.admits_growth(row.version.epoch);
+        let ceiling = if may_grow { i64::MAX.unsigned_abs() } else { row.used };
+        match self.execute(statements(row, batch, ceiling)).await {
+            Err(CallError::Statement(error)) if error.message.ends_with("garbage.inode") => {
+                Box::pin(self.sweep_before(row.tables, batch)).await?;
+                Box::pin(self.execute(statements(row, batch, ceiling))).await
+            }
+            result => result,
+        }
+    }
+
     /// Interprets the failure of a batch whose base is current.
     fn explain(&self, name: &str, error: SqlError) -> CallError {
         match (error.kind, error.message.rsplit(' ').next()) {
@@ -115,7 +133,7 @@ impl Directories {
                 "{name} exceeds its size limit, or {FILES_MAX} files; see rqctl app resize"
             )),
             (ErrorKind::Constraint, Some("directory.used")) => {
-                lock(&self.catalog).disk_full().into()
+                lock(&self.catalog).voters.disk_full().into()
             }
             (ErrorKind::Constraint, Some("garbage.number")) => {
                 CallError::rejected("a batch writes beyond the end of a file")
@@ -125,8 +143,14 @@ impl Directories {
     }
 }
 
+/// The most that a batch adds to the usage, apart from holes.
+fn stored_bytes(batch: &Batch) -> u64 {
+    let contents: usize = batch.extents.iter().map(|extent| extent.data.len()).sum();
+    contents as u64 + (batch.inodes.len() + batch.entries.len()) as u64 * RECORD_BYTES
+}
+
 pub(super) fn statements(row: &ControlRow, batch: &Batch, ceiling: u64) -> Vec<Statement> {
-    let (tables, mut list) = (row.tables, Vec::new());
+    let (tables, mut list) = (row.tables, garbage_checks(row.tables, batch));
     list.extend(
         batch
             .removals

@@ -62,8 +62,13 @@ fn batch() -> Batch {
 }
 
 fn calls() -> Vec<Bytes> {
-    let staging =
-        Staging { id: 7, limit: 1 << 30, bytes: 512, local_patterns: vec!["*.log".into()] };
+    let staging = Staging {
+        id: 7,
+        limit: 1 << 30,
+        bytes: 512,
+        local_patterns: vec!["*.log".into()],
+        deployment: None,
+    };
     let operations = [
         Operation::Write(batch()),
         Operation::TakeOver(TakeOver { grant: 3, epoch: 7 }),
@@ -71,7 +76,7 @@ fn calls() -> Vec<Bytes> {
             version: VERSION,
             ranges: vec![FileRange { inode: 2, offset: 5, length: 9 }],
         }),
-        Operation::Admin(AdminCall { action: Some(AdminAction::Stage(staging)) }),
+        Operation::Admin(AdminCall { action: Some(AdminAction::Stage(staging)), expiry_ms: 0 }),
     ];
     let call = |it| DirectoryCall { cluster: "cluster".into(), host: 1, operation: Some(it) };
     operations.map(|it| call(it).encode_to_vec().into()).into()

@@ -8,26 +8,31 @@
 //!    check alone, so the catalog may be stale.
 //! 5. After a failure, the leader reads the directory's row linearizably, and tells a resent batch from an outdated one.
 //!
-//! `read.rs` serves reads on any node, `admin.rs` creates and removes directories, and `sweep.rs` frees their space.
+//! `read.rs` serves reads on any node, `admin.rs` creates and removes directories, `space.rs` measures their space, and
+//! `sweep.rs` frees it. `deployment.rs` stores what the hosts of a Compose project run.
 
 mod admin;
 mod batch;
 mod catalog;
+mod deployment;
 #[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 mod read;
 mod schema;
+mod space;
 mod sweep;
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
 
 use rq_mount_protocol::{
-    Message as _, Origin, Outcome, Rejection, RejectionKind,
+    KnownWrites, Message as _, Origin, Outcome, Rejection, RejectionKind,
     directory::{
-        AdminCall, DirectoryCall, DirectoryOutcome, DirectoryReply, LeaseCall, Operation, Renewed,
+        AdminCall, DirectoryCall, DirectoryOutcome, DirectoryReply, LeaseAction, LeaseCall,
+        Operation, Renewed,
     },
 };
 use rq_sql::{SqlError, Statement};
@@ -35,8 +40,8 @@ use rq_sqlite::{EntryRequest, Mode, RULES_6};
 use rq_sync::lock;
 
 pub use self::catalog::DirectoryStatus;
-pub(crate) use self::sweep::maintain;
 use self::{catalog::Catalog, schema::Row};
+pub(crate) use self::{space::has_space_to_lead, sweep::maintain};
 use crate::{
     Error, Level, Limits, Request, Route, TimedOutcome,
     replication::rpc::{
@@ -101,11 +106,21 @@ pub(crate) struct Directories {
     catalog: Mutex<Catalog>,
     /// Held while the catalog is read, so that an older result cannot replace a newer one.
     reloading: tokio::sync::Mutex<()>,
+    /// When the suspension of each application expires, by name.
+    suspensions: Mutex<BTreeMap<String, tokio::time::Instant>>,
+    /// The deployments for which hosts prepare, by name.
+    candidates: Mutex<BTreeMap<String, deployment::Candidate>>,
 }
 
 impl Directories {
     pub(crate) fn new(mounts: Arc<Mounts>) -> Self {
-        Self { mounts, catalog: Mutex::default(), reloading: tokio::sync::Mutex::default() }
+        Self {
+            mounts,
+            catalog: Mutex::default(),
+            reloading: tokio::sync::Mutex::default(),
+            suspensions: Mutex::default(),
+            candidates: Mutex::default(),
+        }
     }
 
     /// Makes one attempt to run a validated call, here or on the leader.
@@ -171,6 +186,11 @@ impl Directories {
         self.check_rules()?;
         if lock(&self.catalog).term != term {
             Box::pin(self.reload()).await?;
+            if lock(&self.catalog).available() == 0 {
+                // A new leader with a full disk must know whether it will give way.
+                Box::pin(self.survey_voters()).await;
+                Box::pin(self.reload()).await?;
+            }
         }
         match call.operation {
             Some(Operation::Write(batch)) => self.write(name, call.host, &batch).await,
@@ -180,11 +200,14 @@ impl Directories {
             Some(Operation::TakeOver(request)) => {
                 Box::pin(self.take_over(name, call.host, request)).await
             }
+            Some(Operation::ReadDeployment(revision)) => {
+                Box::pin(self.read_deployment(name, revision)).await
+            }
             Some(Operation::Describe(())) => {
                 Box::pin(self.sync()).await.map(|()| self.describe(name))
             }
-            Some(Operation::Admin(AdminCall { action: Some(action) })) => {
-                Box::pin(self.administer(name, action)).await
+            Some(Operation::Admin(AdminCall { action: Some(action), expiry_ms })) => {
+                Box::pin(self.administer(name, action, expiry_ms)).await
             }
             _ => Err(CallError::rejected(
                 "the leader does not know this request; upgrade the cluster first",
@@ -193,16 +216,31 @@ impl Directories {
     }
 
     /// Runs no query while the directory is known, because clients' reads must not delay a renewal.
-    async fn serve_lease(&self, name: &str, host: u64, call: LeaseCall) -> CallResult {
-        if self.active(name).is_err() {
+    async fn serve_lease(&self, name: &str, host: u64, mut call: LeaseCall) -> CallResult {
+        let check = || match (self.active(name)?, &call.action) {
+            (row, Some(LeaseAction::Renew(renewal))) => deployment::check_host(&row, renewal),
+            _ => Ok(()),
+        };
+        if check().is_err() {
             self.sync().await?;
-            self.active(name)?;
+            check()?;
+        }
+        let mut known_decision_ms = None;
+        if let Some(LeaseAction::Renew(renewal)) = &mut call.action
+            && let Some(known) = &mut renewal.known_writes
+        {
+            known.are_missing = known.are_missing || self.lacks(name, known).await?;
+            known_decision_ms = Some(known.decision_ms);
         }
         let leases = match self.mounts.serve_lease(name, host, call).await? {
             Outcome::Leases(leases) => leases,
             Outcome::Rejected(rejection) => return Err(CallError::Rejected(rejection)),
             _ => return Ok(DirectoryOutcome::Done(())),
         };
+        if Some(leases.decision_ms) > known_decision_ms {
+            // The host must not remember a serial number from before a restore as one from after it.
+            self.reload().await?;
+        }
         let row = self.active(name)?;
         let catalog = lock(&self.catalog);
         if catalog.term != self.mounts.state.progress.applied().term {
@@ -213,7 +251,23 @@ impl Directories {
             space: catalog.space(&row),
             serial: row.version.serial,
             id: row.id,
+            deployment: row.deployment,
+            candidate: self.candidate(name).map_or(0, |record| record.revision),
         }))
+    }
+
+    /// Whether the directory lacks batches that a host has seen. The catalog may be stale, so a loss is checked twice.
+    async fn lacks(&self, name: &str, known: &KnownWrites) -> CallResult<bool> {
+        let is_behind = || {
+            self.active(name)
+                .is_ok_and(|row| row.id == known.directory && row.version.serial < known.serial)
+                && !self.mounts.leases.with_table(|table| table.supersedes(name, known))
+        };
+        if !is_behind() {
+            return Ok(false);
+        }
+        self.sync().await?;
+        Ok(is_behind())
     }
 
     /// Runs queries on one snapshot of this node's database. The limits for clients' results do not apply.
@@ -239,7 +293,7 @@ impl Directories {
     async fn execute(&self, statements: Vec<Statement>) -> CallResult<Option<Row>> {
         let Mounts { writes, state, .. } = &*self.mounts;
         match writes.admit() {
-            // Takeovers and deletions must work below the minimum of free space. `Catalog::ceiling` bounds the growth.
+            // Takeovers and deletions must work below the minimum of free space. `space.rs` bounds the growth.
             Err(Error::DiskFull { .. }) if !state.progress.is_unwritable() => {}
             admitted => admitted?,
         }

@@ -11,8 +11,17 @@ use rq_sql::{Statement, Value};
 
 const _: () = assert!(CHUNK_BYTES == 16384 && RECORD_BYTES == 512, "tables.sql has these numbers");
 
-/// Selects the rows of [`ControlRow`].
-pub(super) const CONTROL_ROWS: &str = "SELECT number, name, state, id, epoch, serial, previous_epoch, quota, used, local FROM directory";
+/// Selects the rows of [`ControlRow`]. The argument says whether the table `deployment` exists.
+pub(super) fn control_rows(has_deployments: bool) -> String {
+    let revision = if has_deployments {
+        "(SELECT revision FROM deployment WHERE directory = id)"
+    } else {
+        "0"
+    };
+    format!(
+        "SELECT number, name, state, id, epoch, serial, previous_epoch, quota, used, local, {revision} FROM directory"
+    )
+}
 
 /// The life cycle of a directory's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +45,8 @@ pub(super) struct ControlRow {
     pub(super) used: u64,
     /// The local patterns, one per line.
     pub(super) local: String,
+    /// The revision of the deployment; 0 for none.
+    pub(super) deployment: u64,
 }
 
 impl ControlRow {
@@ -54,6 +65,7 @@ impl ControlRow {
             limit: row.size(),
             used: row.size(),
             local: row.text(),
+            deployment: row.number(),
         }
     }
 }

@@ -6,14 +6,14 @@
 //! | replacement by an unrelated cluster | the cluster ID of a host or the archive is that of no predecessor |
 //! | older data directories are put back | the log lacks the entry that a host or the archive has reached (`lineage.rs`) |
 //!
-//! Such writes block every new grant until the next [`Decision`]: a restore by the operator, or an accepted loss.
+//! Such writes block every new grant until the next [`DataChoice`]: a restore by the operator, or an accepted loss.
 
 use rq_mount_protocol::KnownWrites;
 use rq_sqlite::EntryId;
 
 use super::{
     hosts::stored_text,
-    registry::{Decision, MOUNTED, MissingWrites, Predecessor},
+    registry::{DataChoice, MOUNTED, MissingWrites, Predecessor},
     table::LeaseTable,
 };
 
@@ -37,7 +37,7 @@ pub(crate) struct LocalHistory {
     pub(crate) cluster: String,
     pub(crate) archive: ArchiveComparison,
     pub(crate) predecessors: Vec<Predecessor>,
-    pub(super) restore: Option<Decision>,
+    pub(super) restore: Option<DataChoice>,
 }
 
 impl LeaseTable {
@@ -60,16 +60,23 @@ impl LeaseTable {
         self.registry.decision(name).time_ms
     }
 
+    /// Whether an operator has chosen other data since a host saw these writes, or is doing so now.
+    pub(crate) fn supersedes(&self, name: &str, writes: &KnownWrites) -> bool {
+        self.loads > 0 || writes.decision_ms < self.desired.decision(name).time_ms
+    }
+
     /// Since when the operator has restored the whole database, or decided about every application.
     pub(crate) fn all_decided_ms(&self) -> Option<i64> {
         let decisions = self.registry.applications.keys().map(|name| self.decision_ms(name));
         decisions.min().max(self.history.restore.as_ref().map(|it| it.time_ms))
     }
 
-    /// Expects an application of the predecessor to run, unless this cluster knows the application already.
+    /// Expects an application of the predecessor to run, unless it has run in this cluster already. A host may have
+    /// registered the application during the restore, and left again.
     pub(crate) fn inherit(&mut self, name: &str) {
-        if !self.desired.applications.contains_key(name) {
-            self.application(name).last_end = "the cluster was replaced".to_owned();
+        let application = self.application(name);
+        if application.grant.is_none() && application.last_end.is_empty() {
+            application.last_end = "the cluster was replaced".to_owned();
         }
     }
 
@@ -168,9 +175,9 @@ impl LeaseTable {
         self.store_history();
     }
 
-    fn new_decision(&self, latest_ms: i64, now_ms: i64) -> Decision {
+    fn new_decision(&self, latest_ms: i64, now_ms: i64) -> DataChoice {
         let time_ms = now_ms.max(latest_ms.saturating_add(1));
-        Decision { time_ms, cluster: self.history.cluster.clone() }
+        DataChoice { time_ms, cluster: self.history.cluster.clone() }
     }
 }
 
@@ -208,7 +215,7 @@ mod tests {
                 position: Position { term: 1, index },
                 are_missing: true,
                 term_start_ms,
-                decision_ms: 0,
+                ..KnownWrites::default()
             };
             table.record_unknown_writes(MOUNTED, 1, Some(&writes));
             assert_eq!(table.missing_writes(MOUNTED).unwrap().source, expected);

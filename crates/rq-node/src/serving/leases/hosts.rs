@@ -1,8 +1,12 @@
 //! The hosts that compete for one application's exclusive lease, and the choice among them. Nothing here waits.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    time::Duration,
+};
 
-use rq_mount_protocol::{Condition, Departure, READ_LEASE, Renewal};
+use rq_mount_protocol::{ADDRESSES_MAX, Condition, Departure, READ_LEASE, Renewal};
 use tokio::time::Instant;
 
 use super::registry::{Application, Grant, Intent};
@@ -40,6 +44,8 @@ pub(super) struct Hosts {
 pub(super) struct HostRecord {
     pub(super) renewal: Renewal,
     pub(super) condition: Condition,
+    /// The valid floating addresses of the last renewal, in ascending order.
+    pub(super) addresses: Vec<String>,
     /// The last renewal, which is never earlier than the last grant.
     last_contact: Instant,
     /// When the host appeared, or last gave up the lease.
@@ -47,6 +53,9 @@ pub(super) struct HostRecord {
     departure: Option<Departure>,
     /// Whether the host may know of writes that the cluster lacks.
     pub(super) may_be_ahead: bool,
+    /// Why the host may not compete for the lease.
+    pub(super) refusal: Option<String>,
+    first_contact: Instant,
 }
 
 impl HostRecord {
@@ -54,8 +63,23 @@ impl HostRecord {
         self.departure.is_none() && self.last_contact.elapsed() < UNREACHABLE_AFTER
     }
 
+    /// Whether the host runs the application, or waits to run it.
+    pub(super) fn competes(&self) -> bool {
+        self.is_admitted() && !self.condition.is_maintenance
+    }
+
+    fn is_admitted(&self) -> bool {
+        self.renewal.is_ready && self.refusal.is_none() && self.is_present()
+    }
+
+    /// Whether the two hosts have run at the same time, so that neither is the restarted other.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        self.first_contact.max(other.first_contact) + UNREACHABLE_AFTER
+            < self.last_contact.min(other.last_contact)
+    }
+
     fn is_ready(&self) -> bool {
-        self.renewal.is_ready && self.is_present() && self.last_contact.elapsed() < READ_LEASE
+        self.is_admitted() && self.last_contact.elapsed() < READ_LEASE
     }
 
     pub(super) fn is_healthy(&self) -> bool {
@@ -88,6 +112,11 @@ impl Hosts {
         if renewal.ended_epoch >= record.renewal.ended_epoch {
             record.renewal = renewal.clone();
             record.condition = *record.renewal.condition.take().unwrap_or_default();
+            let listed = std::mem::take(&mut record.condition.addresses);
+            let addresses = listed.split(' ').take(ADDRESSES_MAX);
+            let addresses: BTreeSet<IpAddr> =
+                addresses.filter_map(|text| text.parse().ok()).collect();
+            record.addresses = addresses.iter().map(ToString::to_string).collect();
         }
         true
     }
@@ -101,10 +130,13 @@ impl Hosts {
         self.records.entry(id).or_insert_with(|| HostRecord {
             renewal: Renewal::default(),
             condition: Condition::default(),
+            addresses: Vec::new(),
             last_contact: Instant::now(),
             standby_since: Instant::now(),
             departure: None,
             may_be_ahead: false,
+            refusal: None,
+            first_contact: Instant::now(),
         })
     }
 
@@ -119,10 +151,34 @@ impl Hosts {
         measured.unwrap_or(now_ms.saturating_sub(application.granted_ms).max(0))
     }
 
-    /// The matching ready host that has waited longest. A host with a fault is the last resort.
-    pub(super) fn standby(&self, matches: impl Fn(u64, &HostRecord) -> bool) -> Option<u64> {
-        let ready = self.records.iter().filter(|(id, it)| it.is_ready() && matches(**id, it));
-        ready.min_by_key(|(_, it)| (!it.is_healthy(), it.standby_since)).map(|(id, _)| *id)
+    /// The matching ready host that has waited longest. A host with a fault, or without all of `addresses`, is the last
+    /// resort.
+    pub(super) fn standby(
+        &self,
+        addresses: &[String],
+        matches: impl Fn(u64, &HostRecord) -> bool,
+    ) -> Option<u64> {
+        let ready = self
+            .records
+            .iter()
+            .filter(|(id, host)| host.competes() && host.is_ready() && matches(**id, host));
+        let best = ready.min_by_key(|(_, host)| {
+            let lacks_address = addresses.iter().any(|address| !host.addresses.contains(address));
+            (!host.is_healthy(), lacks_address, host.standby_since)
+        });
+        best.map(|(id, _)| *id)
+    }
+
+    /// Why the hosts themselves delay the next grant.
+    pub(super) fn delay(&self) -> Option<String> {
+        let ahead = self.records.values().find(|host| host.may_be_ahead && host.is_present());
+        let comparison = ahead.map(|host| {
+            format!("{} compares its data with the cluster", stored_text(&host.renewal.host))
+        });
+        comparison.or_else(|| {
+            (Instant::now() < self.backoff_end)
+                .then(|| "the next start is delayed after repeated failures".to_owned())
+        })
     }
 
     /// Ends or recalls the application's grant, if that is due.
@@ -139,7 +195,8 @@ impl Hosts {
                 self.end(application, has_ended.then_some(grant.holder), now_ms);
             } else if let Some(holder) = holder.filter(|it| !it.is_healthy())
                 && application.recall.is_empty()
-                && self.standby(|_, it| it.is_healthy()).is_some()
+                && !grant.is_maintenance
+                && self.standby(&[], |_, it| it.is_healthy()).is_some()
             {
                 let fault = stored_text(&holder.condition.fault);
                 application.recall = format!("on {}, {fault}", application.host);
@@ -152,6 +209,13 @@ impl Hosts {
 
     /// Ends the grant, which `releaser` has given up, or which has expired.
     fn end(&mut self, application: &mut Application, releaser: Option<u64>, now_ms: i64) {
+        self.has_seen_end = true;
+        if application.grant.take().is_some_and(|grant| grant.is_maintenance) {
+            application.recall.clear();
+            application.last_end = format!("rqctl app exec finished on {}", application.host);
+            (application.has_left, application.has_failed, application.restarts) = (true, false, 0);
+            return;
+        }
         let releaser = releaser.and_then(|id| self.records.get(&id));
         let departure = releaser.and_then(|it| it.departure.as_ref());
         let failure = releaser
@@ -169,7 +233,8 @@ impl Hosts {
             Some(failure) => format!("on {host}, {failure}"),
         };
         application.has_left = departure.is_some_and(|it| it.failure.is_empty());
-        application.grant = None;
+        application.has_failed = !is_requested || releaser.is_some_and(|host| !host.is_healthy());
+        application.previous_host.clone_from(&application.host);
         // A lost host or quorum says little about the command.
         let long_run_ms = if releaser.is_some() { recovery_ms(application) } else { STABLE_RUN_MS };
         application.last_run_ms = self.run_ms(application, now_ms);
@@ -184,16 +249,14 @@ impl Hosts {
         // No pause after the first crash, then 1, 2, 4, … seconds.
         let pause = Duration::from_secs((1 << self.crashes.min(8)) / 4);
         self.backoff_end = Instant::now() + pause.min(BACKOFF_MAX);
-        self.has_seen_end = true;
     }
 
     /// Grants the lease with this epoch, if the lease is free and a host may have it.
     pub(super) fn grant(&mut self, application: &mut Application, epoch: u64, now_ms: i64) {
         if application.grant.is_some()
-            || application.intent() != Intent::Run
             || application.is_suspended
-            || Instant::now() < self.backoff_end
-            || self.records.values().any(|it| it.may_be_ahead && it.is_present())
+            || application.is_removed
+            || self.delay().is_some()
         {
             return;
         }
@@ -205,13 +268,27 @@ impl Hosts {
                         && (it.renewal.is_ready || self.start.elapsed() < FORGET_AFTER)
                 })
         });
-        let Some(holder) = self.standby(|id, _| chosen.is_none_or(|it| it == id)) else { return };
+        let maintainer =
+            self.records.iter().find(|(_, host)| host.condition.is_maintenance && host.is_ready());
+        let standby = self.standby(&application.addresses, |id, _| {
+            application.intent() == Intent::Run && chosen.is_none_or(|successor| successor == id)
+        });
+        let Some(holder) = standby.or(maintainer.map(|(id, _)| *id)) else { return };
+        let is_maintenance = standby.is_none();
         let Renewal { host, exclusive_ms: lease_ms, .. } = &self.records[&holder].renewal;
         // A cluster that was restored from a backup does not know who was active in its predecessor.
         // The successor of a handover has been a standby of this cluster.
         if self.has_seen_end || chosen.is_some() || self.start.elapsed() >= lease(*lease_ms) {
-            application.grant =
-                Some(Grant { holder, epoch, lease_ms: *lease_ms, is_revoked: false });
+            application.grant = Some(Grant {
+                holder,
+                epoch,
+                lease_ms: *lease_ms,
+                is_revoked: false,
+                is_maintenance,
+            });
+            if application.has_failed && !is_maintenance {
+                application.failover_ms = Some(now_ms);
+            }
             application.host = stored_text(host);
             application.granted_ms = now_ms;
             application.successor = None;

@@ -20,6 +20,7 @@
 //! step that stamps its base, so no commit follows a newer grant, whatever the clocks say. Renewals stay in the leader's
 //! memory; a new leader counts a full lease from its start.
 
+mod admission;
 mod history;
 mod hosts;
 mod lineage;

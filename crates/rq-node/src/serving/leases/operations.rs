@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{LeaseTable, MOUNTED, MountLeases};
+use super::{
+    LeaseTable, MOUNTED, MountLeases,
+    registry::{Application, Grant},
+};
 use crate::Error;
 
 /// How long a change of the registry may take.
@@ -63,21 +66,46 @@ impl MountLeases {
         })
     }
 
-    /// Stops an application for a restore. Returns whether its command has exited.
-    pub(crate) async fn suspend(&self, name: &str) -> Result<bool, Error> {
+    /// Stops an application for a restore or a deployment. Returns whether its command has exited.
+    pub(crate) async fn suspend(
+        &self,
+        name: &str,
+        expiry_ms: u32,
+        keeps_host: bool,
+    ) -> Result<bool, Error> {
         self.edit(|table| {
             let application = table.application(name);
             application.is_suspended = true;
-            application.recall("an operator restored the directory");
+            application.suspension_ms = expiry_ms;
+            if let Some(grant) = application.grant.filter(|_| keeps_host) {
+                application.successor = Some(grant.holder);
+                application.recall("an operator deployed or restored the project");
+            } else {
+                application.recall("an operator restored the directory");
+            }
             application.grant.is_none()
         })
         .await
+    }
+
+    /// The suspended applications that resume automatically, each with the milliseconds that a renewal lasts.
+    pub(crate) fn expiring_suspensions(&self) -> Vec<(String, u32)> {
+        self.with_table(|table| {
+            let applications = table.desired.applications.iter();
+            applications
+                .filter(|(_, application)| {
+                    application.is_suspended && application.suspension_ms > 0
+                })
+                .map(|(name, application)| (name.clone(), application.suspension_ms))
+                .collect()
+        })
     }
 
     /// Ends a suspension.
     pub(crate) async fn resume(&self, name: &str, is_restored: bool) -> Result<(), Error> {
         self.edit(|table| {
             table.application(name).is_suspended = false;
+            table.application(name).is_removed = false;
             if is_restored {
                 table.decide(name, self.now_ms());
             }
@@ -85,11 +113,19 @@ impl MountLeases {
         .await
     }
 
-    /// Removes an application with its grant.
+    /// Removes an application. Its grant stays until it is released or expires, because the name may be used again.
     pub(crate) async fn remove(&self, name: &str) -> Result<(), Error> {
         self.edit(|table| {
-            table.desired.applications.remove(name);
-            table.hosts.remove(name);
+            let Application { grant, host, .. } =
+                table.desired.applications.remove(name).unwrap_or_default();
+            if let Some(grant) = grant {
+                let grant = Some(Grant { is_revoked: true, ..grant });
+                *table.application(name) =
+                    Application { grant, host, is_removed: true, ..Application::default() };
+                table.application(name).recall("an operator removed the application");
+            } else {
+                table.hosts.remove(name);
+            }
         })
         .await
     }

@@ -31,7 +31,7 @@ pub(crate) struct Registry {
     pub(super) applications: BTreeMap<String, Application>,
     /// The last replacement of the whole database by an operator.
     #[prost(message, optional, tag = "4")]
-    pub(super) restore: Option<Decision>,
+    pub(super) restore: Option<DataChoice>,
     /// The ends of the logs of earlier clusters whose data this cluster continues.
     #[prost(message, repeated, tag = "5")]
     pub(super) predecessors: Vec<Predecessor>,
@@ -54,10 +54,14 @@ pub(super) struct Grant {
     /// Whether the holder may no longer write. The grant stays until the command has certainly exited.
     #[prost(bool, tag = "4")]
     pub(super) is_revoked: bool,
+    /// Whether the holder runs `rqctl app exec` instead of the application.
+    #[prost(bool, tag = "5")]
+    pub(super) is_maintenance: bool,
 }
 
 /// What the cluster remembers of an application.
 #[derive(Clone, PartialEq, Eq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of the stored format")]
 pub(super) struct Application {
     #[prost(message, optional, tag = "1")]
     pub(super) grant: Option<Grant>,
@@ -90,10 +94,27 @@ pub(super) struct Application {
     pub(super) last_run_ms: i64,
     /// The last restore of this application alone, or acceptance of a loss.
     #[prost(message, optional, tag = "12")]
-    pub(super) decision: Option<Decision>,
+    pub(super) decision: Option<DataChoice>,
     /// The newest writes that the cluster lacks. Nothing is granted until the next decision.
     #[prost(message, optional, tag = "13")]
     pub(super) missing_writes: Option<MissingWrites>,
+    /// The floating IP addresses, sorted.
+    #[prost(string, repeated, tag = "14")]
+    pub(super) addresses: Vec<String>,
+    /// The host of the last run that has ended, and whether no operator had asked for that end.
+    #[prost(string, tag = "15")]
+    pub(super) previous_host: String,
+    #[prost(bool, tag = "16")]
+    pub(super) has_failed: bool,
+    /// The time of the last grant that followed such an end.
+    #[prost(int64, optional, tag = "17")]
+    pub(super) failover_ms: Option<i64>,
+    /// Whether the directory was removed. This record stays only until its grant ends.
+    #[prost(bool, tag = "18")]
+    pub(super) is_removed: bool,
+    /// How long a suspension lasts unless it is renewed; 0 means without limit.
+    #[prost(uint32, tag = "19")]
+    pub(super) suspension_ms: u32,
 }
 
 /// What the operator wants of an application.
@@ -107,7 +128,7 @@ pub(super) enum Intent {
 
 /// An operator's choice of the data on which applications continue.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
-pub(super) struct Decision {
+pub(super) struct DataChoice {
     #[prost(int64, tag = "1")]
     pub(super) time_ms: i64,
     /// The cluster ID at that time.
@@ -184,7 +205,7 @@ impl Registry {
     }
 
     /// The last decision that concerns an application.
-    pub(super) fn decision(&self, name: &str) -> Decision {
+    pub(super) fn decision(&self, name: &str) -> DataChoice {
         let own = self.applications.get(name).and_then(|it| it.decision.as_ref());
         own.max(self.restore.as_ref()).cloned().unwrap_or_default()
     }

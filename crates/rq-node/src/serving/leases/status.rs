@@ -6,7 +6,7 @@ use rq_mount_protocol::Renewal;
 
 use super::{
     hosts::{Hosts, UNREACHABLE_AFTER, recovery_ms, stored_text},
-    registry::{Application, Intent, MissingWrites},
+    registry::{Application, Grant, Intent, MissingWrites},
     table::{LeaseTable, MountRecord},
 };
 
@@ -74,6 +74,12 @@ pub struct ApplicationStatus {
     pub faults: Vec<(String, String)>,
     /// The time of the last grant, in milliseconds since 1970.
     pub last_takeover_ms: Option<i64>,
+    /// The floating IP addresses.
+    pub addresses: Vec<String>,
+    /// Problems that do not stop the application, each with its remedy.
+    pub warnings: Vec<(String, String)>,
+    /// The time of the last takeover that no operator had requested, in milliseconds since 1970.
+    pub last_failover_ms: Option<i64>,
     /// Why the lease last ended; empty after the first start.
     pub reason: String,
     /// The writes about which the operator must decide before the next start.
@@ -137,39 +143,40 @@ impl LeaseTable {
         let holder = application.grant.map(|grant| grant.holder);
         let others =
             hosts.records.iter().filter(|(id, it)| Some(**id) != holder && it.is_present());
-        let (healthy, faulty): (Vec<_>, Vec<_>) =
-            others.map(|(_, it)| it).partition(|it| it.is_healthy());
-        let ready = healthy.iter().filter(|it| it.renewal.is_ready);
+        let (healthy, faulty): (Vec<_>, Vec<_>) = others
+            .map(|(_, host)| host)
+            .filter(|host| !host.condition.is_maintenance)
+            .partition(|it| it.is_healthy());
+        let ready = healthy.iter().filter(|host| host.competes());
         let mut standbys: Vec<_> = ready.map(|it| stored_text(&it.renewal.host)).collect();
         standbys.sort();
         let missing_writes = self.missing_writes(name);
-        let is_looping = application.restarts >= LOOP_RESTARTS
-            && hosts.run_ms(&application, now_ms) < recovery_ms(&application);
-        let last_end = application.last_end.clone();
-        let (state, cause) =
-            match (holder.map(|id| active_state(&application, hosts, id)), application.intent()) {
-                (Some((ApplicationState::Running | ApplicationState::Starting, _)), _)
-                    if is_looping =>
-                {
-                    (ApplicationState::Restarting, last_end)
-                }
-                (Some(state), _) => state,
-                (None, Intent::Forget) => (ApplicationState::Forgotten, String::new()),
-                (None, Intent::Stop) => (ApplicationState::Disabled, String::new()),
-                _ if application.is_suspended => (ApplicationState::Restoring, String::new()),
-                _ if missing_writes.is_some() => (ApplicationState::Waiting, String::new()),
-                _ if healthy.is_empty() && last_end.is_empty() && has_run => {
-                    (ApplicationState::Down, "no host has connected since the restore".to_owned())
-                }
-                _ if healthy.is_empty() && (application.has_left || last_end.is_empty()) => {
-                    (ApplicationState::Stopped, last_end)
-                }
-                _ if healthy.is_empty() => (ApplicationState::Down, last_end),
-                _ if application.restarts >= LOOP_RESTARTS => {
-                    (ApplicationState::Restarting, last_end)
-                }
-                _ => (ApplicationState::Starting, last_end),
-            };
+        let (state, cause) = self.state_of(name, &application, hosts, has_run, now_ms);
+        let mut warnings = Vec::from_iter(self.misconfigurations(name));
+        if let Some(host) = holder.and_then(|id| hosts.records.get(&id))
+            && !host.condition.takeover_failure.is_empty()
+        {
+            let what = format!(
+                "on {}, {}",
+                application.host,
+                stored_text(&host.condition.takeover_failure)
+            );
+            warnings.push((
+                what,
+                "correct the cause; the host's log has the command's output".to_owned(),
+            ));
+        }
+        let report = holder.and_then(|id| hosts.records.get(&id)?.condition.project.as_ref());
+        for (what, remedy) in report
+            .iter()
+            .flat_map(|report| report.warnings.lines())
+            .filter_map(|line| line.split_once("; "))
+        {
+            warnings.push((
+                format!("on {}, {}", application.host, stored_text(what)),
+                stored_text(remedy),
+            ));
+        }
         let faults = faulty
             .iter()
             .map(|it| (stored_text(&it.renewal.host), stored_text(&it.condition.fault)));
@@ -181,11 +188,57 @@ impl LeaseTable {
             active_id: holder.map(|id| format!("{id:016x}")),
             standbys,
             faults: faults.collect(),
+            addresses: application.addresses,
+            warnings,
+            last_failover_ms: application.failover_ms,
             last_takeover_ms: Some(application.granted_ms).filter(|it| *it > 0),
             reason: application.last_end,
             missing_writes,
             used_bytes: None,
             limit_bytes: None,
+        }
+    }
+
+    /// The state of an application, and its cause.
+    fn state_of(
+        &self,
+        name: &str,
+        application: &Application,
+        hosts: &Hosts,
+        has_run: bool,
+        now_ms: i64,
+    ) -> (ApplicationState, String) {
+        let has_standby = hosts
+            .records
+            .values()
+            .any(|host| host.is_present() && host.is_healthy() && !host.condition.is_maintenance);
+        let is_looping = application.restarts >= LOOP_RESTARTS
+            && hosts.run_ms(application, now_ms) < recovery_ms(application);
+        let last_end = application.last_end.clone();
+
+        match (
+            application.grant.map(|grant| active_state(application, hosts, grant)),
+            application.intent(),
+        ) {
+            (Some((ApplicationState::Running | ApplicationState::Starting, _)), _)
+                if is_looping =>
+            {
+                (ApplicationState::Restarting, last_end)
+            }
+            (Some(state), _) => state,
+            (None, Intent::Forget) => (ApplicationState::Forgotten, String::new()),
+            (None, Intent::Stop) => (ApplicationState::Disabled, String::new()),
+            _ if application.is_suspended => (ApplicationState::Restoring, String::new()),
+            _ if self.missing_writes(name).is_some() => (ApplicationState::Waiting, String::new()),
+            _ if !has_standby && last_end.is_empty() && has_run => {
+                (ApplicationState::Down, "no host has connected since the restore".to_owned())
+            }
+            _ if !has_standby && (application.has_left || last_end.is_empty()) => {
+                (ApplicationState::Stopped, last_end)
+            }
+            _ if !has_standby => (ApplicationState::Down, last_end),
+            _ if application.restarts >= LOOP_RESTARTS => (ApplicationState::Restarting, last_end),
+            _ => (ApplicationState::Starting, self.obstacle(name).unwrap_or(last_end)),
         }
     }
 
@@ -215,11 +268,11 @@ impl LeaseTable {
     }
 }
 
-/// The state of an application whose lease `holder` has, and its cause.
+/// The state of an application whose lease is granted, and its cause.
 fn active_state(
     application: &Application,
     hosts: &Hosts,
-    holder: u64,
+    Grant { holder, is_maintenance, .. }: Grant,
 ) -> (ApplicationState, String) {
     let host = &application.host;
     if hosts.silence(holder) >= UNREACHABLE_AFTER {
@@ -227,6 +280,14 @@ fn active_state(
     }
     if !application.recall.is_empty() {
         return (ApplicationState::Stopping, application.recall.clone());
+    }
+    if is_maintenance {
+        let state = if application.intent() == Intent::Run {
+            ApplicationState::Stopped
+        } else {
+            ApplicationState::Disabled
+        };
+        return (state, format!("rqctl app exec is running on {host}"));
     }
     let Some(record) = hosts.records.get(&holder) else {
         return (ApplicationState::Starting, format!("{host} has yet to contact the new leader"));

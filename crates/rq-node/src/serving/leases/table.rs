@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{
     history::{ArchiveComparison, LocalHistory},
     hosts::{FORGET_AFTER, HostRecord, Hosts},
-    registry::{Application, Intent, MOUNTED, Registry},
+    registry::{Application, Grant, Intent, MOUNTED, Registry},
 };
 
 /// The maximum number of mounts of a cluster, and of hosts of a directory.
@@ -118,12 +118,22 @@ impl LeaseTable {
         if name != MOUNTED && hosts.records.len() >= HOSTS_MAX && !hosts.records.contains_key(&id) {
             return Err(format!("{name} already has {HOSTS_MAX} hosts; stop one of them"));
         }
+        let is_first_contact = !hosts.records.contains_key(&id);
         if !hosts.renew(id, renewal) {
             return Err("the host has left the cluster".to_owned());
         }
-        let is_ahead = renewal.known_writes.as_ref().is_some_and(|it| it.are_missing);
-        if (renewal.is_ready || is_ahead) && !self.remembers(name) {
-            self.application(name).set_intent(Intent::Run);
+        if is_first_contact
+            && renewal.known_writes.is_some()
+            && self.registry.grant_of(name, id).is_some()
+        {
+            // The holder may release the lease now, before this leader has compared the holder's writes with its log.
+            self.hosts_of(name).records.entry(id).and_modify(|holder| holder.may_be_ahead = true);
+        }
+        let missing = renewal.known_writes.as_deref().filter(|writes| writes.are_missing);
+        self.admit(name, id, missing.is_some());
+        // The same renewal may release the lease, which must not be granted before the loss is recorded.
+        if missing.is_some() && name != MOUNTED {
+            self.record_unknown_writes(name, id, missing);
         }
         Ok(())
     }
@@ -219,18 +229,23 @@ impl LeaseTable {
         self.registry.readers.iter().all(|mount| self.knows(*mount))
     }
 
+    /// The grant under which the application itself runs.
+    fn running_grant(&self, name: &str) -> Result<Grant, String> {
+        let grant = self.desired.applications.get(name).and_then(|application| application.grant);
+        grant.filter(|grant| !grant.is_maintenance).ok_or_else(|| match name {
+            MOUNTED => "no mount is active; start one with rqctl mount --exclusive".to_owned(),
+            _ => format!("no host runs {name}; see rqctl app list"),
+        })
+    }
+
     /// Requests that the active host hands over to a standby on `host`, or on any host if that is empty.
     ///
     /// # Errors
     /// No host is active, or no such standby is ready.
     pub(crate) fn hand_over(&mut self, name: &str, host: &str) -> Result<(), String> {
-        let Some(grant) = self.desired.applications.get(name).and_then(|it| it.grant) else {
-            return Err(match name {
-                MOUNTED => "no mount is active; start one with rqctl mount --exclusive".to_owned(),
-                _ => format!("no host runs {name}; start one with rqctl app run"),
-            });
-        };
-        let successor = self.hosts_of(name).standby(|id, it| {
+        let grant = self.running_grant(name)?;
+        let addresses = self.application(name).addresses.clone();
+        let successor = self.hosts_of(name).standby(&addresses, |id, it| {
             id != grant.holder && it.is_healthy() && ["", &it.renewal.host].contains(&host)
         });
         let place = if host.is_empty() { String::new() } else { format!(" on {host}") };
@@ -267,7 +282,15 @@ impl LeaseTable {
                         .to_owned(),
                 );
             }
-            Control::Forget => self.application(name).set_intent(Intent::Forget),
+            Control::Forget => {
+                self.application(name).set_intent(Intent::Forget);
+                self.application(name).addresses.clear();
+            }
+            Control::Restart => {
+                let holder = self.running_grant(name)?.holder;
+                self.application(name).successor = Some(holder);
+                self.application(name).recall("an operator requested a restart");
+            }
             Control::Start if self.missing_writes(name).is_some() => {
                 return Err("the cluster may lack writes of the application; restore them as rqctl status advises, \
                             or add --accept-loss".to_owned());
@@ -319,6 +342,9 @@ impl LeaseTable {
                 hosts.grant(application, self.version + 1, now_ms);
             }
         }
+        self.desired
+            .applications
+            .retain(|_, application| !application.is_removed || application.grant.is_some());
     }
 
     fn next_readers(&self) -> Vec<u64> {

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use super::{AdoptedFile, LoadProgress, ReplacementError, STEP_TIMEOUT};
+use super::{AdoptedFile, LoadCondition, LoadProgress, ReplacementError, STEP_TIMEOUT};
 use crate::{
     Error, Route,
     base::command::step::{CHANGED, Part, ReplacementStep},
@@ -82,11 +82,11 @@ impl Loads {
 
     async fn begin_here(self: &Arc<Self>, adopted: &AdoptedFile) -> Result<bool, ReplacementError> {
         let route = Route { credentials: None, forward: true, timeout: STEP_TIMEOUT, retries: 0 };
-        let unless_changed =
-            Some(self.step(ReplacementStep::new(0, Part::ChangeMark), &route).await?);
+        let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), &route).await?;
+        let condition = Some(LoadCondition { mark, is_restore: false });
         if !self.state.engine.readers.is_untouched().unwrap_or(true) {
             return Ok(false);
         }
-        self.send(adopted, unless_changed, &route, &LoadProgress::default()).await.map(|_| true)
+        self.send(adopted, condition, &route, &LoadProgress::default()).await.map(|_| true)
     }
 }

@@ -54,7 +54,7 @@ use crate::{
         BaseLayer,
         command::{
             checksum,
-            step::{CHANGED, Part, ReplacementStep},
+            step::{CHANGED, Part, ReplacementStep, STALE_MARK},
         },
     },
     replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
@@ -86,6 +86,14 @@ pub enum Replacement {
     /// The result of running a SQL script on the current database: the script, its timeout, and a run that has already
     /// started.
     Script(ScratchFile, Option<Duration>, Option<ScriptRun>),
+}
+
+/// Makes the last step of a load fail if anything was written since the leader issued a change mark.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LoadCondition {
+    pub(crate) mark: u64,
+    /// Whether an operator has chosen the data. Scripts and automatic restores are no choice of older data.
+    pub(crate) is_restore: bool,
 }
 
 /// The progress of a load, for the waiting client.
@@ -217,10 +225,11 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    /// See [`crate::Node::replace_database`].
+    /// See [`crate::Node::replace_database_unless_changed`].
     pub(crate) async fn replace_database(
         self: &Arc<Self>,
         replacement: Replacement,
+        kept: Option<u64>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
@@ -235,7 +244,13 @@ impl Loads {
         let (script, limit, early) = match replacement {
             Replacement::Database(file) => {
                 let adopted = self.adopt(file).await?;
-                return self.send(&adopted, None, route, progress).await;
+                let condition = kept.map(|mark| LoadCondition { mark, is_restore: true });
+                return match self.send(&adopted, condition, route, progress).await {
+                    Err(ReplacementError::Node(Error::Request(reason))) if reason == CHANGED => {
+                        Err(Error::Request(STALE_MARK.to_owned()).into())
+                    }
+                    sent => sent,
+                };
             }
             Replacement::Script(script, limit, early) => (script, limit, early),
         };
@@ -243,7 +258,7 @@ impl Loads {
         let _release = AbortOnDrop { loads: Arc::clone(self), load, route: Some(route.clone()) };
         let hold = ReplacementStep::new(load, Part::ChangeMark);
         self.step(hold.clone(), route).await?;
-        let mut run = pin!(self.run_on_copy(&script, limit, early, route, progress));
+        let mut run = pin!(self.run_on_copy((&script, limit), early, kept, route, progress));
         tokio::select! {
             done = &mut run => done,
             // The load's last step may be in progress: only the run knows the outcome.
@@ -253,15 +268,18 @@ impl Loads {
 
     async fn run_on_copy(
         self: &Arc<Self>,
-        script: &ScratchFile,
-        limit: Option<Duration>,
+        (script, limit): (&ScratchFile, Option<Duration>),
         mut early: Option<ScriptRun>,
+        kept: Option<u64>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
         let mut attempt = 1;
         loop {
             let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), route).await?;
+            if kept.is_some_and(|kept| kept != mark) {
+                return Err(Error::Request(STALE_MARK.to_owned()).into());
+            }
             let mut run = match early.take().filter(|early| early.mark == mark) {
                 Some(early) => early,
                 None => self.begin_run(script.path(), mark).await?,
@@ -271,7 +289,8 @@ impl Loads {
             let ran = tokio::time::timeout(limit, run.finish()).await;
             ran.map_err(|_| ReplacementError::TooSlow(limit))??;
             let adopted = self.adopt(run.copy.into_file()).await?;
-            match self.send(&adopted, Some(mark), route, progress).await {
+            let condition = LoadCondition { mark, is_restore: false };
+            match self.send(&adopted, Some(condition), route, progress).await {
                 Err(ReplacementError::Node(Error::Request(reason)))
                     if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
                 {
@@ -296,7 +315,7 @@ impl Loads {
     async fn send(
         self: &Arc<Self>,
         adopted: &AdoptedFile,
-        unless_changed: Option<u64>,
+        condition: Option<LoadCondition>,
         route: &Route,
         progress: &LoadProgress,
     ) -> Result<u64, ReplacementError> {
@@ -325,7 +344,7 @@ impl Loads {
         let sending = self.send_chunks(load, path, direct.as_ref(), route, progress).err_into();
         let sum = self.check_during(sending, checking, load, route).await?;
         let last = ReplacementStep::new(load, Part::Commit { length, sum: Some(sum) });
-        let done = self.commit(last, unless_changed, route).await?;
+        let done = self.commit(last, condition, route).await?;
         unfinished.route = None;
         Ok(done)
     }
@@ -359,9 +378,6 @@ impl Loads {
     /// Checks that all members have disk space for a file, and that no other program uses their databases. Otherwise a
     /// member could apply nothing from the load on, until an operator intervenes.
     async fn examine_members(&self, length: u64) -> Result<(), ReplacementError> {
-        // The chunks may be stored twice: in the log, and in the file beside the database.
-        let needed =
-            length.saturating_mul(2).saturating_add(self.base.options.limits.free_bytes_min);
         for member in self.replication.consensus.members() {
             let address = self.base.identity.address(member.raft_id, &member.peer.raft_addr);
             // An unreachable member catches up later.
@@ -370,6 +386,11 @@ impl Loads {
                 continue;
             };
             let node = member.peer.name;
+            let reserve = metadata
+                .space
+                .map_or(self.base.options.limits.free_bytes_min, |space| space.reserve);
+            // The chunks may be stored twice: in the log, and in the file beside the database.
+            let needed = length.saturating_mul(2).saturating_add(reserve);
             if let Some(free) = metadata.free_bytes.filter(|free| *free < needed) {
                 let (free, needed) = (free >> 20, (needed >> 20) + 1);
                 return Err(ReplacementError::NoRoom { node, free, needed });

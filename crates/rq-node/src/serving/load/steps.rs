@@ -1,8 +1,11 @@
 //! Proposes the steps of a load through the current leader.
 
-use std::time::{Duration, Instant};
+use std::{
+    num::NonZeroU64,
+    time::{Duration, Instant},
+};
 
-use super::{Loads, STEP_TIMEOUT};
+use super::{LoadCondition, Loads, STEP_TIMEOUT};
 use crate::{
     Error, Route,
     base::command::step::{NO_SUCH_LOAD, Part, ReplacementStep},
@@ -28,15 +31,30 @@ impl Loads {
         self.retry_step(step, None, route).await.0
     }
 
+    /// See [`crate::Node::hold_writes`].
+    pub(crate) async fn hold_writes(&self, id: NonZeroU64, route: &Route) -> Result<u64, Error> {
+        let hold = ReplacementStep::new(id.get(), Part::ChangeMark);
+        // The first step waits for the writes that were admitted before the hold.
+        self.step(hold.clone(), route).await?;
+        let mark = self.step(hold, route).await?;
+        self.reads.sync(STEP_TIMEOUT).await?;
+        Ok(mark)
+    }
+
+    /// See [`crate::Node::release_writes`].
+    pub(crate) async fn release_writes(&self, id: NonZeroU64, route: &Route) -> Result<(), Error> {
+        self.step(ReplacementStep::new(id.get(), Part::Abort), route).await.map(drop)
+    }
+
     /// Sends the last step of a load. An error means that the database was not replaced, unless it says otherwise.
     pub(super) async fn commit(
         &self,
         step: ReplacementStep,
-        unless_changed: Option<u64>,
+        condition: Option<LoadCondition>,
         route: &Route,
     ) -> Result<u64, Error> {
         let load = step.load;
-        let error = match self.retry_step(step, unless_changed, route).await {
+        let error = match self.retry_step(step, condition, route).await {
             (Err(error), true) => error,
             (certain, _) => return certain,
         };
@@ -63,15 +81,15 @@ impl Loads {
     async fn retry_step(
         &self,
         step: ReplacementStep,
-        unless_changed: Option<u64>,
+        condition: Option<LoadCondition>,
         route: &Route,
     ) -> (Result<u64, Error>, bool) {
         let (began, mut is_in_doubt) = (Instant::now(), false);
         loop {
             let result = if self.replication.consensus.leads() {
-                self.step_here(step.clone(), unless_changed).await
+                self.step_here(step.clone(), condition).await
             } else {
-                self.forward_step(step.clone(), unless_changed, route).await
+                self.forward_step(step.clone(), condition, route).await
             };
             is_in_doubt |= matches!(result, Err(Error::OutcomeUnknown(_)));
             if !result.as_ref().is_err_and(may_be_repeated) || began.elapsed() >= STEP_RETRY_TIMEOUT
@@ -89,7 +107,7 @@ impl Loads {
     pub(crate) async fn step_here(
         &self,
         step: ReplacementStep,
-        unless_changed: Option<u64>,
+        condition: Option<LoadCondition>,
     ) -> Result<u64, Error> {
         // Aborting a load frees disk space.
         if step.part == Part::Abort {
@@ -113,11 +131,13 @@ impl Loads {
         let leases = &self.writes.leases;
         let _pause =
             if is_commit { Some(Box::pin(leases.revoke_directories()).await?) } else { None };
-        let proposed = self.writes.batcher.step(step, unless_changed).await?;
+        let proposed =
+            self.writes.batcher.step(step, condition.map(|condition| condition.mark)).await?;
         if is_commit {
             leases.wait_until_visible(proposed.index, None).await;
-            // Scripts and automatic restores are conditional, and are no choice of older data.
-            if unless_changed.is_none() && proposed.outcome.error.is_none() {
+            if condition.is_none_or(|condition| condition.is_restore)
+                && proposed.outcome.error.is_none()
+            {
                 Box::pin(leases.record_restore()).await;
             }
         }
@@ -130,11 +150,15 @@ impl Loads {
     async fn forward_step(
         &self,
         step: ReplacementStep,
-        unless_changed: Option<u64>,
+        condition: Option<LoadCondition>,
         route: &Route,
     ) -> Result<u64, Error> {
         let leader = self.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
-        let request = RpcRequest::Load(LoadStep { step: step.into(), unless_changed });
+        let request = RpcRequest::Load(LoadStep {
+            step: step.into(),
+            unless_changed: condition.map(|condition| condition.mark),
+            is_restore: condition.is_some_and(|condition| condition.is_restore),
+        });
         let response = self.replication.client.call(
             &leader.raft_addr,
             request,

@@ -119,7 +119,8 @@ impl Mounts {
         }
         let has_applied = self.state.progress.applied().index >= read_index;
         let view = self.replication.consensus.view();
-        let members = view.leader.into_iter().chain(view.members).map(|it| it.api_url).collect();
+        let members: Vec<_> =
+            view.leader.into_iter().chain(view.members).map(|it| it.api_url).collect();
         self.leases.update(|table| {
             if table.term != term
                 || table.version == 0
@@ -151,6 +152,7 @@ impl Mounts {
                 is_current,
                 has_read_lease: renewal.wants_read_lease && has_applied && table.may_read(mount),
                 commit_bytes_max: self.base.options.transactions.mount_commit_bytes,
+                briefing: table.briefing(name, mount, &members),
                 members,
                 commit_index,
                 lacks_known_writes: unknown.is_some(),

@@ -51,7 +51,7 @@ use crate::{
     base::{
         command::{
             Stamper, Work, estimate,
-            step::{CHANGED, Part, ReplacementStep},
+            step::{CHANGED, Part, ReplacementStep, STALE_MARK},
             tag::Tag,
         },
         observe::metrics::Metrics,
@@ -127,6 +127,8 @@ impl Drop for ClaimOnDrop {
 
 enum WriteItem {
     Request(EntryRequest, Option<Tag>),
+    /// A request that passes holds, and is refused if its change mark is no longer current.
+    Conditional(EntryRequest, Option<Tag>, u64),
     Maintenance(Maintenance, Option<Tag>),
     /// A step of a database replacement. The step is refused if it carries a change mark that is no longer current; see
     /// [`Batcher::change_mark`].
@@ -140,7 +142,9 @@ enum WriteItem {
 impl WriteItem {
     fn tag(&self) -> Option<Tag> {
         match self {
-            Self::Request(_, tag) | Self::Maintenance(_, tag) => *tag,
+            Self::Request(_, tag) | Self::Conditional(_, tag, _) | Self::Maintenance(_, tag) => {
+                *tag
+            }
             Self::Mounts(_, tag) => Some(*tag),
             Self::Step(..) | Self::Locked(_) => None,
         }
@@ -214,6 +218,20 @@ impl Batcher {
     ) -> Result<ProposalOutcome, Error> {
         let bytes = estimate(&request);
         self.submit(WriteItem::Request(request, tag), bytes, timeout).await
+    }
+
+    /// Proposes a request despite any hold, unless anything was written since [`Self::change_mark`] returned `mark`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn propose_unless_changed(
+        &self,
+        request: EntryRequest,
+        tag: Option<Tag>,
+        mark: u64,
+    ) -> Result<ProposalOutcome, Error> {
+        let bytes = estimate(&request);
+        self.submit(WriteItem::Conditional(request, tag, mark), bytes, None).await
     }
 
     /// Proposes maintenance and waits for its outcome.
@@ -294,14 +312,22 @@ impl Batcher {
             return Err(Error::TooLarge { bytes, max });
         }
         let since = Instant::now();
-        if !matches!(item, WriteItem::Step(..)) {
-            self.holds.wait_until_released(self.enqueue_timeout(timeout)).await?;
+        if !matches!(item, WriteItem::Step(..) | WriteItem::Conditional(..)) {
+            self.wait_for_holds(timeout).await?;
         }
         let _shared = match self.gate.try_share() {
             Some(shared) => shared,
             None => self.gate.share(timeout).await?,
         };
         self.enqueue(item, bytes, since, timeout).await
+    }
+
+    /// Waits until no hold blocks writes.
+    ///
+    /// # Errors
+    /// [`Error::Loading`] after `timeout`, or after the node's own limit.
+    pub(crate) async fn wait_for_holds(&self, timeout: Option<Duration>) -> Result<(), Error> {
+        self.holds.wait_until_released(self.enqueue_timeout(timeout)).await
     }
 
     fn enqueue_timeout(&self, timeout: Option<Duration>) -> Duration {
@@ -318,6 +344,7 @@ impl Batcher {
     ) -> Result<ProposalOutcome, Error> {
         let is_exclusive = match &item {
             WriteItem::Maintenance(..)
+            | WriteItem::Conditional(..)
             | WriteItem::Step(..)
             | WriteItem::Locked(_)
             | WriteItem::Mounts(..) => true,
@@ -452,6 +479,7 @@ impl BatchLoop {
         proposal.is_exclusive
             || match &proposal.item {
                 WriteItem::Maintenance(..)
+                | WriteItem::Conditional(..)
                 | WriteItem::Step(..)
                 | WriteItem::Locked(_)
                 | WriteItem::Mounts(..) => true,
@@ -481,7 +509,13 @@ impl BatchLoop {
                 continue;
             }
             match item {
-                WriteItem::Request(request, _) => requests.push(request),
+                WriteItem::Conditional(.., mark) if mark != self.write_count.mark() => {
+                    waiter.respond(Err(Error::Request(STALE_MARK.to_owned())));
+                    continue;
+                }
+                WriteItem::Request(request, _) | WriteItem::Conditional(request, ..) => {
+                    requests.push(request);
+                }
                 WriteItem::Maintenance(maintenance, _) => {
                     work = Some(Work::Maintenance(maintenance));
                 }

@@ -1,4 +1,5 @@
-//! Blocks client writes while a SQL script runs on a copy of the database, which would not contain them.
+//! Blocks client writes while a SQL script runs on a copy of the database, which would not contain them, and while
+//! a restore keeps the current data and then replaces it.
 //!
 //! A hold lives in the leader's memory and expires unless it is renewed, so a node that dies cannot stop writes for
 //! long. Correctness does not depend on it: a copy that lacks a write is always rejected.
@@ -21,15 +22,23 @@ pub(crate) struct Holds {
     /// The expiry time of each hold, by its random ID.
     expiries: Mutex<BTreeMap<u64, Instant>>,
     released: Notify,
+    /// The ID of the hold that was released last. A renewal that was still in flight must not revive it.
+    last_released: Mutex<Option<u64>>,
 }
 
 impl Holds {
     pub(crate) fn renew(&self, id: u64) {
-        lock(&self.expiries).insert(id, Instant::now() + LEASE);
+        let mut expiries = lock(&self.expiries);
+        if *lock(&self.last_released) != Some(id) {
+            expiries.insert(id, Instant::now() + LEASE);
+        }
     }
 
     pub(crate) fn release(&self, id: u64) {
-        lock(&self.expiries).remove(&id);
+        let mut expiries = lock(&self.expiries);
+        if expiries.remove(&id).is_some() {
+            *lock(&self.last_released) = Some(id);
+        }
         self.released.notify_waiters();
     }
 
@@ -72,6 +81,7 @@ mod tests {
         let holds = Holds::default();
         holds.renew(1);
         holds.release(1);
+        holds.renew(1);
         assert_eq!(holds.wait_until_released(RENEWAL).await, Ok(()));
         holds.renew(2);
         holds.release(1);

@@ -72,7 +72,8 @@ impl Writes {
         request: Request,
         tag: Option<Tag>,
     ) -> Result<ProposalOutcome, Error> {
-        let Request { kind, statements, transaction, timeout, session, .. } = request;
+        let Request { kind, statements, transaction, mut timeout, session, unless_changed, .. } =
+            request;
         let mode = match (session, kind) {
             (Some(state), _) => Mode::Session(state),
             (None, RequestKind::Execute) => Mode::Execute,
@@ -80,6 +81,12 @@ impl Writes {
         };
         let request = EntryRequest { mode, transaction, statements };
         self.wait_for_handover(timeout).await;
+        if unless_changed.is_none() && self.batcher.holds.is_held() {
+            // A restore can change the kind of the database, so the checks come after the wait.
+            let began = tokio::time::Instant::now();
+            self.batcher.wait_for_holds(timeout).await?;
+            timeout = timeout.map(|timeout| timeout.saturating_sub(began.elapsed()));
+        }
         let _same_kind = self.kind.transition.read().await;
         self.admit()?;
         self.kind.admit(&request.statements)?;
@@ -89,6 +96,9 @@ impl Writes {
         self.leases.wait_until_reconnected().await;
         let shapes = self.shapes.of(&request.statements);
         let proposed = match parts::of(&request) {
+            _ if let Some(mark) = unless_changed => {
+                accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
+            }
             Some(_) if tag.is_some() => {
                 return Err(Error::Refused("a tagged write must fit into one entry".to_owned()));
             }
@@ -189,7 +199,7 @@ impl Writes {
         tag: Option<Tag>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
-            self.state.engine.check_space_for_vacuum()?;
+            self.state.engine.check_space_for_vacuum(self.state.space.directory_reserve())?;
         }
         self.batcher.maintain(maintenance, tag).await
     }
@@ -204,10 +214,7 @@ impl Writes {
             Some(maintenance) => self.maintain(maintenance, tag).await?,
             None => self.batcher.propose(request, tag, timeout).await?,
         };
-        match proposed.outcome.error {
-            Some(error) => Err(Error::Request(error)),
-            None => Ok(proposed),
-        }
+        accepted(proposed)
     }
 
     /// Proposes the parts of a request one after the other. A statement string that was split returns the result of the
@@ -250,6 +257,14 @@ impl Writes {
         let mut proposed = last.ok_or_else(|| Error::Request("nothing to run".to_owned()))?;
         proposed.outcome.results = results.into_iter().flatten().collect();
         Ok(proposed)
+    }
+}
+
+/// Turns the failure of a whole request into an error.
+fn accepted(proposed: ProposalOutcome) -> Result<ProposalOutcome, Error> {
+    match proposed.outcome.error {
+        Some(error) => Err(Error::Request(error)),
+        None => Ok(proposed),
     }
 }
 

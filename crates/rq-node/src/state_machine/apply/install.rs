@@ -58,7 +58,7 @@ impl Worker {
             StepOutcome::Damaged(path) => {
                 return Err(format!(
                     "{} is not the database that was loaded (checksum mismatch): check the disk, then rejoin this \
-                     node with an empty data directory",
+                     node after moving its data directory aside",
                     path.display()
                 ));
             }

@@ -34,7 +34,7 @@ use self::pace::PacedWriter;
 use crate::{
     Error, Limits,
     base::{environment::Environment, identity::Paths},
-    state_machine::progress::Progress,
+    state_machine::{engine::Engine, progress::Progress, space::DiskSpace},
 };
 
 /// The memory limit for reads, divided by this number, is how much of a copy may stay in the page cache. Linux starts
@@ -123,7 +123,7 @@ pub enum CopyError {
     Node(#[from] Error),
     /// There is not enough free disk space.
     #[error(
-        "a copy of the database needs {needed} bytes of free space in the data directory while it is in use, {free} are free"
+        "a copy of the database needs {needed} bytes of free space in the data directory while it is in use, including the node's reserve; {free} are free"
     )]
     NoRoom {
         /// Bytes that must be free.
@@ -165,6 +165,7 @@ impl CopyError {
 pub(crate) struct DatabaseCopier {
     readers: Readers,
     wal: WalSize,
+    space: Arc<DiskSpace>,
     wal_bytes_max: u64,
     environment: Environment,
     database: PathBuf,
@@ -180,15 +181,16 @@ pub(crate) struct DatabaseCopier {
 
 impl DatabaseCopier {
     pub(crate) fn new(
-        readers: Readers,
-        wal: WalSize,
+        engine: &Engine,
+        space: &Arc<DiskSpace>,
         environment: &Environment,
         paths: &Paths,
         limits: &Limits,
     ) -> Self {
         Self {
-            readers,
-            wal,
+            readers: engine.readers.clone(),
+            wal: engine.wal.clone(),
+            space: Arc::clone(space),
             wal_bytes_max: limits.wal_bytes_max,
             environment: environment.clone(),
             database: paths.database.clone(),
@@ -267,7 +269,7 @@ impl DatabaseCopier {
     /// is not counted.
     fn check_free_space(&self, bytes: u64, form: CopyForm) -> Result<(), CopyError> {
         let copies = if form == CopyForm::Vacuumed { 2 } else { 1 };
-        let needed = bytes.saturating_mul(copies).saturating_add(self.free_bytes_min);
+        let needed = bytes.saturating_mul(copies).saturating_add(self.space.reserve());
         match self.environment.files.free_space(&self.scratch) {
             Ok(free) if free < needed => Err(CopyError::NoRoom { needed, free }),
             _ => Ok(()),

@@ -2,7 +2,7 @@
 //!
 //! openraft's core gives two guarantees that its test suite does not: entries are applied without gaps, and only
 //! applied entries are purged. Our engine and log rely on both and reject violations. The suite therefore runs through
-//! [`Orderly`], which fills each gap with blank entries and forwards all other calls.
+//! [`Orderly`], which fills each gap with blank entries, purges unapplied entries directly in the log, and forwards all other calls.
 //!
 //! The suite installs the snapshot of one store into another. Pages are sent by `snapshot`, which is not tested here:
 //! `Orderly` copies them.
@@ -21,7 +21,7 @@ use openraft::{
     type_config::alias::{EntryOf, SnapshotMetaOf, SnapshotOf, VoteOf},
 };
 use rq_sqlite::{Arrival, Database, EntryId, PageSnapshot, WriterOptions};
-use rq_storage::{Execution, Files, Log, LogOptions, RealFiles};
+use rq_storage::{Execution, Files, Log, LogOptions, Position, RealFiles};
 use tempfile::TempDir;
 use tokio::sync::Mutex;
 
@@ -29,7 +29,7 @@ use crate::{
     base::observe::metrics::Metrics,
     replication::raft::{
         LogId, TypeConfig, entry_id,
-        log::LogStore,
+        log::{LogStore, wait},
         log_id, membership,
         state_machine::{DurableFile, StateMachine},
     },
@@ -46,6 +46,7 @@ pub(super) struct Orderly {
     pub(super) log: LogStore,
     pub(super) machine: Arc<Mutex<StateMachine>>,
     directory: PathBuf,
+    segments: Log,
 }
 
 impl Orderly {
@@ -127,8 +128,11 @@ impl RaftLogStorage<TypeConfig> for Orderly {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        self.fill(entry_id(&upto)).await?;
-        self.log.purge(upto).await
+        if self.applied_state().await?.0 >= Some(upto) {
+            return self.log.purge(upto).await;
+        }
+        let EntryId { term, index } = entry_id(&upto);
+        wait(|done| self.segments.purge(Position { term, index }, done)).await
     }
 }
 
@@ -241,6 +245,7 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         );
         let store = Orderly {
             log: store,
+            segments: log.clone(),
             machine: Arc::new(Mutex::new(machine)),
             directory: directory.path().to_owned(),
         };

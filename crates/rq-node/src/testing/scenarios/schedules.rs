@@ -3,7 +3,17 @@
 //! `RQ_SCHEDULES` sets the number of schedules, and `RQ_SEED` the seed of the first. A failing schedule prints its seed
 //! and the injected faults.
 
-use crate::testing::simulator::schedules::{run, story::Tally, trace::Trace};
+use std::{num::NonZero, ops::Range, thread, time::Duration};
+
+use rq_transport::Lane;
+
+use crate::testing::simulator::schedules::{
+    network::Leg,
+    run,
+    script::{of_three, seconds},
+    story::Tally,
+    trace::Trace,
+};
 
 /// The default number of schedules. `cargo xtask e2e` runs more.
 const SCHEDULES: u64 = 2;
@@ -23,16 +33,40 @@ fn clusters_survive_random_faults() {
         drop(tracing_subscriber::fmt().with_max_level(level).try_init());
     }
     let mut tally = Tally::default();
-    for seed in first..first + schedules {
-        tally.add(&run(seed, Trace::default()));
-        if tally.schedules.is_multiple_of(FULL_COVERAGE_SCHEDULES) {
-            eprintln!("up to seed {seed}: {tally:?}");
-        }
+    for batch in 0..schedules.div_ceil(FULL_COVERAGE_SCHEDULES) {
+        let start = first + batch * FULL_COVERAGE_SCHEDULES;
+        let end = (first + schedules).min(start + FULL_COVERAGE_SCHEDULES);
+        run_on_all_cores(&(start..end)).iter().for_each(|events| tally.add(events));
+        eprintln!("seeds {first} to {}: {tally:?}", end - 1);
     }
-    eprintln!("schedules from seed {first}: {tally:?}");
     if schedules >= FULL_COVERAGE_SCHEDULES {
         tally.check();
     }
+}
+
+/// Each schedule has a runtime and a clock of its own, so its seed alone determines its events.
+fn run_on_all_cores(seeds: &Range<u64>) -> Vec<Tally> {
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let run_share = |core: usize| -> Vec<Tally> {
+        seeds.clone().skip(core).step_by(cores).map(|seed| run(seed, Trace::default())).collect()
+    };
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..cores).map(|core| scope.spawn(move || run_share(core))).collect();
+        workers.into_iter().flat_map(|worker| worker.join().expect("no schedule fails")).collect()
+    })
+}
+
+#[test]
+fn late_responses_confirm_no_read_of_a_deposed_leader() {
+    of_three(&async |story| {
+        // The leader keeps several entries in flight only if it has measured a long latency.
+        story.air.set_round_trip(Duration::from_millis(40));
+        story.begin_clients();
+        seconds(8).await;
+        story.end_clients().await;
+        story.hold_lane_across_election(Lane::Append, Leg::Response, true).await;
+        assert_eq!(story.tally.held_lanes, 1);
+    });
 }
 
 #[test]
@@ -58,6 +92,7 @@ impl Tally {
         self.schedules += other.schedules;
         self.seconds += other.seconds;
         self.cuts += other.cuts;
+        self.held_lanes += other.held_lanes;
         self.pauses += other.pauses;
         self.crashes += other.crashes;
         self.faults += other.faults;
@@ -90,6 +125,7 @@ impl Tally {
             self.cuts > 0 && self.crashes > 0 && self.faults > 0 && self.installs > 0,
             "{self:?}"
         );
+        assert!(self.held_lanes > 0, "{self:?}");
         assert!(self.terms > self.schedules * 2, "{self:?}");
         assert!(self.transactions > self.schedules, "{self:?}");
         assert!(self.mount_commits > self.schedules / 2, "{self:?}");

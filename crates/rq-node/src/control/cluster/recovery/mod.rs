@@ -248,7 +248,7 @@ impl RecoveryContext<'_> {
         match after.iter().find(|member| member.peer.name == *own) {
             None => Err(format!("this node, {own}, is not in the file")),
             Some(member) if member.raft_id != own_id => Err(format!(
-                "node {own} is a member with a different data directory: remove the file and let this node join with \
+                "node {own} is a member with a different data directory: move this one aside, and let this node join with \
                  an empty data directory"
             )),
             Some(member) => {

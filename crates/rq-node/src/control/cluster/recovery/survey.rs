@@ -123,7 +123,7 @@ impl Survey<'_> {
                     tracing::warn!(
                         component = "store",
                         "recovery: node {name} is unreachable ({reason}). If its log differs from this node's, it can \
-                         rejoin only with an empty data directory"
+                         rejoin only after its data directory is moved aside"
                     );
                     continue;
                 }
@@ -143,7 +143,7 @@ impl Survey<'_> {
             if theirs != Some(self.cluster) {
                 return Err(format!(
                     "node {name} already belongs to another cluster: it was recovered with a different file or log. \
-                     Let one of them join the other with an empty data directory"
+                     Keep both data directories, and follow rqctl runbook two-clusters"
                 ));
             }
             let ((term, index), (_, own_index)) = (metadata.last_log(), self.last);
@@ -151,7 +151,7 @@ impl Survey<'_> {
                 return Err(format!(
                     "node {name} holds entries up to {index} (term {term}), this node up to {own_index}: \
                      acknowledged writes would be lost. Recover {name} without this node in the file, and let \
-                     this node join it with an empty data directory"
+                     this node join it after moving its data directory aside"
                 ));
             }
             if metadata.last_log() < self.last {
@@ -174,12 +174,12 @@ impl Survey<'_> {
             if (voters - missing) * 2 <= voters {
                 return Err(format!(
                     "{problem}, and without it the voters in the file have no majority. Leave {name} out of the \
-                     file, and let it join with an empty data directory"
+                     file, and let it join after moving its data directory aside"
                 ));
             }
             tracing::warn!(
                 component = "store",
-                "recovery: {problem}. Let {name} join with an empty data directory"
+                "recovery: {problem}. Let {name} join after moving its data directory aside"
             );
         }
         Ok(())

@@ -264,6 +264,18 @@ async fn a_follower_that_cannot_apply_keeps_storing_and_voting() {
     tight.cluster.close().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_write_ends_when_the_disks_of_all_followers_hang() {
+    use_threads();
+    let tight = FillableCluster::new().await;
+    (1..3).for_each(|number| tight.world(number).hold_log(true));
+    let result = tokio::time::timeout(Duration::from_secs(100), insert(&tight.node(0), 2)).await;
+    (1..3).for_each(|number| tight.world(number).hold_log(false));
+    assert_eq!(result.expect("the write ends").unwrap_err().outcome(), crate::EffectKnown::Unknown);
+    insert_in_the_end(&tight.node(0), 3).await;
+    tight.cluster.close().await;
+}
+
 /// A full log must not keep its node from voting: with one member down, the majority needs it.
 #[tokio::test(start_paused = true)]
 async fn a_member_whose_log_is_full_votes() {

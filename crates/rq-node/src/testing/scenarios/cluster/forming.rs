@@ -262,6 +262,42 @@ async fn a_node_that_lost_its_disk_does_not_bootstrap() {
     cluster.close().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn empty_nodes_never_bootstrap_beside_a_survivor() {
+    for listed in [&["a", "b", "c"][..], &["b", "c"]] {
+        let mut cluster = Cluster::of_three().await;
+        for lost in cluster.members.split_off(1) {
+            lost.node.shutdown().await;
+        }
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        let directories = [(); 2].map(|()| TempDir::new().unwrap());
+        let mut empty = Vec::new();
+        for (name, directory) in ["b", "c"].into_iter().zip(&directories) {
+            let mut options = Cluster::node_options(directory, name);
+            options.listen_before_founding = Duration::from_millis(600);
+            empty.push(Node::open(options, cluster.environment(name)).await.unwrap());
+        }
+        let formation = together(listed, 2);
+        let recovery = async {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            // Neither the end of the survivor nor the timeout ends the wait.
+            cluster.close().await;
+            tokio::time::sleep(TEST_TIMEOUT).await;
+        };
+        tokio::select! {
+            ended = empty[0].form(&formation) => panic!("{listed:?}: {ended:?}"),
+            ended = empty[1].form(&formation) => panic!("{listed:?}: {ended:?}"),
+            () = recovery => {}
+        }
+        for node in empty {
+            let impairments = format!("{:?}", node.status().impairments);
+            assert!(impairments.contains("node a at"), "{listed:?}: {impairments}");
+            assert_eq!(node.members(), []);
+            node.shutdown().await;
+        }
+    }
+}
+
 #[test]
 fn a_founder_that_is_gone_is_not_waited_for() {
     simulated_runtime().block_on(async {

@@ -301,7 +301,7 @@ impl Network for Unlucky {
         let Some(Ok(mut request)) = service.map(Envelope::decode) else {
             return self.line.call(call);
         };
-        let RpcRequest::Load(LoadStep { step, unless_changed }) = &mut request.operation else {
+        let RpcRequest::Load(LoadStep { step, unless_changed, .. }) = &mut request.operation else {
             return self.line.call(call);
         };
         let decoded = ReplacementStep::try_from(step.clone()).unwrap();

@@ -31,7 +31,7 @@ use crate::{
 const LIMIT: u64 = 100 << 20;
 
 /// Runs a scenario with the active host of the directory `a`.
-fn with_host(nodes: usize, scenario: impl AsyncFnOnce(&mut Story, &mut SimulatedHost)) {
+pub(super) fn with_host(nodes: usize, scenario: impl AsyncFnOnce(&mut Story, &mut SimulatedHost)) {
     watch_panics();
     simulated_runtime().block_on(Box::pin(async {
         let mut story = Story::new(1, Trace::default());
@@ -43,7 +43,7 @@ fn with_host(nodes: usize, scenario: impl AsyncFnOnce(&mut Story, &mut Simulated
     }));
 }
 
-async fn number(story: &Story, sql: &str) -> i64 {
+pub(super) async fn number(story: &Story, sql: &str) -> i64 {
     match values(&story.life(story.leader().unwrap()).node, sql, Level::Weak).await.unwrap()[..] {
         [Value::Integer(number)] => number,
         ref other => panic!("{other:?}"),
@@ -51,25 +51,29 @@ async fn number(story: &Story, sql: &str) -> i64 {
 }
 
 /// Asserts that the debug form of the outcome contains `expected`.
-async fn expect(host: &SimulatedHost, operation: Operation, expected: &str) {
+pub(super) async fn expect(host: &SimulatedHost, operation: Operation, expected: &str) {
     let outcome = format!("{:?}", host.call(operation).await);
     assert!(outcome.contains(expected), "expected {expected}, got {outcome}");
 }
 
 /// Sends a batch that the ledger does not know.
-async fn send(host: &mut SimulatedHost, expected: &str, change: impl FnOnce(&mut Batch)) {
+pub(super) async fn send(
+    host: &mut SimulatedHost,
+    expected: &str,
+    change: impl FnOnce(&mut Batch),
+) {
     let mut batch = host.batch();
     change(&mut batch);
     expect(host, Operation::Write(batch), expected).await;
     host.state.as_mut().unwrap().0.serial += u64::from(expected == "Committed");
 }
 
-fn extent(offset: u64, length: usize) -> Extent {
+pub(super) fn extent(offset: u64, length: usize) -> Extent {
     Extent { inode: 2, offset, data: vec![7; length].into(), is_padded: false }
 }
 
 /// Lets time pass while the host renews its lease.
-async fn wait(host: &mut SimulatedHost, count: u64) {
+pub(super) async fn wait(host: &mut SimulatedHost, count: u64) {
     for _ in 0..count {
         seconds(1).await;
         host.renew().await;
@@ -264,6 +268,7 @@ fn full_voters_stop_growth_but_not_deletions_takeovers_or_other_directories() {
         let mut other = story.create_directory("b", LIMIT).await;
         let follower = &story.machines[(leader + 1) % 3];
         follower.disks.files.set_free_space(Some(144 << 20));
+        story.machines[(leader + 2) % 3].disks.files.set_free_space(Some(130 << 20));
         wait(host, 2).await;
         let available = host.renew().await.unwrap().space.available;
         assert!((20..22).contains(&(available >> 20)), "{available}");
@@ -284,7 +289,14 @@ fn full_voters_stop_growth_but_not_deletions_takeovers_or_other_directories() {
         wait(host, 3).await;
         assert_eq!(host.renew().await.unwrap().space.available, 0);
         send(host, "Committed", |it| it.inodes.push(file(3, 9 << 20))).await;
-        send(host, "None", |it| it.inodes.push(file(4, 9 << 20))).await;
+        // This host ignores its overdraft, and is stopped after 32 MiB.
+        for step in 0..=64 {
+            send(host, if step < 64 { "Committed" } else { "None" }, |batch| {
+                batch.inodes.push(file(4, (step + 1) << 19));
+                batch.extents.push(Extent { inode: 4, ..extent(step << 19, 1 << 19) });
+            })
+            .await;
+        }
         send(host, "Committed", |it| it.truncations.push(Truncation { inode: 2, size: 0 })).await;
         other.take_over().await;
         other.write().await.unwrap();
@@ -292,12 +304,12 @@ fn full_voters_stop_growth_but_not_deletions_takeovers_or_other_directories() {
 }
 
 #[test]
-fn a_full_voter_that_is_lost_does_not_stop_the_applications() {
+fn a_full_follower_does_not_stop_the_applications_even_when_it_is_lost() {
     with_host(3, async |story, host| {
         let follower = (story.leader().unwrap() + 1) % 3;
         story.machines[follower].disks.files.set_free_space(Some(100 << 20));
         wait(host, 2).await;
-        assert_eq!(host.renew().await.unwrap().space.available, 0);
+        assert!(host.renew().await.unwrap().space.available > 0);
         story.cut_off(follower);
         wait(host, 8).await;
         assert!(host.renew().await.unwrap().space.available > 0);

@@ -4,7 +4,9 @@ mod directories;
 mod failovers;
 mod mounts;
 mod priorities;
+mod restores;
 mod skips;
+mod space;
 mod upgrades;
 
 use std::{

@@ -158,7 +158,8 @@ pub(crate) fn start(
     })
 }
 
-async fn write(
+/// Sends a random write, and records its outcome.
+pub(super) async fn write(
     ledger: &SharedLedger,
     trace: &Trace,
     node: &Node,

@@ -17,7 +17,7 @@ use crate::{
 };
 
 pub(crate) fn admin(action: AdminAction) -> Operation {
-    Operation::Admin(AdminCall { action: Some(action) })
+    Operation::Admin(AdminCall { action: Some(action), expiry_ms: 0 })
 }
 
 impl Story {

@@ -8,6 +8,7 @@
 //! - there is one leader per term, one vote per member and term, and one entry per index;
 //! - acknowledged writes are applied once, rejected ones never, and those with an unknown outcome fully or not at all;
 //! - linearizable and strong reads see everything acknowledged before they began, and what earlier ones saw;
+//! - messages that arrive after an election do not renew the lease of the deposed leader ([`held_lane`]);
 //! - interactive transactions are strictly serializable ([`appends`]);
 //! - mounts read nothing stale, and their commits take effect at most once ([`mounts`]);
 //! - each host of a directory continues from all acknowledged batches, and from no other state ([`hosts`]);
@@ -21,6 +22,7 @@ pub(crate) mod appends;
 pub(crate) mod checks;
 pub(crate) mod clients;
 pub(crate) mod directories;
+pub(crate) mod held_lane;
 pub(crate) mod hosts;
 pub(crate) mod machine;
 pub(crate) mod mounts;

@@ -6,7 +6,7 @@
 //! connection breaks may arrive long after its sender has noticed that.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     future::poll_fn,
     sync::{Arc, Mutex},
     time::Duration,
@@ -107,6 +107,23 @@ struct State {
     next_write_delay: Option<Duration>,
     /// The latest arrival time of all requests so far.
     last_arrival: Instant,
+    /// The messages that are held back, by caller and recipient.
+    holds: BTreeMap<(String, String), Hold>,
+}
+
+/// The half of a call that is held back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Leg {
+    Request,
+    Response,
+}
+
+/// The held messages of one lane between two nodes.
+struct Hold {
+    lane: Lane,
+    leg: Leg,
+    /// Dropping a sender releases its message.
+    waiting: VecDeque<oneshot::Sender<()>>,
 }
 
 /// The process at an address, and its request handler.
@@ -155,6 +172,7 @@ impl SimulatedNetwork {
             latency: Duration::ZERO,
             next_write_delay: None,
             last_arrival: Instant::now(),
+            holds: BTreeMap::new(),
         };
         Self { state: Arc::new(Mutex::new(state)), trace }
     }
@@ -179,6 +197,37 @@ impl SimulatedNetwork {
         lock(&self.state).cut.insert((from.to_owned(), to.to_owned()));
     }
 
+    /// Lets messages from one address to another pass again.
+    pub(crate) fn reconnect(&self, from: &str, to: &str) {
+        lock(&self.state).cut.remove(&(from.to_owned(), to.to_owned()));
+    }
+
+    /// Holds back the requests or responses of the calls on one lane. A later partition does not drop held responses.
+    pub(crate) fn hold(&self, from: &str, to: &str, lane: Lane, leg: Leg) {
+        let hold = Hold { lane, leg, waiting: VecDeque::new() };
+        lock(&self.state).holds.insert((from.to_owned(), to.to_owned()), hold);
+    }
+
+    /// Ends a hold, and releases its messages in order, one per millisecond.
+    pub(crate) async fn release(&self, from: &str, to: &str) {
+        let link = (from.to_owned(), to.to_owned());
+        let release_oldest =
+            || lock(&self.state).holds.get_mut(&link)?.waiting.pop_front().map(drop);
+        while release_oldest().is_some() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        lock(&self.state).holds.remove(&link);
+    }
+
+    async fn wait_while_held(&self, link: &(String, String), lane: Lane, leg: Leg) {
+        let (sender, released) = oneshot::channel();
+        match lock(&self.state).holds.get_mut(link) {
+            Some(hold) if (hold.lane, hold.leg) == (lane, leg) => hold.waiting.push_back(sender),
+            _ => return,
+        }
+        released.await.unwrap_err();
+    }
+
     /// Refuses all calls to this address, although its node keeps running.
     pub(crate) fn refuse(&self, to: &str) {
         lock(&self.state).refusing.insert(to.to_owned());
@@ -193,6 +242,7 @@ impl SimulatedNetwork {
     pub(crate) fn heal(&self) {
         let mut state = lock(&self.state);
         state.cut.clear();
+        state.holds.clear();
         state.refusing.clear();
         state.fault_rates = FaultRates { delay_ms: 2, ..FaultRates::default() };
     }
@@ -382,16 +432,18 @@ impl SimulatedNetwork {
         self,
         plan: Plan,
         arrives: Instant,
-        (from, to): (String, String),
+        link: (String, String),
         lane: Lane,
         request: Bytes,
     ) -> Option<Way> {
         let (done, end) = oneshot::channel();
         tokio::spawn(async move {
             tokio::time::sleep_until(arrives).await;
-            let way = self.deliver(from, to, lane, request).await;
+            self.wait_while_held(&link, lane, Leg::Request).await;
+            let way = self.clone().deliver(link.0.clone(), link.1.clone(), lane, request).await;
             if let Some(back) = plan.back {
                 tokio::time::sleep(back).await;
+                self.wait_while_held(&link, lane, Leg::Response).await;
                 // The sender may have given up.
                 drop(done.send(way));
             }

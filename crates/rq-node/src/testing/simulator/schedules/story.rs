@@ -71,6 +71,8 @@ pub(crate) struct Tally {
     /// The simulated time.
     pub(crate) seconds: u64,
     pub(crate) cuts: u64,
+    /// The number of times that a lane was held until another leader was elected.
+    pub(crate) held_lanes: u64,
     pub(crate) pauses: u64,
     pub(crate) crashes: u64,
     pub(crate) faults: u64,
@@ -150,6 +152,9 @@ impl Story {
             self.begin_transactions();
             for _ in 0..mounts {
                 self.clients.push(mounts::start(&self.ledger, &self.directory, self.chance.next()));
+            }
+            if self.below(3) == 0 {
+                Box::pin(self.hold_random_lane()).await;
             }
             for step in 0..=self.below(STEPS_MAX) {
                 if round >= first_upgrade && (step == 0 || self.below(3) == 0) {

@@ -31,7 +31,11 @@ impl Witness {
 
     /// Observes the response to a request.
     pub(crate) fn observe_response(&mut self, by: &str, request: &Bytes, response: &Bytes) {
-        let Some((header, RaftRequest::Vote(asked))) = raft_request(request) else { return };
+        let Some((header, RaftRequest::Vote(asked) | RaftRequest::TransferVote(asked))) =
+            raft_request(request)
+        else {
+            return;
+        };
         let Ok(RaftResponse::Vote(response)) = RaftResponse::decode(response.clone()) else {
             return;
         };
