@@ -33,6 +33,12 @@ pub struct Application {
     pub faults: Vec<(String, String)>,
     /// The time of the last takeover, in milliseconds since 1970.
     pub last_takeover_ms: Option<i64>,
+    /// The floating IP addresses.
+    pub addresses: Vec<String>,
+    /// Problems that do not stop the application, each with its remedy.
+    pub warnings: Vec<(String, String)>,
+    /// The time of the last takeover that no operator had requested, in milliseconds since 1970.
+    pub last_failover_ms: Option<i64>,
     /// Why the lease last ended.
     pub reason: String,
     /// The writes about which the operator must decide before the next start.
@@ -201,6 +207,10 @@ impl Application {
             let advice = format!("run the same {} on another host", self.host_command());
             problems.push(Problem::new(format!("{subject} has no standby"), advice));
         }
+        problems.extend(self.warnings.iter().map(|(what, advice)| {
+            Problem::new(format!("{subject}: {what}"), advice.clone())
+                .rated(Check::Health, Severity::Warning)
+        }));
         if let Some((used, limit)) = self.used_bytes.zip(self.limit_bytes)
             && used >= limit / 100 * NEARLY_FULL_PERCENT
         {

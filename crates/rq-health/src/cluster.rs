@@ -151,7 +151,12 @@ impl Cluster {
 
     /// Counts the voters that can commit a write now. A node that is not ready still stores entries.
     pub fn votes_for_writes(&self) -> Votes {
-        let stores = |member: &&Member| member.state.as_ref().map_or(true, MemberStatus::stores);
+        let stores = |member: &&Member| {
+            member.state.as_ref().map_or(true, |state| {
+                let refuses_snapshots = state.document["catch_up"]["snapshot_error"].is_string();
+                state.stores() && !(refuses_snapshots && self.is_lagging(member))
+            })
+        };
         let voters = self.members.iter().filter(|it| it.node.is_voter && it.is_reachable());
         Votes { voters: self.votes(None).voters, reachable: voters.filter(stores).count() }
     }
@@ -166,7 +171,16 @@ impl Cluster {
                 && !state.is_blank
                 && (state.is_ready || self.leader().is_none())
         });
-        member.is_reachable() && is_fit
+        member.is_reachable() && is_fit && !self.is_lagging(member)
+    }
+
+    /// Whether a voter still lacks an entry that the leader reports as overdue.
+    pub(crate) fn is_lagging(&self, member: &Member) -> bool {
+        let leader = self.leader().and_then(|leader| leader.state.as_ref().ok());
+        let overdue = leader.and_then(|leader| {
+            leader.document["catch_up"]["lagging_voters"][&member.node.id].as_u64()
+        });
+        member.state.as_ref().is_ok_and(|state| Some(state.applied_index) < overdue)
     }
 
     /// A member's replication lag in log entries, if both it and the leader reported their applied index.

@@ -4,6 +4,7 @@
 //! for rqlite and for earlier releases. To report a new problem, add it in `problems.rs`.
 
 pub mod applications;
+mod catch_up;
 pub mod certificates;
 mod cluster;
 pub mod history;
@@ -11,7 +12,9 @@ pub mod latency;
 pub mod mounts;
 mod problem;
 mod problems;
+mod remedies;
 mod settings;
+mod unreachable;
 mod verdict;
 
 pub use cluster::{ArchiveState, Cluster, Member, MemberStatus, Votes};

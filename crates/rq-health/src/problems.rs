@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rq_api::nodes::Contact;
+use rq_api::status::AWAITS_CLUSTER;
 
 use crate::{
-    Check, Problem, Severity, applications, certificates,
+    Check, Problem, Severity, applications, catch_up, certificates,
     cluster::{Cluster, Member, Votes},
     history::{History, LogPosition},
-    latency, mounts, settings,
+    latency, mounts, remedies, settings, unreachable,
 };
 
 /// How many entries a member may lag before that is reported. Some lag is normal under load.
@@ -28,8 +28,9 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     // The archive is usually newer than any backup, so its advice comes first.
     problems.extend(foreign_archive(cluster).or_else(|| foreign_backup(cluster)));
     for member in &cluster.members {
-        problems.extend(unreachable_member(cluster, member));
+        problems.extend(unreachable::problem(cluster, member));
         problems.extend(impairments(cluster, member));
+        problems.extend(catch_up::problem(cluster, member));
     }
     problems.extend(latency::warnings(cluster).into_iter().map(|it| {
         let is_rtt = it.kind == rq_api::latency::Warning::RTT;
@@ -106,7 +107,8 @@ fn without_leader(cluster: &Cluster) -> Problem {
     if voters == 0 {
         return Problem::new(
             "this node has not joined a cluster yet",
-            "wait for it to join; if it does not, see its log. If it lost its disk, point --host at the other nodes",
+            "start the other nodes that -join or -bootstrap-expect requires, with the same TLS flags and cluster secret. If \
+             this node lost its disk, point --host at the other nodes",
         );
     }
     let too_far =
@@ -120,25 +122,11 @@ fn without_leader(cluster: &Cluster) -> Problem {
     if votes.spare().is_some() {
         return Problem::new(
             "no leader, so no writes",
-            "an election takes a second or two: check again. If there is still no leader, see the nodes' logs and \
-             rqctl runbook lost-quorum",
+            "an election takes a second or two: check again. If there is still no leader, correct the other problems, and \
+             check that each voter reaches all others: rqctl runbook split-network",
         );
     }
-    if let Some(Member { node, .. }) =
-        cluster.members.iter().find(|member| member.is_in_other_cluster())
-    {
-        let what = format!(
-            "no leader, so no writes: node {} now belongs to another cluster, which was recovered without the \
-             nodes that are reachable here",
-            node.id
-        );
-        let advice = format!(
-            "stop these nodes, and start each with an EMPTY data directory and -join {}; writes that only they have are lost",
-            node.address
-        );
-        return Problem::new(what, advice);
-    }
-    if let Some(problem) = lost_disks(cluster) {
+    if let Some(problem) = unreachable::second_cluster(cluster).or_else(|| lost_disks(cluster)) {
         return problem;
     }
     let needed = votes.needed();
@@ -146,7 +134,8 @@ fn without_leader(cluster: &Cluster) -> Problem {
         format!(
             "no leader, so no writes: {reachable} of {voters} voters reachable, and the quorum is {needed}"
         ),
-        "start the unreachable nodes with their usual flags; if they are lost permanently: rqctl runbook lost-quorum",
+        "bring the unreachable nodes back. If they are running, this is a network partition, and they may have a leader: \
+         rqctl runbook split-network. Only if they are lost permanently: rqctl runbook lost-quorum",
     )
 }
 
@@ -183,33 +172,6 @@ fn lost_disks(cluster: &Cluster) -> Option<Problem> {
     Some(Problem::new(what, advice))
 }
 
-/// Reports a member that is unreachable from the cluster or from this client.
-fn unreachable_member(cluster: &Cluster, member: &Member) -> Option<Problem> {
-    let id = &member.node.id;
-    let Contact::Failed { error } = &member.node.contact else {
-        let reason = member.state.as_ref().err()?;
-        return Some(Problem::new(
-            format!(
-                "node {id} is reachable within the cluster, but its status is unavailable: {reason}"
-            ),
-            "check that this machine can reach its address, and that the user has the status permission",
-        ));
-    };
-    let what = format!("node {id} is unreachable: {error}");
-    let advice = match (cluster.leader(), cluster.votes(None).spare()) {
-        // Already reported above.
-        (None, None) if member.is_in_other_cluster() => return None,
-        (Some(leader), _) if member.is_in_other_cluster() => format!(
-            "both clusters may be accepting writes (split brain), so check its data first: rqctl --host with its \
-             address. Then stop it, and start it with an EMPTY data directory and -join {}",
-            leader.node.address
-        ),
-        (_, Some(_)) => format!("restart it; if it is lost permanently: rqctl node remove {id}"),
-        (_, None) => "restart it".to_owned(),
-    };
-    Some(Problem::new(what, advice))
-}
-
 /// The problems that a reachable member reports.
 fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     let Ok(state) = &member.state else { return Vec::new() };
@@ -231,7 +193,7 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
                 let id = rest.split(' ').next().unwrap_or_default();
                 (trouble.as_str(), format!("wait, or roll it back: rqctl transaction abort {id}"))
             }
-            _ => (trouble.as_str(), "see its log for details".to_owned()),
+            _ => (trouble.as_str(), remedies::for_impairment(trouble).to_owned()),
         };
         let stops_writes = [state.refusal(), state.blocked_reason()].contains(&Some(trouble));
         let severity = if stops_writes { Severity::Critical } else { Severity::Warning };
@@ -239,14 +201,23 @@ fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
         let check = if is_about_backups && !stops_writes { Check::Backups } else { Check::Health };
         Problem::new(format!("node {id}: {what}"), advice).rated(check, severity)
     };
-    let mut problems: Vec<_> =
-        state.impairments.iter().filter(|it| archive_owner(it).is_none()).map(trouble).collect();
-    if let Some(lag) = cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED) {
+    let is_reported_elsewhere = |report: &str| {
+        archive_owner(report).is_some()
+            || (report.starts_with(AWAITS_CLUSTER) && cluster.leader().is_none())
+    };
+    let mut problems: Vec<_> = state
+        .impairments
+        .iter()
+        .filter(|report| !is_reported_elsewhere(report))
+        .map(trouble)
+        .collect();
+    if let Some(lag) =
+        cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED && !cluster.is_lagging(member))
+    {
         let what = format!("node {id} is {lag} entries behind");
         problems.push(Problem::new(what, "check again: the replication lag should shrink"));
     } else if cluster.lag(member) > Some(0) && state.applied_index == 0 && !state.is_ready {
-        let advice =
-            "it is being transferred, or will be after a load finishes; see the leader's log";
+        let advice = "wait: the database is being transferred, or will be after a load finishes";
         problems.push(Problem::new(format!("node {id} does not have the database yet"), advice));
     }
     problems
@@ -318,7 +289,7 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
 mod tests {
     use std::time::Duration;
 
-    use rq_api::nodes::Node;
+    use rq_api::nodes::{Contact, Node};
 
     use super::*;
     use crate::cluster::MemberStatus;
@@ -366,12 +337,30 @@ mod tests {
     #[test]
     fn each_kind_of_outage_has_its_own_advice() {
         let (gone, elsewhere) = ("refused", "db2:4002 answers as a node of cluster 9");
+        let successor = &*format!("{elsewhere}, which was recovered from this cluster");
+        let predecessor = &*format!("{elsewhere}, from which this cluster was recovered");
+        let rolled_back = "refused; at its last contact with the leader: it has lost entries";
         for (leads, errors, what, advice) in [
+            (true, ["", "", rolled_back], "lost entries", "a restart does not help"),
+            (true, ["", "", "the cluster secrets differ"], "node 3", "same -cluster-secret-file"),
+            (true, ["", "", "the peer's certificate is invalid"], "node 3", "runbook certificates"),
+            (true, ["", "", "cannot resolve the host name"], "node 3", "DNS record"),
+            (true, ["", "", "db3:4002 answers as node 7"], "node 3", "another process"),
+            (true, ["", "", "timed out"], "node 3", "runbook split-network"),
+            (false, ["", "timed out", "timed out"], "no leader", "network partition"),
+            (
+                false,
+                ["", elsewhere, gone],
+                "not known to have the data",
+                "keep the data directories",
+            ),
+            (true, ["", elsewhere, ""], "node 2", "Keep all data directories"),
+            (true, ["", successor, ""], "node 2", "Keep all data directories"),
             (true, ["", "", gone], "node 3 is unreachable", "rqctl node remove 3"),
             (false, ["", "", gone], "no leader", "check again"),
             (false, ["", gone, gone], "1 of 3 voters reachable", "rqctl runbook lost-quorum"),
-            (false, ["", elsewhere, gone], "recovered without", "-join db2:4002"),
-            (true, ["", elsewhere, ""], "answers as a node of cluster", "-join db1:4002"),
+            (false, ["", successor, gone], "recovered without", "-join db2:4002"),
+            (true, ["", predecessor, ""], "answers as a node of cluster", "-join db1:4002"),
         ] {
             let problems = problems(&cluster(leads, errors));
             let first = &problems[0];

@@ -1,6 +1,6 @@
 //! Summarizes the state of a cluster in one line, followed by its problems.
 
-use rq_api::status::{EXCLUDED, REMOVED};
+use rq_api::status::{AWAITS_CLUSTER, EXCLUDED, REMOVED};
 use rq_text::counted;
 use serde::{Deserialize, Serialize};
 
@@ -74,8 +74,15 @@ impl Verdict {
         Self { state: state.to_owned(), detail, tone, leader: Some(id.clone()), problems }
     }
 
-    /// The verdict of a node that was removed or has excluded itself, and so cannot report on the others.
+    /// The verdict of a node that was removed, has excluded itself or waits for its cluster, and so cannot report on the others.
     pub fn of_outsider(node: &str, impairments: &[String]) -> Option<Self> {
+        if let Some(reason) = impairments.iter().find(|reason| reason.starts_with(AWAITS_CLUSTER)) {
+            let problem = Problem::new(
+                format!("node {node}: {reason}"),
+                "connect to a node that has the data",
+            );
+            return Some(Self::without_leader("No leader", "writes are refused", vec![problem]));
+        }
         let reason =
             impairments.iter().find(|it| it.starts_with(REMOVED) || it.starts_with(EXCLUDED))?;
         let problem = Problem::new(format!("node {node}: {reason}"), "connect to another node");

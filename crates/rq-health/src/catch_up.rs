@@ -1,0 +1,106 @@
+//! Reports the voters that do not catch up with the leader, and those that could not after an outage.
+
+use rq_api::status::friendly_bytes;
+
+use crate::{
+    Check, Problem, Severity,
+    cluster::{Cluster, Member, MemberStatus},
+};
+
+pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
+    let (id, state) = (&member.node.id, member.state.as_ref().ok()?);
+    if !member.node.is_voter || cluster.votes(None).voters == 1 {
+        return None;
+    }
+    let is_lagging = cluster.is_lagging(member);
+    if let Some((free, needed)) = snapshot_shortage(cluster, state) {
+        let (effect, severity) = if is_lagging {
+            ("cannot catch up", Severity::Critical)
+        } else {
+            ("could not catch up after an outage", Severity::Warning)
+        };
+        let [missing, free, needed] = [needed - free, free, needed].map(friendly_bytes);
+        let what = format!(
+            "node {id} {effect}: a snapshot of the database needs {needed}, and its disk has {free} free"
+        );
+        let advice = format!(
+            "free more than {missing} on that node, or enlarge its disk: rqctl runbook full-disk"
+        );
+        return Some(Problem::new(what, advice).rated(Check::Disk, severity));
+    }
+    let lag = cluster.lag(member).filter(|_| is_lagging)?;
+    let advice = match state.document["catch_up"]["snapshot_error"].as_str() {
+        Some(error) => format!("repair its data directory, where a snapshot cannot be stored: {error}"),
+        None if !state.impairments.is_empty() => "correct the problem that the node reports".to_owned(),
+        None => "wait if it is receiving a snapshot; otherwise check the load on its disk, and its network link to the leader".to_owned(),
+    };
+    let entries = if lag == 1 { "entry" } else { "entries" };
+    let what = format!("node {id} has not caught up for over 10 s, and is {lag} {entries} behind");
+    Some(Problem::new(what, advice))
+}
+
+/// The space that a member has for a snapshot and the snapshot's size, if the snapshot does not fit.
+fn snapshot_shortage(cluster: &Cluster, state: &MemberStatus) -> Option<(u64, u64)> {
+    let states = cluster.members.iter().flat_map(|member| &member.state);
+    let newest = states.max_by_key(|state| state.applied_index)?;
+    let temporary = state.document["catch_up"]["temporary_bytes"].as_u64().unwrap_or(0);
+    let free = state.free_bytes?.saturating_add(temporary);
+    (free < newest.database_bytes).then_some((free, newest.database_bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use rq_api::nodes::{Contact, Node};
+    use serde_json::json;
+
+    use super::*;
+    use crate::Verdict;
+
+    /// Judges three voters with a database of 500 MB. Node 3 lacks entry 10, and has this many megabytes.
+    fn verdict(free: u64, temporary: u64, overdue: u64) -> String {
+        let member = |id: u64| {
+            let contact = Contact::Reached {
+                api_url: String::new(),
+                version: String::new(),
+                is_leader: id == 1,
+                elapsed: Duration::ZERO,
+            };
+            let node = Node {
+                id: id.to_string(),
+                address: String::new(),
+                is_voter: true,
+                contact,
+                warning: String::new(),
+            };
+            let report = json!({ "temporary_bytes": temporary * 1_000_000, "lagging_voters": { "3": overdue } });
+            let state = MemberStatus {
+                is_ready: true,
+                applied_index: if id == 3 { 9 } else { 10 },
+                database_bytes: 500_000_000,
+                free_bytes: (id == 3).then_some(free * 1_000_000),
+                document: json!({ "catch_up": report }),
+                ..MemberStatus::default()
+            };
+            Member { node, state: Ok(state) }
+        };
+        format!(
+            "{:?}",
+            Verdict::of(&Cluster { members: (1..=3).map(member).collect() }, Vec::new())
+        )
+    }
+
+    #[test]
+    fn a_voter_that_cannot_catch_up_is_a_problem_before_and_after() {
+        for (verdict, expected) in [
+            (verdict(600, 0, 9), ["All is well", "1 more may fail"]),
+            (verdict(100, 500, 0), ["All is well", "1 more may fail"]),
+            (verdict(300, 0, 0), ["node 3 could not catch up", "more than 200 MB"]),
+            (verdict(300, 0, 10), ["node 3 cannot catch up", "Critical"]),
+            (verdict(600, 0, 10), ["1 entry behind", "cannot tolerate another failure"]),
+        ] {
+            assert!(expected.iter().all(|text| verdict.contains(text)), "{verdict}");
+        }
+    }
+}
