@@ -93,19 +93,12 @@ impl Client {
     }
 
     /// Returns a client for one host that shares this client's connections.
-    fn for_host(&self, host: &Host, silence: Duration) -> Self {
+    pub(crate) fn for_host(&self, host: &Host, silence: Duration) -> Self {
         let mut options = Options::clone(&self.options);
         options.hosts = vec![host.clone()];
         options.limits.silence = options.limits.silence.min(silence);
         let (members, preferred) = Default::default();
-        Self {
-            http: self.http.clone(),
-            options: Arc::new(options),
-            members,
-            preferred,
-            trace: self.trace,
-            headers: self.headers.clone(),
-        }
+        Self { options: Arc::new(options), members, preferred, ..self.clone() }
     }
 }
 

@@ -26,7 +26,9 @@ use crate::{
     Effect, Error, Host, Miss, Options, Request, Response, TlsOptions, Upload,
     best::BEST,
     exchange::{Failure, exchange},
+    member::Recipient,
     options::Deadline,
+    resolver::ProcessResolver,
     tls::{self, PresentedCertificates},
 };
 
@@ -50,6 +52,10 @@ pub struct Client {
     pub(crate) trace: Option<fn(&str)>,
     /// Additional headers of every request.
     pub(crate) headers: Vec<(&'static str, &'static str)>,
+    /// The cluster ID, if the host that last listed the members can relay requests to them.
+    pub(crate) relaying_cluster: Arc<Mutex<Option<String>>>,
+    /// The member for which all requests are meant; see [`Client::for_node`].
+    pub(crate) recipient: Option<Arc<Recipient>>,
 }
 
 /// The result of a host's readiness check.
@@ -86,18 +92,29 @@ impl Client {
             let reason = "a user name cannot contain a colon in HTTP basic authentication";
             return Err(Error::Settings(reason.to_owned()));
         }
+        options.hosts.iter().for_each(Host::prefetch_addresses);
         let mut builder = reqwest::Client::builder()
             .user_agent(concat!("rq/", env!("CARGO_PKG_VERSION")))
             .redirect(redirect::Policy::none())
             .retry(reqwest::retry::never())
+            .dns_resolver(Arc::new(ProcessResolver))
             .connect_timeout(options.limits.connect)
             .tls_backend_preconfigured(tls::config(&options.tls, is_encrypted, shown)?);
         if options.hosts.iter().all(Host::is_loopback) {
             builder = builder.no_proxy();
         }
         let http = builder.build().map_err(|error| Error::Settings(error.to_string()))?;
-        let (members, preferred, headers) = Default::default();
-        Ok(Self { http, options: Arc::new(options), members, preferred, trace: None, headers })
+        let (members, preferred, headers, relaying_cluster) = Default::default();
+        Ok(Self {
+            http,
+            options: Arc::new(options),
+            members,
+            preferred,
+            trace: None,
+            headers,
+            relaying_cluster,
+            recipient: None,
+        })
     }
 
     /// Returns a client with the same options for one member of the cluster; see [`Client::for_members`].
@@ -216,6 +233,13 @@ impl Client {
     /// # Errors
     /// No host responded.
     pub async fn send(&self, request: Request) -> Result<Response, Error> {
+        match &self.recipient {
+            Some(recipient) => Box::pin(recipient.send(self, request)).await,
+            None => self.send_to_hosts(request).await,
+        }
+    }
+
+    pub(crate) async fn send_to_hosts(&self, request: Request) -> Result<Response, Error> {
         let deadline = self.options.limits.total.map(Deadline::begin);
         let hosts = self.candidates();
         let count = hosts.len();
@@ -320,17 +344,21 @@ impl Client {
         let ask = |host: Self| {
             let request = Request::get(&target);
             async move {
-                let (_, nodes) = host.decoded(request, nodes::decode).await?;
+                let (response, nodes) = host.decoded(request, nodes::decode).await?;
+                let cluster = response.headers().get(rq_api::headers::CLUSTER);
+                let cluster = cluster.and_then(|id| id.to_str().ok()).map(str::to_owned);
                 let score = match score_members(&nodes) {
                     BEST => BEST,
                     // A removed node's list of members is stale.
                     _ if !is_alone && host.was_removed(timeout).await => 0,
                     voters => voters,
                 };
-                Ok((score, nodes))
+                Ok((score, nodes, cluster))
             }
         };
-        self.best(timeout, ask, |(score, _)| *score).await.map(|(_, nodes)| nodes)
+        let (_, nodes, cluster) = self.best(timeout, ask, |(score, ..)| *score).await?;
+        *lock(&self.relaying_cluster) = cluster;
+        Ok(nodes)
     }
 
     /// Whether the host reports that it was removed from its cluster.
@@ -464,9 +492,18 @@ impl Client {
     /// Replaces the database with a SQLite file, or runs a SQL script: the server decides by the first bytes. The
     /// client's total timeout also limits how long the server runs a script.
     pub async fn load(&self, data: Upload) -> Result<Received, Error> {
+        self.load_unless_changed(data, None).await
+    }
+
+    /// Like [`Self::load`], but fails if anything was written since `/db/hold` returned `mark`.
+    pub async fn load_unless_changed(
+        &self,
+        data: Upload,
+        mark: Option<u64>,
+    ) -> Result<Received, Error> {
         let total = self.options.limits.total.unwrap_or_default();
         let params = Params { db_timeout: total.into(), ..Params::default() };
-        let request = Request::post(target(paths::LOAD, &params), data);
+        let request = Request::post(with_mark(target(paths::LOAD, &params), mark), data);
         let content_type = Some("application/octet-stream".to_owned());
         self.received(Request {
             patience: Some(LONG_OPERATION_TIMEOUT.max(total)),
@@ -478,7 +515,12 @@ impl Client {
 
     /// Replaces the database of a single-node cluster with a SQLite file.
     pub async fn boot(&self, file: Upload) -> Result<(), Error> {
-        let request = Request::post(paths::BOOT, file);
+        self.boot_unless_changed(file, None).await
+    }
+
+    /// Like [`Self::boot`], but fails if anything was written since `/db/hold` returned `mark`.
+    pub async fn boot_unless_changed(&self, file: Upload, mark: Option<u64>) -> Result<(), Error> {
+        let request = Request::post(with_mark(paths::BOOT.to_owned(), mark), file);
         let content_type = Some("application/octet-stream".to_owned());
         self.done(Request { patience: Some(LONG_OPERATION_TIMEOUT), content_type, ..request })
             .await
@@ -511,6 +553,13 @@ impl Client {
             Err(error) => Err(response.not_understood(format!("invalid response: {error}"))),
         }
     }
+}
+
+/// Makes the target of a load conditional on the mark of a hold.
+fn with_mark(target: String, mark: Option<u64>) -> String {
+    let Some(mark) = mark else { return target };
+    let separator = if target.contains('?') { '&' } else { '?' };
+    format!("{target}{separator}unless_changed={mark}")
 }
 
 /// Scores a member list: best if it has a reachable leader, otherwise by the number of reachable voters.

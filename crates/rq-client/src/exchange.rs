@@ -115,6 +115,9 @@ async fn send(
     for (name, value) in &client.headers {
         builder = builder.header(*name, *value);
     }
+    if let Some(recipient) = &client.recipient {
+        builder = builder.header(headers::CLUSTER, &recipient.cluster);
+    }
     // This tells the node that it may reject a load before the whole body is sent.
     if request.target.starts_with(paths::LOAD) {
         builder = builder.header(EXPECT, "100-continue");

@@ -11,6 +11,8 @@
 //!
 //! [`Client::transaction`] begins an interactive [`Transaction`], which spans requests. rqlite does not support those.
 //!
+//! [`Client::for_node`] reaches one member, also where only one address of the cluster is reachable.
+//!
 //! A caller that sends very many requests of one kind can use its own plain connections: see [`Direct`].
 //!
 //! A write that was sent but got no response is [`Error::OutcomeUnknown`]. Only the caller can decide whether to retry
@@ -18,6 +20,7 @@
 
 mod best;
 mod client;
+mod member;
 mod options;
 mod request;
 mod response;
@@ -26,6 +29,7 @@ mod direct;
 mod transaction;
 
 mod exchange;
+mod resolver;
 mod tls;
 
 mod error;

@@ -94,6 +94,11 @@ impl Host {
         Self::parse_as(text, "http")
     }
 
+    /// Resolves the host's name in the background, if this process remembers addresses for when DNS is down.
+    pub fn prefetch_addresses(&self) {
+        self.0.domain().into_iter().for_each(rq_resolver::prefetch);
+    }
+
     /// Like [`Host::parse`], with a default scheme for an address that has none.
     ///
     /// # Errors

@@ -437,3 +437,20 @@ fn addresses_are_parsed_and_passwords_are_not_shown() {
         assert!(error.contains("host:port") && !error.contains("secret"), "{error}");
     }
 }
+
+#[tokio::test]
+async fn a_node_that_cannot_relay_is_not_taken_for_the_member() {
+    let server = Server::start(|seen| {
+        if seen.line.starts_with("GET /nodes") {
+            http_response("200 OK\nX-Rq-Cluster: c", r#"{"nodes":[]}"#)
+        } else {
+            http_response("503 Service Unavailable", r#"cannot relay to node "7": shutting down"#)
+        }
+    });
+    let entry = client(&[&server.address]);
+    entry.nodes(SILENCE).await.unwrap();
+    let member = entry.for_node("7", &server.address).unwrap();
+    assert!(member.reap().await.is_err());
+    let lines = server.lines();
+    assert!(lines.iter().all(|line| line.starts_with("GET ")), "{lines:?}");
+}

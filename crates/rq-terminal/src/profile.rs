@@ -1,5 +1,6 @@
 //! Connection profiles. The user's are in `$XDG_CONFIG_HOME/rq/config.toml`; system-wide ones are in `rq/config.toml`
-//! under the directories of `$XDG_CONFIG_DIRS`, or under `/etc/xdg`.
+//! under the directories of `$XDG_CONFIG_DIRS`, or under `/etc/xdg`. Subdirectories of a system-wide `rq` may have such
+//! files too; each applies to the users who can read it.
 
 use std::{
     collections::BTreeMap,
@@ -37,8 +38,8 @@ impl Profiles {
     /// A file cannot be read or parsed.
     pub fn load() -> Result<Self, Failure> {
         let mut all = Self::own()?;
-        for folder in shared_folders() {
-            let Self { current, profiles } = Self::read(&folder.join(FILE))?;
+        for file in shared_folders().iter().flat_map(|folder| shared_files(folder)) {
+            let Self { current, profiles } = Self::read(&file)?;
             all.current = all.current.or(current);
             for (name, settings) in profiles {
                 all.profiles.entry(name).or_insert(settings);
@@ -163,4 +164,14 @@ fn shared_folders() -> Vec<PathBuf> {
     let folders = env::var_os("XDG_CONFIG_DIRS").filter(|folders| !folders.is_empty());
     let folders = folders.unwrap_or_else(|| "/etc/xdg".into());
     env::split_paths(&folders).map(|folder| folder.join("rq")).collect()
+}
+
+/// The file of a system-wide directory, followed by the readable files of its subdirectories.
+fn shared_files(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut files: Vec<_> = entries.map(|entry| entry.path().join(FILE)).collect();
+    files.retain(|file| fs::File::open(file).is_ok());
+    files.sort();
+    files.insert(0, folder.join(FILE));
+    files
 }

@@ -397,9 +397,6 @@ fn ask_command(command: &str) -> Result<String, Failure> {
 /// # Errors
 /// The text is not a duration.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    if let Some(days) = text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok()) {
-        return duration(&format!("{}h", u64::from(days) * 24));
-    }
     let duration: GoDuration =
         text.parse().map_err(|_| "expected a duration such as 90s, 5m, 1h30m or 7d".to_owned())?;
     duration.positive().ok_or_else(|| "it must be greater than zero".to_owned())

@@ -14,7 +14,9 @@ pub(crate) fn refusal(endpoint: Endpoint, call: &HttpCall<'_>) -> Option<Reply> 
     let reason = match endpoint {
         Endpoint::Execute if call.params.queue => "archived cannot be combined with queue",
         Endpoint::Load | Endpoint::Boot => "archived is for /db/execute and /db/request",
-        Endpoint::Execute | Endpoint::Request if slot.get().is_some() && !slot.has_archive() => {
+        Endpoint::Execute | Endpoint::Request | Endpoint::Hold
+            if slot.get().is_some() && !slot.has_archive() =>
+        {
             "archived needs an archive: start all nodes with -archive"
         }
         _ => return None,

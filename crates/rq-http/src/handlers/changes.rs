@@ -9,7 +9,7 @@ use std::{
 use http::{HeaderMap, StatusCode, header::ACCEPT};
 use rq_api::{bodies::LINES, changes};
 use rq_node::{Node, Recorded, Start, Subscription};
-use rq_security::{Decision, Permission};
+use rq_security::{AccessDecision, Permission};
 use rq_sql::RowChange;
 
 use crate::server::{
@@ -60,7 +60,8 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let write_timeout = call.service.limits().request_time_max;
     let (node, users, caller) =
         (node.clone(), Arc::clone(call.service.users()), call.credentials());
-    let is_allowed = move || users.check(caller.as_ref(), Permission::Query) != Decision::Deny;
+    let is_allowed =
+        move || users.check(caller.as_ref(), Permission::Query) != AccessDecision::Deny;
     let stream = outgoing::start("change stream", None, write_timeout, move |outlet| {
         let _permit = permit;
         write_stream(&node, is_allowed, subscription, &tables, is_event_stream, outlet)

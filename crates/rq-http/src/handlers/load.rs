@@ -19,6 +19,7 @@ use rq_sql::{
 
 use crate::{
     handlers::{
+        hold,
         results::{self, ExecutionSummary, Unit},
         spool::{SpooledBody, UploadProgress, spool},
     },
@@ -40,6 +41,10 @@ const FIRST_SCRIPT_BYTES: u64 = 16 << 20;
 /// Runs a SQL script, or replaces the database with a SQLite file.
 pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     call.service.metrics.loads.increment();
+    let mark = match hold::mark(call) {
+        Ok(mark) => mark,
+        Err(problem) => return error::bad_request(problem),
+    };
     let node = match call.service.node() {
         Ok(node) => node.clone(),
         Err(error) => return error::text_reply(call, &error, ""),
@@ -51,7 +56,7 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     let limit = call.service.limits().text_bytes_max();
     if early.is_none() && !is_sqlite(&body.beginning) && is_one_write(&node, body.bytes, limit) {
         match one_transaction(call, &body) {
-            Ok(Some(script)) => return run(call, &body, script).await,
+            Ok(Some(script)) => return run(call, &body, script, mark).await,
             Ok(None) => {}
             Err(refusal) => return *refusal,
         }
@@ -62,9 +67,9 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
         Replacement::Script(body.file, call.params.db_timeout.positive(), early)
     };
     if progress::is_wanted(call) {
-        return progress::replace(call, &node, replacement);
+        return progress::replace(call, &node, replacement, mark);
     }
-    match replace(call, replacement).await {
+    match replace(call, replacement, mark).await {
         Ok(done) => results::reply(call, results::encoder(call, RequestKind::Execute), done),
         Err(ReplacementError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) => failure_reply(call, &error, StatusCode::INTERNAL_SERVER_ERROR),
@@ -133,7 +138,12 @@ fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Scr
 }
 
 /// Runs a script as one write.
-async fn run(call: &mut HttpCall<'_>, body: &SpooledBody, script: Script) -> Reply {
+async fn run(
+    call: &mut HttpCall<'_>,
+    body: &SpooledBody,
+    script: Script,
+    unless_changed: Option<u64>,
+) -> Reply {
     let Script { statements, vacuums } = script;
     let node = match call.service.node() {
         Ok(node) => node,
@@ -147,7 +157,9 @@ async fn run(call: &mut HttpCall<'_>, body: &SpooledBody, script: Script) -> Rep
     let unit = Unit::of(true, &statements);
     let route = call.route();
     let execute = async |write| node.run(write, &route).await?.collect().await;
-    match execute(Request { transaction: true, ..Request::execute(statements) }).await {
+    match execute(Request { transaction: true, unless_changed, ..Request::execute(statements) })
+        .await
+    {
         Ok((mut written, served)) => {
             if let Some(result) = written.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
@@ -188,6 +200,10 @@ async fn run(call: &mut HttpCall<'_>, body: &SpooledBody, script: Script) -> Rep
 /// Replaces the database with a SQLite file. Only the leader accepts this, to avoid booting the wrong cluster.
 pub(crate) async fn boot(call: &mut HttpCall<'_>) -> Reply {
     call.service.metrics.boots.increment();
+    let mark = match hold::mark(call) {
+        Ok(mark) => mark,
+        Err(problem) => return error::bad_request(problem),
+    };
     let unavailable = |code, message: &str| {
         error::with_code(code, Reply::text_error(StatusCode::SERVICE_UNAVAILABLE, message))
     };
@@ -216,9 +232,9 @@ pub(crate) async fn boot(call: &mut HttpCall<'_>) -> Reply {
     }
     let replacement = Replacement::Database(body.file);
     if progress::is_wanted(call) {
-        return progress::replace(call, &node, replacement);
+        return progress::replace(call, &node, replacement, mark);
     }
-    match replace(call, replacement).await {
+    match replace(call, replacement, mark).await {
         Ok(_) => {
             call.service.metrics.boots_done.increment();
             Reply::empty(StatusCode::OK)
@@ -289,13 +305,15 @@ fn is_sqlite(beginning: &[u8]) -> bool {
 async fn replace(
     call: &HttpCall<'_>,
     replacement: Replacement,
+    mark: Option<u64>,
 ) -> Result<ExecutionSummary, ReplacementError> {
     let node = call.service.node()?;
     let metrics = &call.service.metrics;
     if !node.is_leader() {
         metrics.remote_loads.increment();
     }
-    let index = node.replace_database(replacement, &call.route(), &LoadProgress::default()).await?;
+    let (route, progress) = (call.route(), LoadProgress::default());
+    let index = node.replace_database_unless_changed(replacement, mark, &route, &progress).await?;
     metrics.loads_done.increment();
     Ok(ExecutionSummary::replaced(index))
 }

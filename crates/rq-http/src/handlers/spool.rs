@@ -43,6 +43,7 @@ pub(crate) struct UploadProgress {
 /// Why a file was not written.
 enum SpoolError {
     DiskFull,
+    Shortage(rq_node::SpaceShortage),
     Unusable(String),
     Damaged(io::Error),
 }
@@ -58,6 +59,8 @@ pub(crate) async fn spool(
     validate: fn(&[u8]) -> Result<(), String>,
     progress: &UploadProgress,
 ) -> Result<SpooledBody, Reply> {
+    let length = call.head.headers.get(http::header::CONTENT_LENGTH);
+    let length: u64 = length.and_then(|length| length.to_str().ok()?.parse().ok()).unwrap_or(0);
     let written_bytes = progress.bytes.clone();
     let (chunks, waiting) = mpsc::channel(CHUNKS_BUFFERED);
     let writing = tokio::task::spawn_blocking(move || {
@@ -82,9 +85,8 @@ pub(crate) async fn spool(
             }
             if bytes >= next_check {
                 next_check = bytes + SPACE_CHECK_BYTES as u64;
-                if !node.has_space_for(SPACE_CHECK_BYTES as u64) {
-                    return Err(SpoolError::DiskFull);
-                }
+                let needed = length.saturating_sub(bytes).max(SPACE_CHECK_BYTES as u64);
+                node.admit_temporary_file(needed).map_err(SpoolError::Shortage)?;
             }
             out.set_sole_writer(node.last_change() == last_change);
             out.write_all(&buffer[..count]).map_err(|error| match error.kind() {
@@ -104,7 +106,14 @@ pub(crate) async fn spool(
     if !call.admission.take() {
         return Err(error::overloaded(TOO_MANY));
     }
-    written.map_err(|failure| match failure {
+    written.map_err(refusal)
+}
+
+fn refusal(failure: SpoolError) -> Reply {
+    match failure {
+        SpoolError::Shortage(shortage) => error::disk_full(&format!(
+            "the disk has too little free space for the upload: {shortage}"
+        )),
         SpoolError::DiskFull => {
             error::disk_full("the disk has too little free space for the upload")
         }
@@ -112,7 +121,7 @@ pub(crate) async fn spool(
         SpoolError::Damaged(problem) => {
             error::bad_request(&format!("decompressing the body: {problem}"))
         }
-    })
+    }
 }
 
 /// The length of [`SpooledBody::beginning`]: enough to recognize the format.

@@ -100,6 +100,8 @@ metrics! {
         "1, with the application's state as a label.";
     APP_STANDBYS: Gauge "rq_app_standbys"
         "Healthy hosts that are ready to take the application over.";
+    APP_FAILOVER_TIMESTAMP_SECONDS: Gauge "rq_app_failover_timestamp_seconds"
+        "Time of the last takeover that no operator had requested; absent if there was none.";
     APP_USED_BYTES: Gauge "rq_app_used_bytes"
         "Space that the application's directory uses.";
     APP_LIMIT_BYTES: Gauge "rq_app_limit_bytes"
@@ -148,6 +150,10 @@ metrics! {
         "Size of the Raft log.";
     DISK_FREE_BYTES: Gauge "rq_disk_free_bytes"
         "Free space on the file system of the data directory.";
+    DISK_TEMPORARY_BYTES: Gauge "rq_disk_temporary_bytes"
+        "Disk space that backups, loads and snapshots in progress take.";
+    LAGGING_VOTERS: Gauge "rq_lagging_voters"
+        "On the leader: reachable voters that are more than ten seconds behind.";
     READERS_BUSY: Gauge "rq_readers_busy"
         "Read-only connections that are running a query.";
     READERS_MAX: Gauge "rq_readers_max"

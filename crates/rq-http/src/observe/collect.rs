@@ -125,6 +125,13 @@ fn applications(out: &mut Families, node: &Node) {
             out.add(catalog::APP_UP, &[name], application.state == ApplicationState::Running);
         }
         out.add(catalog::APP_STANDBYS, &[name], application.standbys.len());
+        if let Some(time_ms) = application.last_failover_ms {
+            out.add(
+                catalog::APP_FAILOVER_TIMESTAMP_SECONDS,
+                &[name],
+                time_ms.unsigned_abs() / 1000,
+            );
+        }
         if let Some((used, limit)) = application.used_bytes.zip(application.limit_bytes) {
             out.add(catalog::APP_USED_BYTES, &[name], used);
             out.add(catalog::APP_LIMIT_BYTES, &[name], limit);
@@ -170,12 +177,14 @@ fn storage(out: &mut Families, status: &Status) {
     if let Some(free) = status.free_bytes {
         out.set(catalog::DISK_FREE_BYTES, free);
     }
+    out.set(catalog::DISK_TEMPORARY_BYTES, status.temporary_bytes);
+    out.set(catalog::LAGGING_VOTERS, status.lagging_voters.len() as u64);
     out.set(catalog::READERS_BUSY, database.readers_busy);
     out.set(catalog::READERS_MAX, database.readers_max);
 }
 
 fn impairments(out: &mut Families, status: &Status) {
-    const KINDS: [&str; 13] = [
+    const KINDS: [&str; 14] = [
         "disk_full",
         "log_waits",
         "apply_stalled",
@@ -189,6 +198,7 @@ fn impairments(out: &mut Families, status: &Status) {
         "wal_held",
         "possible_damage",
         "upgrading",
+        "awaits_cluster",
     ];
     let position = |impairment: &Impairment| match impairment {
         Impairment::DiskFull { .. } => 0,
@@ -204,6 +214,7 @@ fn impairments(out: &mut Families, status: &Status) {
         Impairment::WalHeld { .. } => 10,
         Impairment::PossibleDamage { .. } => 11,
         Impairment::Upgrading { .. } => 12,
+        Impairment::AwaitsCluster { .. } => 13,
     };
     let present: Vec<_> = status.impairments.iter().map(position).collect();
     for (index, kind) in KINDS.iter().enumerate() {

@@ -96,6 +96,14 @@ fn full_status(service: &Service) -> shown::Status {
         other.extend(mounts.map(|mounts| ("mounts".to_owned(), json!(mounts))));
         let applications = Some(node.applications()).filter(|it| !it.is_empty());
         other.extend(applications.map(|it| ("applications".to_owned(), json!(it))));
+        other.insert(
+            "catch_up".to_owned(),
+            json!({
+                "temporary_bytes": status.temporary_bytes,
+                "lagging_voters": status.lagging_voters,
+                "snapshot_error": status.snapshot_error,
+            }),
+        );
         let warning = node.directory_space_warning();
         other.extend(warning.map(|it| ("directory_space_warning".to_owned(), json!(it))));
     }
@@ -224,7 +232,14 @@ fn tls(service: &Service) -> shown::Tls {
             let describe = |certificate: &CertificateFacts| {
                 let expires = Timestamp::from_second(certificate.valid_until).ok();
                 let expires = expires.map(|at| at.to_string());
-                json!({ "subject": certificate.subject, "expires": expires })
+                let valid_from = Timestamp::from_second(certificate.valid_from).ok();
+                json!({
+                    "subject": certificate.subject,
+                    "expires": expires,
+                    "valid_from": valid_from.map(|at| at.to_string()),
+                    "issuer": certificate.issuer,
+                    "names": certificate.names,
+                })
             };
             let chain: Vec<Value> = server.certificates().iter().map(describe).collect();
             let mut tls = files(server);
@@ -427,7 +442,7 @@ fn transfer(transfer: &TransferStatus) -> Value {
 /// The warning of a node that was removed from its cluster.
 pub(crate) fn removal_warning(at_ms: i64) -> String {
     format!(
-        "{REMOVED}{}; to add it again, start it with an empty data directory and -join",
+        "{REMOVED}{}; to add it again, move its data directory aside, and start it with an empty data directory and -join",
         time(at_ms)
     )
 }
@@ -460,6 +475,7 @@ fn impairment(impairment: &Impairment) -> String {
             friendly(*bytes),
             friendly(*max)
         ),
+        Impairment::AwaitsCluster { sentence } => format!("{}{sentence}", shown::AWAITS_CLUSTER),
         Impairment::Removed { at_ms } => removal_warning(*at_ms),
         Impairment::Diverged { index, is_outvoted: true } => {
             format!(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, header::AUTHORIZATION};
-use rq_security::{Access, Credentials, Decision, Permission};
+use rq_security::{Access, AccessDecision, Credentials, Permission};
 
 use crate::server::{routes::Route, service::Service};
 
@@ -66,12 +66,12 @@ async fn check_all(
     let credentials = read(headers);
     for permission in permissions {
         match check(service, credentials.as_ref(), permission.clone().into()).await {
-            Decision::Allow => service.metrics().authorized.increment(),
-            Decision::Deny => {
+            AccessDecision::Allow => service.metrics().authorized.increment(),
+            AccessDecision::Deny => {
                 service.metrics().denied.increment();
                 return Err(Refusal::Denied);
             }
-            Decision::Busy => return Err(Refusal::Busy),
+            AccessDecision::Busy => return Err(Refusal::Busy),
         }
     }
     Ok(())
@@ -88,9 +88,9 @@ pub(crate) async fn may_execute(
     credentials: Option<&Credentials>,
 ) -> Result<bool, Refusal> {
     match check(service, credentials, Permission::Execute.into()).await {
-        Decision::Allow => Ok(true),
-        Decision::Deny => Ok(false),
-        Decision::Busy => Err(Refusal::Busy),
+        AccessDecision::Allow => Ok(true),
+        AccessDecision::Deny => Ok(false),
+        AccessDecision::Busy => Err(Refusal::Busy),
     }
 }
 
@@ -98,7 +98,7 @@ async fn check(
     service: &Service,
     credentials: Option<&Credentials>,
     permission: Access,
-) -> Decision {
+) -> AccessDecision {
     match service.users().check_at_once(credentials, permission.clone()) {
         Some(decision) => decision,
         None => check_off_thread(service, credentials.cloned(), permission).await,
@@ -110,9 +110,9 @@ async fn check_off_thread(
     service: &Service,
     credentials: Option<Credentials>,
     permission: Access,
-) -> Decision {
+) -> AccessDecision {
     let users = Arc::clone(service.users());
     tokio::task::spawn_blocking(move || users.check(credentials.as_ref(), permission))
         .await
-        .unwrap_or(Decision::Deny)
+        .unwrap_or(AccessDecision::Deny)
 }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::{Buf as _, Bytes};
+use http_body_util::{Either, Full};
 use hyper::body::{Body as _, Frame, Incoming};
 use tokio::time::timeout;
 
@@ -24,14 +25,20 @@ const CAPACITY_AHEAD_BYTES: u64 = 1 << 20;
 /// chunked body that has been read.
 #[derive(Debug)]
 pub(crate) struct RequestBody {
-    incoming: Incoming,
+    /// The body on a connection, or the one that another member has relayed.
+    incoming: Either<Incoming, Full<Bytes>>,
     is_read: bool,
 }
 
 impl RequestBody {
     /// Wraps a body that has not been read yet.
     pub(crate) fn new(incoming: Incoming) -> Self {
-        Self { incoming, is_read: false }
+        Self { incoming: Either::Left(incoming), is_read: false }
+    }
+
+    /// Wraps the body of a request that another member has relayed.
+    pub(crate) fn relayed(body: Bytes) -> Self {
+        Self { incoming: Either::Right(Full::new(body)), is_read: false }
     }
 
     /// Whether the body has been read to its end.

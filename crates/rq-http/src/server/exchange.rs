@@ -12,6 +12,7 @@ use crate::server::{
     body::RequestBody,
     error,
     outgoing::ResponseBody,
+    relay,
     respond::Reply,
     routes::{self, Endpoint},
     service::Service,
@@ -140,7 +141,7 @@ async fn run_http2(
 
 /// Whether the duration of a request depends on the size of the database.
 fn is_long(path: &str) -> bool {
-    routes::find(path).is_some_and(|route| {
+    routes::find(relay::without_prefix(path)).is_some_and(|route| {
         matches!(
             route.endpoint,
             Endpoint::Backup
@@ -154,7 +155,7 @@ fn is_long(path: &str) -> bool {
 
 fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Reply {
     // No other request for `/` takes any time.
-    let endpoint = routes::find_for(path, true).map(|route| route.endpoint);
+    let endpoint = routes::find_for(relay::without_prefix(path), true).map(|route| route.endpoint);
     let may_have_changed = endpoint.is_some_and(|endpoint| match endpoint {
         Endpoint::Execute
         | Endpoint::Hrana(_)
@@ -175,6 +176,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Console
         | Endpoint::Query
         | Endpoint::Backup
+        | Endpoint::Hold
         | Endpoint::Sql
         | Endpoint::Running
         | Endpoint::Transactions

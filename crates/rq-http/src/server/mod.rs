@@ -8,6 +8,7 @@ pub(crate) mod connection;
 pub(crate) mod error;
 pub(crate) mod exchange;
 pub(crate) mod outgoing;
+mod relay;
 pub(crate) mod respond;
 pub(crate) mod routes;
 pub(crate) mod service;
@@ -30,11 +31,7 @@ use rq_node::CounterMaps;
 use rq_security::ClientCertificates;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use thiserror::Error;
-use tokio::{
-    net::{TcpListener, lookup_host},
-    sync::watch,
-    task::JoinHandle,
-};
+use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 
 use self::{
     accept::{BACKLOG, accept},
@@ -167,6 +164,7 @@ async fn share_status_and_probe(service: Arc<Service>) {
     service.slot.wait_for_node().await;
     let Some(node) = service.slot.get() else { return };
     status::share(&service, node);
+    relay::member::accept(&service, node);
     loop {
         node.leader_missed().await;
         service.quorum.status(node, true);
@@ -275,7 +273,7 @@ async fn listener(address: &str) -> io::Result<TcpListener> {
             vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()]
         }
         None => {
-            let mut resolved: Vec<SocketAddr> = lookup_host(address).await?.collect();
+            let mut resolved = rq_resolver::resolve(address).await?;
             resolved.sort_by_key(SocketAddr::is_ipv6);
             resolved
         }

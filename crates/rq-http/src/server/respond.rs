@@ -82,6 +82,8 @@ pub(crate) struct Reply {
     pub(crate) detail: Option<String>,
     /// Headers that only this kind of response has, in lower case.
     pub(crate) headers: &'static [(&'static str, &'static str)],
+    /// Headers that replace any others of the same name.
+    pub(crate) overrides: Option<Box<HeaderMap>>,
     /// Whether to omit `WWW-Authenticate`, so that a browser does not prompt for a password.
     pub(crate) quiet: bool,
     /// Whether to close the connection afterwards.
@@ -106,6 +108,7 @@ impl Reply {
             error: None,
             detail: None,
             headers: &[],
+            overrides: None,
             quiet: false,
             close: false,
             body: Bytes::new(),
@@ -255,6 +258,9 @@ impl CommonHeaders {
         }
         for (name, value) in reply.headers {
             headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
+        }
+        if let Some(overrides) = reply.overrides {
+            headers.extend(*overrides);
         }
         if reply.quiet {
             headers.remove(header::WWW_AUTHENTICATE);

@@ -28,6 +28,8 @@ pub(crate) enum Endpoint {
     Backup,
     /// Replacing the database.
     Load,
+    /// Blocking writes before the database is replaced.
+    Hold,
     /// Shows statements as they would be run.
     Sql,
     /// Long-running reads and writes.
@@ -166,7 +168,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 33] = {
+static ROUTES: [Route; 34] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -180,6 +182,7 @@ static ROUTES: [Route; 33] = {
         row(paths::REQUEST, Prefix, E::Request, &[P::Query, P::Execute], M::Post, Some(JSON)),
         row(paths::BACKUP, Prefix, E::Backup, &[P::Backup], M::Get, None),
         row(paths::LOAD, Prefix, E::Load, &[P::Load], M::Post, None),
+        row(paths::HOLD, Exact, E::Hold, &[P::Load], M::Post, None),
         row(paths::SQL, Prefix, E::Sql, &[P::Query], M::GetPost, Some(JSON)),
         row(paths::RUNNING, Prefix, E::Running, &[P::Query, P::Status], M::GetDelete, Some(JSON)),
         row(

@@ -8,7 +8,7 @@
 //! 6. Cross-site requests that may write are rejected, unless `-http-allow-origin` is set.
 //! 7. The method is checked.
 //! 8. A request with SQL waits briefly if the node is still opening.
-//! 9. The handler reads the body and runs.
+//! 9. The handler reads the body and runs, or the request is relayed to the member that its path names.
 //!
 //! Never change this order: clients rely on it.
 
@@ -32,7 +32,7 @@ use tokio_rustls::rustls::ServerConfig;
 use crate::{
     console,
     handlers::{
-        archived, backup, changes, enqueue, hrana, leader, licenses, load, mount, nodes,
+        archived, backup, changes, enqueue, hold, hrana, leader, licenses, load, mount, nodes,
         queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running, snapshot, sql,
         transactions, vote,
     },
@@ -44,6 +44,7 @@ use crate::{
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
         error,
+        relay::{self, Recipient},
         respond::{CommonHeaders, Reply},
         routes::{self, Endpoint, Route},
     },
@@ -173,8 +174,22 @@ impl Service {
         self.body_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    /// Handles a request and records its metrics.
+    /// Handles a client's request.
     pub(crate) async fn handle(
+        &self,
+        head: &Parts,
+        body: &mut RequestBody,
+        activity: Option<&Activity>,
+        query: &str,
+    ) -> Reply {
+        if head.uri.path().starts_with(rq_api::paths::RELAY) {
+            return Box::pin(relay::handle(self, head, body, activity, query)).await;
+        }
+        self.handle_endpoint(head, body, activity, query).await
+    }
+
+    /// Handles a request whose path is that of an endpoint, and records its metrics.
+    pub(super) async fn handle_endpoint(
         &self,
         head: &Parts,
         body: &mut RequestBody,
@@ -190,6 +205,10 @@ impl Service {
         }
         let began = Instant::now();
         let reply = self.reply(route, head, body, activity, query, began).await;
+        // The recipient counts a relayed request, and formats its errors.
+        if head.extensions.get::<Recipient>().is_some() {
+            return reply;
+        }
         if let Some(route) = route {
             self.traffic.record_response(route.endpoint, reply.status, began.elapsed());
         }
@@ -246,7 +265,10 @@ impl Service {
             query,
             began,
         };
-        dispatch(route.endpoint, call).await
+        match head.extensions.get() {
+            Some(recipient) => Box::pin(relay::send(call, route, recipient)).await,
+            None => dispatch(route.endpoint, call).await,
+        }
     }
 }
 
@@ -284,7 +306,8 @@ pub(crate) fn refuse_permission(refusal: Refusal) -> Reply {
 /// Calls the endpoint. Those in the hot path run in place; the others are boxed to keep the future of each request
 /// small.
 async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
-    if let Endpoint::Execute | Endpoint::Changes | Endpoint::Load | Endpoint::Boot = endpoint
+    if let Endpoint::Execute | Endpoint::Changes | Endpoint::Load | Endpoint::Hold | Endpoint::Boot =
+        endpoint
         && let Some(Err(error)) = call.service.slot.get().map(Node::check_own_database)
     {
         return error::text_reply(&call, &error, "");
@@ -337,6 +360,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Console => console::console(&call),
         Endpoint::Backup => Box::pin(backup::backup(&call)).await,
         Endpoint::Load => Box::pin(load::load(&mut call)).await,
+        Endpoint::Hold => Box::pin(hold::hold(&call)).await,
         Endpoint::Boot => Box::pin(load::boot(&mut call)).await,
     }
 }

@@ -27,13 +27,19 @@ pub(super) fn is_wanted(call: &HttpCall<'_>) -> bool {
 
 /// Replaces the database and reports progress meanwhile: one line each [`INTERVAL`], and a last one with the outcome.
 /// If the client hangs up, the load is cancelled.
-pub(super) fn replace(call: &HttpCall<'_>, node: &Node, replacement: Replacement) -> Reply {
+pub(super) fn replace(
+    call: &HttpCall<'_>,
+    node: &Node,
+    replacement: Replacement,
+    mark: Option<u64>,
+) -> Reply {
     let (node, route) = (node.clone(), call.route());
     let metrics = Arc::clone(&call.service.metrics);
     let progress = Arc::new(LoadProgress::default());
     let observed = Arc::clone(&progress);
     let mut load = tokio::spawn(async move {
-        let replaced = node.replace_database(replacement, &route, &progress).await;
+        let replaced =
+            node.replace_database_unless_changed(replacement, mark, &route, &progress).await;
         if replaced.is_ok() {
             metrics.loads_done.increment();
         }
