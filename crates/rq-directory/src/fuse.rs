@@ -20,7 +20,7 @@ use rq_mount_protocol::directory::NAME_BYTES_MAX;
 
 use crate::{
     rules::{AttributeChange, NewFile, Node, RenameMode},
-    server::{Server, State, nanoseconds, now},
+    server::{Access, Server, State, nanoseconds, now},
 };
 
 /// How long the kernel may cache attributes and names, also absent ones.
@@ -45,13 +45,11 @@ macro_rules! respond {
 
 pub(crate) struct Dispatcher {
     server: Arc<Server>,
-    /// Whether the kernel can open directories without a request. SQLite opens one in each rollback transaction.
-    skips_opendir: bool,
 }
 
 impl Dispatcher {
     pub(crate) fn new(server: Arc<Server>) -> Self {
-        Self { server, skips_opendir: false }
+        Self { server }
     }
 
     fn serve_empty(
@@ -67,20 +65,19 @@ impl Dispatcher {
         &self,
         request: &Request,
         reply: ReplyEntry,
-        operation: impl FnOnce(&mut State) -> Result<FileAttr, i32>,
+        operation: impl FnOnce(&mut State) -> Result<(FileAttr, Generation), i32>,
     ) {
-        let respond = respond!(reply, found => reply.entry(&TTL, &found, Generation(0)));
+        let respond = respond!(reply, (found, generation) => reply.entry(&TTL, &found, generation));
         self.server.serve(request.pid(), operation, respond);
     }
 
     fn serve_new(&self, request: &Request, reply: ReplyEntry, at: (u32, &[u8]), file: NewFile<'_>) {
-        self.serve_entry(request, reply, |state| state.rules.create(at, file).map(attributes));
+        self.serve_entry(request, reply, |state| state.rules.create(at, file).map(entry));
     }
 }
 
 impl Filesystem for Dispatcher {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
-        self.skips_opendir = config.capabilities().contains(InitFlags::FUSE_NO_OPENDIR_SUPPORT);
         let optional = InitFlags::FUSE_PARALLEL_DIROPS | InitFlags::FUSE_CACHE_SYMLINKS;
         config.add_capabilities(optional & config.capabilities()).unwrap_or_default();
         let unsupported = |_| io::Error::other("cannot limit the size of FUSE requests");
@@ -90,7 +87,7 @@ impl Filesystem for Dispatcher {
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         self.serve_entry(request, reply, |state| {
             // Unlike an error, inode 0 lets the kernel cache the absence.
-            Ok(attributes(state.rules.lookup(place(parent, name))?.unwrap_or(&Node::default())))
+            Ok(entry(state.rules.lookup(place(parent, name))?.unwrap_or(&Node::default())))
         });
     }
 
@@ -193,16 +190,17 @@ impl Filesystem for Dispatcher {
         let (handle, caching) = handle(flags);
         let create = |state: &mut State| {
             let file = new_file(mode | libc::S_IFREG, owner);
-            let new = attributes(state.rules.create(place(parent, name), file)?);
-            state.rules.open(id(new.ino), handle == READ_WRITE).map(|()| new)
+            let (new, generation) = entry(state.rules.create(place(parent, name), file)?);
+            state.open(id(new.ino), access(handle)).map(|()| (new, generation))
         };
-        let respond =
-            respond!(reply, new => reply.created(&TTL, &new, Generation(0), handle, caching));
+        let respond = respond!(reply, (new, generation) => {
+            reply.created(&TTL, &new, generation, handle, caching);
+        });
         self.server.serve(request.pid(), create, respond);
     }
 
     fn link(&self, request: &Request, ino: INodeNo, to: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let link = |state: &mut State| state.rules.link(id(ino), place(to, name)).map(attributes);
+        let link = |state: &mut State| state.link(id(ino), place(to, name)).map(entry);
         self.serve_entry(request, reply, link);
     }
 
@@ -232,12 +230,12 @@ impl Filesystem for Dispatcher {
             _ => return reply.error(Errno::EINVAL),
         };
         let (from, to) = (place(parent, name), place(new_parent, new_name));
-        self.serve_empty(request, reply, |state| state.rules.rename(from, to, mode));
+        self.serve_empty(request, reply, |state| state.rename(from, to, mode));
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let (handle, caching) = handle(flags.0);
-        let open = |state: &mut State| state.rules.open(id(ino), handle == READ_WRITE);
+        let open = |state: &mut State| state.open(id(ino), access(handle));
         self.server.serve(0, open, respond!(reply, () => reply.opened(handle, caching)));
     }
 
@@ -260,7 +258,7 @@ impl Filesystem for Dispatcher {
         &self,
         request: &Request,
         ino: INodeNo,
-        _: FileHandle,
+        fh: FileHandle,
         offset: u64,
         data: &[u8],
         origin: WriteFlags,
@@ -268,13 +266,17 @@ impl Filesystem for Dispatcher {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        if origin.contains(WriteFlags::FUSE_WRITE_CACHE) {
-            self.server.warn_of_mapping(id(ino));
-        }
         // The kernel sends a sync of its own after a synchronous write, but not after every direct one.
         let is_synced = flags.0 & libc::O_DSYNC != 0 && flags.0 & libc::O_DIRECT != 0;
         let write = |state: &mut State| {
             state.write(id(ino), offset, data)?;
+            // SQLite has no such handle, so no commit point covers this write.
+            if fh == WRITE_ONLY {
+                state.rules.require_sync(id(ino));
+            }
+            if origin.contains(WriteFlags::FUSE_WRITE_CACHE) {
+                state.rules.warn_of_mapping(id(ino));
+            }
             if is_synced { state.rules.sync(id(ino)) } else { Ok(()) }
         };
         let length = u32::try_from(data.len()).unwrap_or(WRITE_BYTES_MAX);
@@ -303,7 +305,7 @@ impl Filesystem for Dispatcher {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        self.serve_empty(request, reply, |state| state.rules.release(id(ino), fh == READ_WRITE));
+        self.serve_empty(request, reply, |state| state.release(id(ino), access(fh)));
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
@@ -315,11 +317,9 @@ impl Filesystem for Dispatcher {
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        if self.skips_opendir {
-            reply.error(Errno::ENOSYS);
-        } else {
-            reply.opened(FileHandle(0), FopenFlags::empty());
-        }
+        // Without this request the kernel would cache listings. A listing then misses names if another listing refills
+        // that cache.
+        reply.opened(FileHandle(0), FopenFlags::empty());
     }
 
     fn readdir(
@@ -380,6 +380,14 @@ fn handle(flags: i32) -> (FileHandle, FopenFlags) {
     }
 }
 
+fn access(handle: FileHandle) -> Access {
+    match handle {
+        READ_ONLY => Access::ReadOnly,
+        READ_WRITE => Access::ReadWrite,
+        _ => Access::WriteOnly,
+    }
+}
+
 /// False only if two threads are known to belong to different processes. A thread may have exited or be invisible, and
 /// `/proc` may belong to another namespace.
 fn may_share_process(first: u32, second: u32) -> bool {
@@ -399,6 +407,10 @@ fn file_type(node: &Node) -> FileType {
         libc::S_IFSOCK => FileType::Socket,
         _ => FileType::RegularFile,
     }
+}
+
+fn entry(node: &Node) -> (FileAttr, Generation) {
+    (attributes(node), Generation(node.generation.into()))
 }
 
 fn attributes(node: &Node) -> FileAttr {

@@ -1,8 +1,8 @@
 //! The file system of a replicated directory, for one epoch: from a takeover until the unmount. The crate is empty
-//! except on Linux. `rq-mount` holds the lease, and supervises the application.
+//! except on Linux. `rq-directory-host` holds the lease, and supervises the application.
 //!
 //! # Guarantees
-//! 1. The successor sees a prefix of the changes, as after `kill -9`. Writes through shared mappings take their place in
+//! 1. The successor sees a prefix of the changes. Writes through shared mappings take their place in
 //!    that order only when the kernel writes them back.
 //! 2. When a *barrier* returns, a quorum has that change and all earlier ones (`rules/barriers`). Other changes are
 //!    submitted within 100 ms, or after the commit in progress.
@@ -22,12 +22,14 @@
 mod fuse;
 mod link;
 mod local;
+mod local_failure;
 mod mounted;
 mod rules;
 mod server;
 
 use std::path::PathBuf;
 
+pub use local_failure::keep_local_files;
 pub use mounted::Mounted;
 use rq_client::Client;
 use tokio::sync::watch;
@@ -57,7 +59,7 @@ pub struct Config {
 /// Why an epoch could not start, or has ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Another host has taken over, or the directory was restored.
+    /// Another host has taken over, the directory was restored, or the cluster does not answer reads.
     #[error("{0}")]
     Fenced(String),
     /// The cluster rejected a call permanently, or its response is invalid.

@@ -2,13 +2,19 @@
 //!
 //! Their metadata is saved at a clean unmount, under the name of the directory's version. The next epoch keeps the files
 //! only if it starts from that version. Otherwise a cache could describe other data than the directory has.
+//!
+//! A killed host saves nothing, so a symbolic link beside each file records its path for `local_failure`.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
+    ffi::OsStr,
     fs::{self, DirBuilder, File},
     io::{self, Write as _},
     ops::Range,
-    os::unix::fs::{DirBuilderExt as _, FileExt as _},
+    os::unix::{
+        ffi::OsStrExt as _,
+        fs::{DirBuilderExt as _, FileExt as _, symlink},
+    },
     path::{Path, PathBuf},
 };
 
@@ -17,9 +23,13 @@ use rq_mount_protocol::{
     directory::{Metadata, Version},
 };
 
-use crate::rules::Tree;
+use crate::rules::{Node, Tree};
 
 const OPEN_FILES_MAX: usize = 128;
+/// The extension of the link that records a path.
+pub(crate) const NAME_EXTENSION: &str = "name";
+/// Exists from the start of an epoch until the metadata is saved.
+pub(crate) const UNSAVED_MARKER: &str = "unsaved";
 
 pub(crate) struct LocalFiles {
     directory: PathBuf,
@@ -37,11 +47,27 @@ impl LocalFiles {
         for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with("epoch-") || name.parse().is_ok_and(|id| tree.get(id).is_err()) {
+            let id = name.split('.').next().and_then(|stem| stem.parse().ok());
+            let is_obsolete = |id| !tree.get(id).is_ok_and(Node::is_local_file);
+            if name.starts_with("epoch-") || id.is_some_and(is_obsolete) {
                 fs::remove_file(entry.path())?;
+            } else if let Some(id) = id
+                && !files.name_path(id).is_symlink()
+            {
+                files.record_path(id, tree);
             }
         }
+        File::create(directory.join(UNSAVED_MARKER))?;
         Ok(files)
+    }
+
+    /// Records the path of a file, or that it has none. The record only serves diagnosis, so a failure is ignored.
+    pub(crate) fn record_path(&self, id: u32, tree: &Tree) {
+        let link = self.name_path(id);
+        drop(fs::remove_file(&link));
+        if tree[id].inode.links > 0 {
+            drop(symlink(OsStr::from_bytes(&tree.path_of(id)), link));
+        }
     }
 
     /// Whether the files are complete. They are not synced, and programs that clean up caches may delete them.
@@ -51,14 +77,15 @@ impl LocalFiles {
     }
 
     pub(crate) fn save(&self, version: Version, metadata: &Metadata) -> io::Result<()> {
-        if metadata.inodes.is_empty() {
-            return Ok(());
+        if !metadata.inodes.is_empty() {
+            let temporary = self.directory.join("epoch-new");
+            let mut file = File::create(&temporary)?;
+            file.write_all(&metadata.encode_to_vec())?;
+            file.sync_all()?;
+            fs::rename(temporary, self.metadata_path(version))?;
         }
-        let temporary = self.directory.join("epoch-new");
-        let mut file = File::create(&temporary)?;
-        file.write_all(&metadata.encode_to_vec())?;
-        file.sync_all()?;
-        fs::rename(temporary, self.metadata_path(version))
+        drop(fs::remove_file(self.directory.join(UNSAVED_MARKER)));
+        Ok(())
     }
 
     pub(crate) fn read(&mut self, id: u32, range: Range<u64>) -> io::Result<Vec<u8>> {
@@ -98,6 +125,10 @@ impl LocalFiles {
 
     fn path(&self, id: u32) -> PathBuf {
         self.directory.join(id.to_string())
+    }
+
+    fn name_path(&self, id: u32) -> PathBuf {
+        self.path(id).with_extension(NAME_EXTENSION)
     }
 
     fn metadata_path(&self, Version { epoch, serial }: Version) -> PathBuf {

@@ -1,11 +1,20 @@
 //! Starts and ends an epoch, and reports its state to the supervisor.
 
-use std::{io, sync::Arc, thread, time::Duration};
+use std::{
+    io,
+    sync::{Arc, Once, OnceLock},
+    thread,
+    time::Duration,
+};
 
 use fuser::{MountOption, Session, SessionACL, SessionUnmounter};
 use rq_mount_protocol::directory::{Space, Version};
 use rq_sync::lock;
-use tokio::{runtime, sync::oneshot};
+use tokio::{
+    runtime,
+    sync::oneshot,
+    time::{Instant, sleep},
+};
 
 use crate::{
     Config, Error,
@@ -19,12 +28,17 @@ const SOURCE: &str = "rq";
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request that failed with `ENOSPC` is reported.
 const FULL_REPORT_TIME: Duration = Duration::from_secs(10);
+/// How often a flush checks for writable handles, and after how long it names one.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(5);
+const RELEASE_WARNING_DELAY: Duration = Duration::from_secs(2);
 
 /// A mounted directory. Dropping this aborts and lazily unmounts the file system. If the FUSE connection was aborted
 /// from outside, the caller must remove the stale mount.
 pub struct Mounted {
     server: Arc<Server>,
     unmounter: SessionUnmounter,
+    first_flush: OnceLock<Instant>,
+    release_warning: Once,
     /// The network thread runs until this is dropped.
     _network: oneshot::Sender<()>,
 }
@@ -49,7 +63,13 @@ impl Mounted {
             Error::Mount(error.to_string().trim().to_owned())
         })?;
         let unmounter = session.unmount_callable();
-        let mounted = Self { server: Arc::clone(&server), unmounter, _network: network };
+        let mounted = Self {
+            server: Arc::clone(&server),
+            unmounter,
+            first_flush: OnceLock::new(),
+            release_warning: Once::new(),
+            _network: network,
+        };
         let dispatch = move || {
             let path = server.link.config.path.display();
             server.fail(Error::Local(match session.run() {
@@ -92,25 +112,47 @@ impl Mounted {
         })
     }
 
+    /// Why a call to the cluster has been failing for at least this long.
+    pub fn stall(&self, time: Duration) -> Option<String> {
+        self.server.link.stall(time)
+    }
+
     /// The last state that the cluster has acknowledged.
     pub fn version(&self) -> Version {
         lock(&self.server.status).version
     }
 
-    /// Waits until a quorum has all accepted changes.
+    /// Waits until the kernel has released every writable handle, and a quorum has all changes. Before Linux 6.16, the
+    /// mapped pages of a process can arrive after its exit. The caller limits the time, and may call this repeatedly.
     ///
     /// # Errors
     /// The epoch has ended first.
     pub async fn flush(&self) -> Result<(), Error> {
+        let start = self.first_flush.get_or_init(Instant::now);
+        while let Some(path) = self.barrier().await? {
+            if start.elapsed() >= RELEASE_WARNING_DELAY {
+                let message = format!(
+                    "waiting for {path:?}, which is still open for writing; stop any other process that uses the \
+                     directory"
+                );
+                self.release_warning.call_once(|| (self.server.link.config.warn)(message));
+            }
+            sleep(RELEASE_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until a quorum has all accepted changes. Returns a file that may have changed since.
+    async fn barrier(&self) -> Result<Option<String>, Error> {
         let (sender, flushed) = oneshot::channel();
         let barrier = |state: &mut State| {
             state.rules.barrier();
-            Ok(())
+            Ok(state.writable_file())
         };
         self.server.serve(0, barrier, |result| sender.send(result).unwrap_or_default());
         tokio::select! {
             biased;
-            Ok(Ok(())) = flushed => Ok(()),
+            Ok(Ok(file)) = flushed => Ok(file),
             error = self.failed() => Err(error),
         }
     }

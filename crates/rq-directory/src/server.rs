@@ -3,25 +3,27 @@
 //! Responses are sent without the lock, because the thread that a response wakes may preempt the sender.
 
 use std::{
+    collections::BTreeMap,
     io, mem,
     ops::Range,
-    sync::{Arc, Mutex, MutexGuard, Once},
+    sync::{Arc, Mutex, MutexGuard},
     time::{Duration, SystemTime},
 };
 
-use rq_mount_protocol::directory::{Space, Version};
+use rq_mount_protocol::directory::{Batch, Space, Version};
 use rq_sync::lock;
 use tokio::{
     runtime::Handle,
     sync::{Notify, watch},
+    task::JoinHandle,
     time::{Instant, sleep, timeout_at},
 };
 
 use crate::{
-    Error,
+    Error, keep_local_files,
     link::Link,
     local::LocalFiles,
-    rules::{AttributeChange, Errno, Fetch, Node, Rules, is_local},
+    rules::{AttributeChange, Errno, Fetch, INDEX_SUFFIX, Node, Place, RenameMode, Rules},
 };
 
 /// How long after the previous batch the changes for which nothing waits are sent.
@@ -37,9 +39,25 @@ struct WaitingRead {
     respond: Responder<Result<Vec<u8>, Errno>>,
 }
 
+/// A batch that was sent before its predecessor was acknowledged.
+struct EarlyWrite {
+    batch: Batch,
+    result: JoinHandle<Option<Space>>,
+}
+
+/// The access mode of an open file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    ReadOnly,
+    WriteOnly,
+    ReadWrite,
+}
+
 pub(crate) struct State {
     pub(crate) rules: Rules,
     local: LocalFiles,
+    /// How many writable handles the kernel has, by inode.
+    writable: BTreeMap<u32, u32>,
     /// The responses that wait for the acknowledgement of a serial number.
     barriers: Vec<(u64, Responder<()>)>,
     reads: Vec<WaitingRead>,
@@ -65,7 +83,6 @@ pub(crate) struct Server {
     state: Mutex<State>,
     network: Handle,
     batch_is_urgent: Notify,
-    mapping_warning: Once,
 }
 
 impl Server {
@@ -73,15 +90,20 @@ impl Server {
     pub(crate) async fn start(link: Link) -> Result<Arc<Self>, Error> {
         let ownership = link.take_over().await?;
         let mut tree = link.read_tree(ownership.version).await?;
+        let repairs = link.plan_repairs(ownership.version, &tree).await?;
         let path = &link.config.local;
+        keep_local_files(path, false).into_iter().for_each(&link.config.warn);
         // A restore of the cluster can return to an earlier serial number of the same epoch.
         let previous = Version { epoch: ownership.previous_epoch, ..ownership.version };
         let local = LocalFiles::open(path, previous, &mut tree).map_err(|error| {
             Error::Local(format!("cannot keep local files in {}: {error}", path.display()))
         })?;
+        let mut rules = Rules::new(tree, &ownership);
+        repairs.into_iter().for_each(|repair| rules.repair(repair, now()));
         let state = State {
-            rules: Rules::new(tree, &ownership),
+            rules,
             local,
+            writable: BTreeMap::new(),
             barriers: Vec::new(),
             reads: Vec::new(),
             is_sending: false,
@@ -96,7 +118,6 @@ impl Server {
             state: Mutex::new(state),
             network: Handle::current(),
             batch_is_urgent: Notify::new(),
-            mapping_warning: Once::new(),
         });
         tokio::spawn(Arc::clone(&server).send_batches());
         tokio::spawn(Arc::clone(&server).send_heartbeats());
@@ -113,6 +134,10 @@ impl Server {
         let Some(mut state) = self.state() else { return respond(Err(libc::EIO)) };
         state.rules.begin(now(), thread);
         let result = operation(&mut state);
+        for id in state.rules.take_moved_local_files() {
+            state.local.record_path(id, state.rules.tree());
+        }
+        state.rules.take_warnings().into_iter().for_each(&self.link.config.warn);
         if matches!(result, Err(libc::ENOSPC)) {
             lock(&self.status).last_full = Some(Instant::now());
         }
@@ -143,16 +168,6 @@ impl Server {
         }
     }
 
-    pub(crate) fn warn_of_mapping(&self, id: u32) {
-        let Some(name) = self.state().and_then(|it| it.rules.replicated_name(id)) else { return };
-        self.mapping_warning.call_once(|| {
-            (self.link.config.warn)(format!(
-                "the application writes {name:?} through a shared mapping; a failover may lose the last second of \
-                 such writes, unless the application syncs them"
-            ));
-        });
-    }
-
     pub(crate) fn set_space(self: &Arc<Self>, space: Space) {
         let server = Arc::clone(self);
         self.network.spawn(async move { lock(&server.state).rules.set_space(space) });
@@ -174,6 +189,7 @@ impl Server {
         state.reads.clear();
         let State { rules, local, .. } = &*state;
         if rules.is_clean()
+            && !rules.tree().has_displaced_entry()
             && let Err(error) = local.save(rules.acknowledged(), &rules.tree().local_metadata())
         {
             let path = self.link.config.local.display();
@@ -191,8 +207,9 @@ impl Server {
     /// Releases the lock, and hands the network thread its new work.
     fn start_calls(self: &Arc<Self>, mut state: MutexGuard<'_, State>) {
         let fetches = state.rules.take_fetches();
-        let must_wake =
-            state.rules.has_urgent_batch() && !mem::replace(&mut state.is_sending, true);
+        let must_wake = state.rules.has_urgent_batch()
+            && (!mem::replace(&mut state.is_sending, true)
+                || state.rules.overlapping_batch().is_some());
         drop(state);
         if must_wake {
             self.batch_is_urgent.notify_one();
@@ -203,7 +220,7 @@ impl Server {
     }
 
     async fn send_batches(self: Arc<Self>) {
-        let mut due = Instant::now();
+        let (mut due, mut early_write) = (Instant::now(), None);
         loop {
             let now = Instant::now();
             let batch = {
@@ -219,10 +236,59 @@ impl Server {
                 timeout_at(due, self.batch_is_urgent.notified()).await.unwrap_or_default();
                 continue;
             };
-            match self.link.write(batch).await {
-                Ok(space) => self.acknowledge(space),
+            match self.commit(batch, early_write.take()).await {
+                Ok(successor) => early_write = successor,
                 Err(error) => return self.fail(error),
             }
+        }
+    }
+
+    /// Commits and acknowledges the oldest batch, which `early_write` may have sent. Returns the next batch if that is
+    /// in flight already. The nodes commit a batch only directly after its predecessor, in whatever order the two arrive.
+    async fn commit(
+        self: &Arc<Self>,
+        batch: Batch,
+        early_write: Option<EarlyWrite>,
+    ) -> Result<Option<EarlyWrite>, Error> {
+        let mut write = std::pin::pin!(async {
+            if let Some(early_write) = early_write
+                && let Ok(Some(space)) = early_write.result.await
+            {
+                return Ok(space);
+            }
+            self.link.write(batch).await
+        });
+        let (result, successor) = tokio::select! {
+            biased;
+            result = &mut write => (result, None),
+            successor = self.send_successor() => (write.await, Some(successor)),
+        };
+        match (result, successor) {
+            (Ok(space), successor) => {
+                self.acknowledge(space);
+                Ok(successor)
+            }
+            // The nodes recognize only the last batch when it is resent. If the successor is committed, both are.
+            (Err(Error::Fenced(_)), Some(successor)) => {
+                let space = self.link.write(successor.batch).await?;
+                self.acknowledge(space);
+                self.acknowledge(space);
+                Ok(None)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    /// Waits until a full batch follows the one in flight, and sends it.
+    async fn send_successor(self: &Arc<Self>) -> EarlyWrite {
+        loop {
+            let batch = self.state().and_then(|state| state.rules.overlapping_batch().cloned());
+            if let Some(batch) = batch {
+                let (server, sent) = (Arc::clone(self), batch.clone());
+                let result = tokio::spawn(async move { server.link.write_early(sent).await });
+                return EarlyWrite { batch, result };
+            }
+            self.batch_is_urgent.notified().await;
         }
     }
 
@@ -267,8 +333,68 @@ impl Server {
 }
 
 impl State {
+    fn is_local(&self, id: u32) -> bool {
+        self.rules.tree().get(id).is_ok_and(|node| node.is_local)
+    }
+
+    pub(crate) fn open(&mut self, id: u32, access: Access) -> Result<(), Errno> {
+        self.rules.open(id, access == Access::ReadWrite)?;
+        if access != Access::ReadOnly {
+            *self.writable.entry(id).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn release(&mut self, id: u32, access: Access) -> Result<(), Errno> {
+        if access != Access::ReadOnly
+            && let Some(count @ 2..) = self.writable.remove(&id)
+        {
+            self.writable.insert(id, count - 1);
+        }
+        self.rules.release(id, access == Access::ReadWrite)
+    }
+
+    /// The path of a file to which the kernel can still write.
+    pub(crate) fn writable_file(&self) -> Option<String> {
+        let tree = self.rules.tree();
+        let id = self.writable.keys().find(|id| tree.get(**id).is_ok())?;
+        Some(String::from_utf8_lossy(&tree.path_of(*id)).into_owned())
+    }
+
+    pub(crate) fn link(&mut self, id: u32, to: Place<'_>) -> Result<&Node, Errno> {
+        self.replicate_index(id)?;
+        self.rules.link(id, to)
+    }
+
+    pub(crate) fn rename(
+        &mut self,
+        from: Place<'_>,
+        to: Place<'_>,
+        mode: RenameMode,
+    ) -> Result<(), Errno> {
+        let reverse = (mode == RenameMode::Exchange).then_some((to, from));
+        for ((parent, name), (_, new_name)) in [(from, to)].into_iter().chain(reverse) {
+            if let Some(id) = self.rules.tree().child(parent, name)
+                && !new_name.ends_with(INDEX_SUFFIX)
+            {
+                self.replicate_index(id)?;
+            }
+        }
+        self.rules.rename(from, to, mode)
+    }
+
+    /// Makes an inode an ordinary file if it is a WAL index.
+    fn replicate_index(&mut self, id: u32) -> Result<(), Errno> {
+        if self.rules.can_replicate_index(id) {
+            let contents = with_errno(self.local.read(id, 0..self.rules.tree()[id].inode.size))?;
+            self.rules.replicate_index(id, &contents);
+            drop(self.local.remove(id));
+        }
+        Ok(())
+    }
+
     fn read(&mut self, id: u32, range: Range<u64>) -> Result<Option<Vec<u8>>, Errno> {
-        if !is_local(id) {
+        if !self.is_local(id) {
             return self.rules.read(id, range);
         }
         let end = range.end.min(self.rules.tree().get(id)?.inode.size);
@@ -276,9 +402,11 @@ impl State {
     }
 
     pub(crate) fn write(&mut self, id: u32, offset: u64, data: &[u8]) -> Result<(), Errno> {
-        if is_local(id) {
-            self.rules.admit_size(id, offset.saturating_add(data.len() as u64))?;
-            with_errno(self.local.write(id, self.rules.tree()[id].inode.size, offset, data))?;
+        if self.is_local(id) {
+            let end = offset.saturating_add(data.len() as u64);
+            self.rules.admit_size(id, end)?;
+            with_errno(self.local.write(id, self.rules.tree()[id].inode.size, offset, data))
+                .map_err(|errno| self.rules.explain_size(errno, id, end))?;
         }
         self.rules.write(id, offset, data)
     }
@@ -288,7 +416,7 @@ impl State {
         id: u32,
         change: AttributeChange,
     ) -> Result<&Node, Errno> {
-        if let Some(size) = change.size.filter(|_| is_local(id)) {
+        if let Some(size) = change.size.filter(|_| self.is_local(id)) {
             self.rules.admit_size(id, size)?;
             with_errno(self.local.truncate(id, size))?;
         }
@@ -296,7 +424,8 @@ impl State {
     }
 
     pub(crate) fn forget(&mut self, id: u32, count: u64) -> Result<(), Errno> {
-        if self.rules.forget(id, count)? && is_local(id) {
+        let is_local = self.is_local(id);
+        if self.rules.forget(id, count)? && is_local {
             with_errno(self.local.remove(id))?;
         }
         Ok(())

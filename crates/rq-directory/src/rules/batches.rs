@@ -15,7 +15,7 @@ use super::{
     barriers::Companion,
     cache::{Cache, ChunkKey, within},
     ranges::Ranges,
-    tree::{Node, Tree, is_local},
+    tree::{Node, Tree},
 };
 
 /// What a changed row adds to the size of a batch. This exceeds its encoding, and so also bounds the nodes' work and
@@ -23,6 +23,9 @@ use super::{
 const ROW_BYTES: usize = 512;
 /// What the position of an extent adds to the size of a batch.
 const EXTENT_BYTES: usize = 64;
+/// Freed bytes add this fraction to the size of a batch, so that 16 MiB fill it. The nodes free a large file in steps,
+/// which they cannot do if the same batch extends the file again.
+const FREED_DIVISOR: u64 = 64;
 
 #[derive(Default)]
 struct OpenBatch {
@@ -38,7 +41,7 @@ struct OpenBatch {
 
 pub(super) struct Batches {
     pub(super) acknowledged: Version,
-    /// The unacknowledged batches with their `least_sizes`. Only the first is in flight.
+    /// The unacknowledged batches with their `least_sizes`. Only the first two may be in flight.
     sealed: VecDeque<(Batch, BTreeMap<u32, u64>)>,
     open: OpenBatch,
 }
@@ -65,6 +68,10 @@ impl Batches {
         self.sealed.front().map(|(batch, _)| batch)
     }
 
+    pub(super) fn second(&self) -> Option<&Batch> {
+        self.sealed.get(1).map(|(batch, _)| batch)
+    }
+
     pub(super) fn acknowledge(&mut self) {
         assert!(self.sealed.pop_front().is_some(), "no batch is in flight");
         self.acknowledged.serial += 1;
@@ -77,7 +84,7 @@ impl Batches {
     }
 
     pub(super) fn record_inode(&mut self, node: &Node) {
-        if !is_local(node.inode.id) && self.open.inodes.insert(node.inode.id) {
+        if !node.is_local && self.open.inodes.insert(node.inode.id) {
             self.open.bytes += ROW_BYTES + node.inode.target.len();
         }
     }
@@ -96,6 +103,15 @@ impl Batches {
         ranges.insert(range);
     }
 
+    /// Records that a file, which still has its old size, is shortened.
+    pub(super) fn record_shrinking(&mut self, node: &Node, size: u64) {
+        if node.is_stored {
+            let cost = usize::try_from((node.inode.size - size) / FREED_DIVISOR);
+            self.open.bytes += cost.unwrap_or(usize::MAX).min(BATCH_BYTES);
+        }
+        self.record_truncation(node.inode.id, size);
+    }
+
     pub(super) fn record_truncation(&mut self, id: u32, size: u64) {
         let least = self.open.least_sizes.entry(id).or_insert(size);
         *least = size.min(*least);
@@ -103,7 +119,7 @@ impl Batches {
     }
 
     pub(super) fn record_removal(&mut self, node: &Node) {
-        self.record_truncation(node.inode.id, 0);
+        self.record_shrinking(node, 0);
         self.open.inodes.remove(&node.inode.id);
         if node.is_stored {
             self.open.removals.insert(node.inode.id);
@@ -112,7 +128,11 @@ impl Batches {
     }
 
     pub(super) fn seal(&mut self, tree: &mut Tree, cache: &Cache) {
-        let open = mem::take(&mut self.open);
+        let mut open = mem::take(&mut self.open);
+        open.entries.retain(|_, (old, new)| old != new);
+        // A journal that outlasts its batch changes the stored listing, and so the time, of its directory.
+        let parents = open.entries.keys().map(|(parent, _)| *parent);
+        open.inodes.extend(parents.filter(|id| tree.get(*id).is_ok_and(Node::is_directory)));
         let mut batch = Batch {
             base: Version { serial: self.last_sealed(), ..self.acknowledged },
             removals: open.removals.into_iter().collect(),
@@ -132,10 +152,8 @@ impl Batches {
                 batch.removals.push(id);
             }
         }
-        for ((parent, name), (old, inode)) in open.entries {
-            if old != inode {
-                batch.entries.push(Entry { parent, name: name.into(), inode });
-            }
+        for ((parent, name), (_, inode)) in open.entries {
+            batch.entries.push(Entry { parent, name: name.into(), inode });
         }
         self.sealed.push_back((batch, open.least_sizes));
     }

@@ -1,6 +1,6 @@
 //! The operations that change the contents and the attributes of a file. For a local file they change only the metadata.
 
-use super::{Errno, Node, Rules, barriers::Companion, cache::split, is_local};
+use super::{Errno, Node, Rules, barriers::Companion, cache::split};
 
 /// The attributes to set. Times are in nanoseconds since 1970.
 #[derive(Clone, Copy, Default)]
@@ -16,9 +16,12 @@ pub(crate) struct AttributeChange {
 impl Rules {
     pub(crate) fn write(&mut self, id: u32, offset: u64, data: &[u8]) -> Result<(), Errno> {
         let end = offset.saturating_add(data.len() as u64);
-        self.admit_size(id, end)?;
-        if !is_local(id) {
-            self.admit_frame(id, offset, data)?;
+        self.admit_size(id, end).map_err(|errno| self.explain_size(errno, id, end))?;
+        if !self.tree[id].is_local {
+            self.admit_frame(id, offset, data).map_err(|errno| {
+                let size = self.end_of_page(id, offset, data).unwrap_or(end);
+                self.explain_size(errno, self.database_of(id).unwrap_or(id), size)
+            })?;
             self.store(id, offset, data);
             self.observe_header(id, offset, data);
         }
@@ -26,22 +29,20 @@ impl Rules {
         if is_growing {
             self.tree.resize(id, end);
         }
-        self.tree[id].inode.mtime = self.request.now;
-        let is_transactional = self.is_transactional(id);
-        // Storing the time of a reused WAL or journal would cost each commit another page on the nodes.
-        if is_growing || !is_transactional || self.tree[id].companion.is_none() {
+        let inode = &mut self.tree[id].inode;
+        (inode.mtime, inode.ctime) = (self.request.now, self.request.now);
+        // Storing the time of a reused WAL or journal would cost each commit another page on the nodes. Takeovers and
+        // exports make up for that; see `sqlite_files`.
+        if is_growing || !self.tree[id].has_companion_header || self.database_of(id).is_none() {
             self.touch(id);
         }
-        if !is_transactional {
-            self.require_sync(id);
-        }
-        if !is_local(id) && self.is_commit(id, offset, data) {
-            self.barrier();
+        if !self.tree[id].is_local {
+            self.order_write(id, offset, data);
         }
         Ok(())
     }
 
-    fn store(&mut self, id: u32, offset: u64, mut data: &[u8]) {
+    pub(super) fn store(&mut self, id: u32, offset: u64, mut data: &[u8]) {
         let zeros = self.batches.zeros_from(&self.tree[id]);
         for (start, range) in split(offset..offset + data.len() as u64) {
             let (part, rest) = data.split_at(range.len());
@@ -62,7 +63,11 @@ impl Rules {
         id: u32,
         change: AttributeChange,
     ) -> Result<&Node, Errno> {
-        self.admit_size(id, change.size.unwrap_or(0))?;
+        let size = change.size.unwrap_or(0);
+        self.admit_size(id, size).map_err(|errno| self.explain_size(errno, id, size))?;
+        // A checkpoint ends with a truncation, which rarely changes the size.
+        let ends_checkpoint = change.size == Some(self.tree[id].inode.size)
+            && self.open_companion(id, Companion::Wal).is_some();
         if let Some(size) = change.size {
             self.truncate(id, size);
         }
@@ -73,11 +78,14 @@ impl Rules {
         inode.mtime = change.mtime.unwrap_or(inode.mtime);
         *atime = change.atime.unwrap_or(*atime);
         self.touch(id);
-        // SQLite truncates a database, but sets only the owner and the mode of companions.
-        if !self.is_transactional(id) || (self.tree[id].is_database && change.size.is_none()) {
+        if self.database_of(id).is_some() {
+            // SQLite sets the owner of a companion even if it only reads, so closing must not wait.
+            self.tree[id].pending = self.batches.latest();
+        } else if change.size.is_none() || !(ends_checkpoint || self.is_in_transaction(id)) {
             self.require_sync(id);
         }
-        let is_journal = !is_local(id) && self.tree[id].companion == Some(Companion::Journal);
+        let is_journal =
+            !self.tree[id].is_local && self.tree[id].companion == Some(Companion::Journal);
         if is_journal && change.size.is_some() {
             self.barrier();
         }
@@ -86,18 +94,12 @@ impl Rules {
 
     /// Sets the size. The caller touches the inode.
     pub(super) fn truncate(&mut self, id: u32, size: u64) {
-        if size < self.tree[id].inode.size && !is_local(id) {
+        if size < self.tree[id].inode.size && !self.tree[id].is_local {
             self.cache.truncate(id, size);
-            self.batches.record_truncation(id, size);
+            self.batches.record_shrinking(&self.tree[id], size);
             self.observe_header(id, size, &[]);
         }
         self.tree.resize(id, size);
         self.tree[id].inode.mtime = self.request.now;
-    }
-
-    /// The name of a replicated file, for messages.
-    pub(crate) fn replicated_name(&self, id: u32) -> Option<String> {
-        let node = self.tree.get(id).ok().filter(|_| !is_local(id))?;
-        Some(String::from_utf8_lossy(&node.name).into_owned())
     }
 }

@@ -8,7 +8,6 @@ use rq_mount_protocol::directory::{CHUNK_BYTES, FileRange, ReadRequest};
 use super::{
     Errno, Node, Rules,
     cache::{CHUNK, split, within},
-    is_local,
 };
 
 /// How far ahead of a sequential reader chunks are fetched, at most.
@@ -138,21 +137,27 @@ impl Rules {
         }
     }
 
-    /// Prefetches the next small files if files are being read in the order of their listing.
+    /// Prefetches the next small files if files are being read in the order of their listing, or in the opposite
+    /// order, which is alphabetical after a takeover.
     fn prefetch_siblings(&mut self, id: u32, is_miss: bool) {
         let parent = self.tree[id].parent;
         let Some(position) = self.tree.position(&self.tree[id]) else { return };
         let last = mem::replace(&mut self.fetches.last_file, (parent, position));
-        if !is_miss || !((parent, position.saturating_sub(4))..(parent, position)).contains(&last) {
+        if !is_miss || last.0 != parent || !(1..=4).contains(&last.1.abs_diff(position)) {
             return;
         }
         let is_small =
             |node: &&Node| node.kind() == libc::S_IFREG && node.inode.size <= READAHEAD_BYTES;
-        let next = self.tree.children(parent, position).take(SIBLING_CHUNKS).map(|it| it.2);
+        let next: Vec<_> = if last.1 < position {
+            self.tree.children(parent, position).take(SIBLING_CHUNKS).collect()
+        } else {
+            self.tree.children_before(parent, position).take(SIBLING_CHUNKS).collect()
+        };
+        let next = next.into_iter().map(|(_, _, node)| node);
         let siblings: Vec<_> = next.filter(is_small).map(|node| node.inode.id).collect();
         let limit = self.fetches.chunks_in_flight + SIBLING_CHUNKS;
         for sibling in siblings {
-            if !is_local(sibling) && self.fetches.chunks_in_flight < limit {
+            if !self.tree[sibling].is_local && self.fetches.chunks_in_flight < limit {
                 self.want(sibling, 0..READAHEAD_BYTES);
             }
         }

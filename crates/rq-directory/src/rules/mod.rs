@@ -12,27 +12,37 @@ mod fetches;
 #[cfg(test)]
 mod model;
 mod names;
+mod placement;
 mod ranges;
 mod space;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod wal;
+mod warnings;
 
 use std::{collections::BTreeMap, mem};
 
 use rq_mount_protocol::{
     directory::{Batch, Ownership, Space, Version},
     patterns::Patterns,
+    sqlite_files::Repair,
 };
 
-use self::{batches::Batches, cache::Cache, fetches::Fetches};
+use self::{batches::Batches, cache::Cache, fetches::Fetches, warnings::Warnings};
 pub(crate) use self::{
     contents::AttributeChange,
     fetches::Fetch,
-    names::{NewFile, RenameMode},
-    tree::{Node, Tree, is_local},
+    names::{NewFile, Place, RenameMode},
+    placement::INDEX_SUFFIX,
+    tree::{Node, Tree},
 };
+
+/// With less space on the nodes, batches are sent one at a time. Until the leader next measures its space, it counts the
+/// growth of overlapping batches twice.
+const OVERLAP_SPACE_MIN: u64 = 512 << 20;
+/// The same holds after a larger change of the used space, which one `ftruncate` can cause.
+const OVERLAP_GROWTH_MAX: u64 = 64 << 20;
 
 /// An error number of the operating system.
 pub(crate) type Errno = i32;
@@ -57,11 +67,16 @@ pub(crate) struct Rules {
     fetches: Fetches,
     patterns: Patterns,
     space: Space,
+    /// The usage for which the nodes have had space. Anything beyond it is taken from their reserve.
+    covered_bytes: u64,
     request: Request,
     /// The last batch for which a response waits.
     awaited: u64,
     /// The last unacknowledged batch in which a thread has changed an inode, by inode and thread.
     writers: BTreeMap<(u32, u32), u64>,
+    /// The local files whose paths have changed in this request.
+    moved_local_files: Vec<u32>,
+    warnings: Warnings,
 }
 
 impl Rules {
@@ -73,10 +88,34 @@ impl Rules {
             fetches: Fetches::default(),
             patterns: Patterns::new(&ownership.local_patterns),
             space: ownership.space,
+            covered_bytes: ownership.space.used.saturating_add(ownership.space.available),
             request: Request::default(),
             awaited: 0,
             writers: BTreeMap::new(),
+            moved_local_files: Vec::new(),
+            warnings: Warnings::default(),
         }
+    }
+
+    /// Repairs a file after the takeover, as a request of its own. Nothing waits for that, because a successor would
+    /// repeat the repair.
+    pub(crate) fn repair(&mut self, repair: Repair, now: i64) {
+        self.begin(now, 0);
+        match repair {
+            Repair::Touch(id) => {
+                let inode = &mut self.tree[id].inode;
+                (inode.mtime, inode.ctime) = (now, now);
+            }
+            Repair::Truncate(id, size) => {
+                self.truncate(id, size);
+                self.touch(id);
+            }
+            Repair::Remove(entry) => {
+                let unlinked = self.unlink((entry.parent, &entry.name));
+                unlinked.and_then(|()| self.forget(entry.inode, 0)).unwrap_or_default();
+            }
+        }
+        self.finish();
     }
 
     pub(crate) fn tree(&self) -> &Tree {
@@ -135,10 +174,18 @@ impl Rules {
         self.batches.first().cloned()
     }
 
-    /// Records that the batch in flight is committed.
+    /// The full batch after [`Self::next_batch`], if it may be sent before that one is acknowledged.
+    pub(crate) fn overlapping_batch(&self) -> Option<&Batch> {
+        let growth = self.tree.used().abs_diff(self.space.used);
+        self.batches
+            .second()
+            .filter(|_| self.space.available >= OVERLAP_SPACE_MIN && growth < OVERLAP_GROWTH_MAX)
+    }
+
+    /// Records that the oldest batch in flight is committed.
     pub(crate) fn acknowledge(&mut self, space: Space) {
         self.batches.acknowledge();
-        self.space = space;
+        self.set_space(space);
         self.writers.retain(|_, serial| *serial > self.batches.acknowledged.serial);
     }
 
@@ -146,6 +193,6 @@ impl Rules {
     fn touch(&mut self, id: u32) {
         self.tree[id].inode.ctime = self.request.now;
         self.batches.record_inode(&self.tree[id]);
-        self.request.has_changed |= !is_local(id);
+        self.request.has_changed |= !self.tree[id].is_local;
     }
 }

@@ -249,6 +249,10 @@ impl World {
     fn advance_batch(&mut self) {
         let Some(batch) = self.rules.next_batch(self.random.bool()) else { return };
         self.note_sealed();
+        let is_next = |batch: &&Batch| index(batch.base.serial) + 1 == self.stored.len();
+        let successor =
+            self.rules.overlapping_batch().filter(is_next).filter(|_| self.random.bool());
+        let batch = successor.cloned().unwrap_or(batch);
         let base = index(batch.base.serial);
         if self.stored.len() > base + 1 {
             self.rules.acknowledge(SPACE);

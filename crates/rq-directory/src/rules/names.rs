@@ -1,15 +1,12 @@
-//! The operations on names, and the decision which files stay on the host.
-//!
-//! A file is local or replicated from its creation on. A rename or link that would change that fails with `EXDEV`, as
-//! between two file systems.
+//! The operations on names.
 
 use bytes::Bytes;
 use rq_mount_protocol::directory::{Inode, NAME_BYTES_MAX, RECORD_BYTES, TARGET_BYTES_MAX};
 
-use super::{Errno, Node, Rules, barriers::Companion, is_local};
+use super::{Errno, Node, Rules, barriers::Companion};
 
 /// A directory, and a name in that directory.
-type Place<'a> = (u32, &'a [u8]);
+pub(crate) type Place<'a> = (u32, &'a [u8]);
 
 /// The attributes of a file, subdirectory, symbolic link, FIFO or socket to create.
 #[derive(Clone, Copy, Default)]
@@ -41,7 +38,7 @@ impl Rules {
         if node.lookups > 0 || node.inode.links > 0 {
             return Ok(false);
         }
-        if !is_local(id) {
+        if !node.is_local {
             self.batches.record_removal(node);
             self.cache.truncate(id, 0);
         }
@@ -59,18 +56,19 @@ impl Rules {
         if target.len() > TARGET_BYTES_MAX {
             return Err(libc::ENAMETOOLONG);
         }
-        let is_local = self.is_local_place(place, kind)
-            || (kind == libc::S_IFREG && self.is_wal_index(parent, name));
+        let is_index = kind == libc::S_IFREG && self.is_wal_index(parent, name);
+        let is_local = is_index || self.is_local_place(place, kind);
         let size = target.len() as u64;
-        self.admit_name(parent, name, if is_local { 0 } else { 2 * RECORD_BYTES + size })?;
+        self.check_space(place, if is_local { 0 } else { 2 * RECORD_BYTES + size })?;
         if self.tree[parent].inode.mode & libc::S_ISGID != 0 {
             gid = self.tree[parent].inode.gid;
             mode |= if kind == libc::S_IFDIR { libc::S_ISGID } else { 0 };
         }
-        let (id, mtime) = (self.tree.allocate(is_local), self.request.now);
+        let (id, mtime) = (self.tree.allocate(is_local && !is_index), self.request.now);
         let target = Bytes::copy_from_slice(target);
-        self.tree.insert(Inode { id, mode, uid, gid, size, mtime, target, ..Inode::default() });
-        self.attach(place, id);
+        let inode = Inode { id, mode, uid, gid, size, mtime, target, ..Inode::default() };
+        self.tree.insert(inode, is_local);
+        self.attach(place, id, None);
         if !is_local && kind == libc::S_IFREG {
             self.batches.record_truncation(id, 0);
         } else {
@@ -83,8 +81,8 @@ impl Rules {
         self.tree.get(id)?;
         self.check_vacant(place)?;
         self.check_move(id, place)?;
-        self.admit_name(place.0, place.1, if is_local(id) { 0 } else { RECORD_BYTES })?;
-        self.attach(place, id);
+        self.check_space(place, if self.tree[id].is_local { 0 } else { RECORD_BYTES })?;
+        self.attach(place, id, None);
         self.barrier_if_changed();
         Ok(self.reference(id))
     }
@@ -97,11 +95,17 @@ impl Rules {
             && self.database_beside(place.0, place.1).is_some();
         self.detach(place);
         let node = &self.tree[id];
-        if is_in_use && node.inode.links + node.other_handles + node.read_write_handles == 0 {
+        let is_wal = is_in_use
+            && node.companion == Some(Companion::Wal)
+            && (node.has_companion_header || node.inode.size == 0);
+        if node.is_open() && is_wal {
+            // SQLite closes a WAL before deleting it.
+            self.require_sync(place.0);
+        } else if is_in_use && node.inode.links == 0 && !node.is_open() {
             // The kernel forgets the inode only after the commit, which would have to carry the contents.
             self.truncate(id, 0);
         }
-        if !is_in_use || self.tree[id].companion != Some(Companion::Wal) {
+        if !is_wal {
             self.barrier_if_changed();
         }
         Ok(())
@@ -124,11 +128,10 @@ impl Rules {
             (None, _) => {}
         }
         self.check_move(id, to)?;
-        self.detach(from);
-        self.detach(to);
-        self.attach(to, id);
+        let (from_position, to_position) = (self.detach(from), self.detach(to));
+        self.attach(to, id, to_position);
         if let (Some(other), RenameMode::Exchange) = (other, mode) {
-            self.attach(from, other);
+            self.attach(from, other, from_position);
         }
         self.barrier_if_changed();
         Ok(())
@@ -153,6 +156,11 @@ impl Rules {
         self.find(place)?.map_or(Ok(()), |_| Err(libc::EEXIST))
     }
 
+    fn check_space(&mut self, (parent, name): Place<'_>, bytes: u64) -> Result<(), Errno> {
+        self.admit_name(parent, name, bytes)
+            .map_err(|errno| self.explain_name(errno, parent, name, bytes))
+    }
+
     fn check_childless(&self, id: u32) -> Result<(), Errno> {
         self.tree.children(id, 0).next().map_or(Ok(()), |_| Err(libc::ENOTEMPTY))
     }
@@ -163,15 +171,18 @@ impl Rules {
         }
     }
 
-    fn attach(&mut self, place: Place<'_>, id: u32) {
-        self.tree.attach(place.0, place.1, id);
+    fn attach(&mut self, place: Place<'_>, id: u32, position: Option<u64>) {
+        self.tree.attach(place.0, place.1, id, position);
         self.record_entry(place, 0, id);
+        self.note_new_paths(id);
     }
 
-    fn detach(&mut self, place: Place<'_>) {
-        if let Some(id) = self.tree.detach(place.0, place.1) {
-            self.record_entry(place, id, 0);
-        }
+    /// Removes an entry, if it exists, and returns its position.
+    fn detach(&mut self, place: Place<'_>) -> Option<u64> {
+        let (id, position) = self.tree.detach(place.0, place.1)?;
+        self.record_entry(place, id, 0);
+        self.moved_local_files.extend(self.tree[id].is_local_file().then_some(id));
+        Some(position)
     }
 
     /// Records that an entry was added (`old` is 0) or removed (`new` is 0).
@@ -180,59 +191,19 @@ impl Rules {
         self.touch(id);
         let directory = &mut self.tree[parent].inode;
         (directory.mtime, directory.ctime) = (self.request.now, self.request.now);
-        if is_local(id) {
+        if self.tree[id].is_local {
             return;
         }
-        self.batches.record_entry(parent, name, old, new);
+        let (stored_parent, stored_name) = self.stored_place((parent, name), id);
+        self.batches.record_entry(stored_parent, &stored_name, old, new);
         // The times that SQLite's short-lived files give their directory are not worth a row in each commit.
         if self.database_beside(parent, name).is_none() {
             self.touch(parent);
             self.require_sync(parent);
             self.require_sync(id);
+        } else if new != 0 {
+            self.tree[id].pending = self.batches.latest();
+            self.tree[parent].last_companion = id;
         }
-    }
-
-    pub(super) fn is_wal_index(&self, parent: u32, name: &[u8]) -> bool {
-        let database = name.strip_suffix(b"-shm").and_then(|it| self.tree.child(parent, it));
-        database.is_some_and(|id| self.tree[id].is_database)
-    }
-
-    /// Whether a file of this type must be local at this place.
-    fn is_local_place(&self, (parent, name): Place<'_>, kind: u32) -> bool {
-        if kind == libc::S_IFSOCK || is_local(parent) {
-            return true;
-        }
-        if self.patterns.is_empty() || self.database_beside(parent, name).is_some() {
-            return false;
-        }
-        // Of a subdirectory that matches, only the contents are local: applications expect to find it on every host.
-        self.patterns
-            .matches(&self.tree.path(parent, if kind == libc::S_IFDIR { b"" } else { name }))
-    }
-
-    /// Checks that an inode, and everything below the inode, may stay local or replicated at another place.
-    fn check_move(&self, id: u32, to: Place<'_>) -> Result<(), Errno> {
-        let node = &self.tree[id];
-        let stays_index = is_local(id) && !node.is_directory() && self.is_wal_index(to.0, to.1);
-        if is_local(id) != self.is_local_place(to, node.kind()) && !stays_index {
-            return Err(libc::EXDEV);
-        }
-        if self.patterns.is_empty() || !node.is_directory() {
-            return Ok(());
-        }
-        let paths = [self.tree.path(node.parent, &node.name), self.tree.path(to.0, to.1)];
-        let mut directories = vec![(id, paths)];
-        while let Some((directory, paths)) = directories.pop() {
-            for (_, name, child) in self.tree.children(directory, 0) {
-                let paths = paths.each_ref().map(|path| [path, name].join(&b'/'));
-                if self.patterns.matches(&paths[0]) != self.patterns.matches(&paths[1]) {
-                    return Err(libc::EXDEV);
-                }
-                if child.is_directory() {
-                    directories.push((child.inode.id, paths));
-                }
-            }
-        }
-        Ok(())
     }
 }

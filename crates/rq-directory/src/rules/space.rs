@@ -3,9 +3,9 @@
 //! Deleting rows needs a journal or a WAL, and a checkpoint needs space for pages that are already committed. Both may
 //! overdraw the size limit. In return, a WAL rejects pages that its database would have no space for.
 
-use rq_mount_protocol::directory::{FILE_BYTES_MAX, FILES_MAX, Space};
+use rq_mount_protocol::directory::{FILE_BYTES_MAX, FILES_MAX, OVERDRAFT_BYTES, Space};
 
-use super::{Errno, Rules, barriers::Companion, is_local};
+use super::{Errno, Rules, barriers::Companion};
 
 /// The nodes reject a batch that grows a directory beyond this multiple of its size limit.
 const OVERDRAFT_FACTOR: u64 = 3;
@@ -13,6 +13,8 @@ const OVERDRAFT_FACTOR: u64 = 3;
 const COMPANION_BYTES: u64 = 8 << 20;
 /// How many files of the maximum are reserved for SQLite.
 const RESERVED_FILES: u64 = 1000;
+/// The size of a super-journal that lists the longest paths of as many databases as SQLite can attach.
+const SUPER_JOURNAL_BYTES: u64 = 64 << 10;
 
 /// What `df` shows.
 pub(crate) struct Usage {
@@ -29,6 +31,10 @@ fn require(has_space: bool) -> Result<(), Errno> {
 impl Rules {
     pub(crate) fn set_space(&mut self, space: Space) {
         self.space = space;
+        self.covered_bytes = match space.available {
+            0 => self.covered_bytes.min(space.used),
+            available => space.used.saturating_add(available),
+        };
     }
 
     pub(crate) fn usage(&self) -> Usage {
@@ -45,14 +51,24 @@ impl Rules {
         self.space.available.saturating_add(self.space.used).saturating_sub(self.tree.used())
     }
 
+    /// Whether the directory can grow by `bytes` and take at most `overdraft` from the reserve of the nodes. All its
+    /// databases share that amount.
+    fn within_overdraft(&self, bytes: u64, overdraft: u64) -> bool {
+        self.tree.used() + bytes <= self.covered_bytes.saturating_add(overdraft)
+    }
+
     fn may_overdraw(&self, bytes: u64) -> bool {
-        self.tree.used() + bytes <= self.space.limit.saturating_mul(OVERDRAFT_FACTOR)
+        self.within_overdraft(bytes, OVERDRAFT_BYTES)
+            && self.tree.used() + bytes <= self.space.limit.saturating_mul(OVERDRAFT_FACTOR)
     }
 
     /// Checks that a new name, which takes this many bytes, fits.
     pub(super) fn admit_name(&self, parent: u32, name: &[u8], bytes: u64) -> Result<(), Errno> {
         let usage = self.usage();
-        if self.database_beside(parent, name).is_some() || self.is_wal_index(parent, name) {
+        if self.database_beside(parent, name).is_some()
+            || self.is_wal_index(parent, name)
+            || self.is_super_journal(parent, name)
+        {
             require(usage.used_files < FILES_MAX.into() && self.may_overdraw(bytes))
         } else {
             require(usage.free_files > 0 && bytes <= usage.free_bytes)
@@ -65,7 +81,7 @@ impl Rules {
             return Err(libc::EFBIG);
         }
         let growth = size.saturating_sub(self.tree.get(id)?.inode.size);
-        if is_local(id) || growth <= self.usage().free_bytes {
+        if self.tree[id].is_local || growth <= self.usage().free_bytes {
             return Ok(());
         }
         let is_exempt = match self.database_of(id) {
@@ -74,14 +90,18 @@ impl Rules {
                 let pages = self.tree[database].inode.size.max(self.tree[id].committed_size);
                 size <= COMPANION_BYTES + pages + pages / 8
             }
-            Some(_) => size <= COMPANION_BYTES,
+            // The rest of the overdraft is left for checkpoints.
+            Some(_) => size <= COMPANION_BYTES && self.within_overdraft(growth, COMPANION_BYTES),
             // A large checkpoint would exhaust the reserve of full nodes, and block deletions too.
             None => self.open_companion(id, Companion::Wal).is_some_and(|wal| {
                 growth <= self.free_on_nodes()
                     || size.max(wal.committed_size) <= self.tree[id].inode.size + COMPANION_BYTES
             }),
         };
-        require(is_exempt && self.may_overdraw(growth))
+        let file = &self.tree[id];
+        let is_super_journal =
+            size <= SUPER_JOURNAL_BYTES && self.is_super_journal(file.parent, &file.name);
+        require((is_exempt || is_super_journal) && self.may_overdraw(growth))
     }
 
     /// Checks that a checkpoint will have space for the page that a write adds to a WAL.

@@ -8,7 +8,6 @@ use rq_mount_protocol::directory::{
 use super::{
     AttributeChange, Errno, NewFile, RenameMode, Rules, Tree,
     cache::{CHUNKS_MAX, Cache},
-    is_local,
     wal::checksum,
 };
 
@@ -110,9 +109,23 @@ fn only_the_write_that_makes_a_commit_frame_valid_waits() {
 
     rules.cache = Cache::new(CHUNKS_MAX);
     assert!(rules.waits(|it| it.write(wal, 100, b"x")), "the frame is not cached");
-    assert!(!rules.waits(|it| it.write(database, 512, b"checkpoint").and(it.sync(database))));
+    assert!(!rules.waits(|it| it.write(database, 512, b"checkpoint")));
     assert!(!rules.waits(|it| it.unlink((ROOT, b"db-wal"))));
     assert!(rules.waits(|it| it.write(database, 512, b"no journal").and(it.sync(database))));
+}
+
+#[test]
+fn only_the_pages_of_the_wal_are_synced_without_waiting() {
+    let (mut rules, database, wal) = with_wal();
+    rules.waits(|rules| rules.write(wal, 32, &frame(2, 2, 7)));
+    for (offset, byte, waits) in [(512, 9, false), (512, 8, true), (0, 9, true)] {
+        rules.commit();
+        rules.waits(|rules| rules.write(database, offset, &[byte; 512]));
+        assert_eq!(
+            rules.waits(|rules| rules.resize(database, 1024).and(rules.sync(database))),
+            waits
+        );
+    }
 }
 
 #[test]
@@ -149,7 +162,64 @@ fn uploads_with_the_names_of_companions_are_ordinary_files() {
         assert!(rules.waits(|it| it.sync(id)), "{name}");
         assert!(rules.waits(|it| it.unlink((ROOT, name.as_bytes()))), "{name}");
     }
-    assert!(is_local(rules.add_open("db-shm", b"index")));
+    let copied = rules.add_open("db-shm", b"an upload");
+    assert!(rules.waits(|rules| rules.sync(copied)));
+}
+
+#[test]
+fn syncs_wait_for_what_other_programs_write_beside_sqlite() {
+    let (mut rules, database, wal) = with_wal();
+    let copied_wal = [words(&[0x377f_0682, 0, 512, 0, 7, 8, 1, 2]), frame(1, 0, 7)].concat();
+    for (id, data) in [(database, HEADER), (wal, &copied_wal)] {
+        assert!(rules.waits(|rules| rules.write(id, 0, data).and(rules.sync(id))));
+        rules.commit();
+        assert!(rules.waits(|rules| rules.resize(id, 512).and(rules.sync(id))));
+        rules.commit();
+    }
+    assert!(rules.waits(|rules| rules.unlink((ROOT, b"db-wal")).and(rules.sync(ROOT))));
+    rules.commit();
+    let journal = rules.add_open("db-journal", b"");
+    assert!(rules.waits(|rules| rules.sync(journal)) && rules.waits(|rules| rules.sync(ROOT)));
+    rules.waits(|rules| rules.write(journal, 0, &words(&[0, 0, 0, 5, 1, 512, 512])));
+    rules.begin(0, 2);
+    rules.write(database, 512, b"another thread").and(rules.sync(database)).unwrap();
+    assert!(rules.finish().is_some());
+    rules.waits(|rules| rules.write(journal, 0, &[0; 28]));
+    rules.commit();
+    assert!(rules.waits(|rules| rules.write(database, 512, b"idle").and(rules.sync(database))));
+}
+
+#[test]
+fn a_wal_index_is_local_until_it_is_replicated_in_batches_of_the_usual_size() {
+    let (mut rules, ..) = with_wal();
+    rules.commit();
+    let (used, contents) = (rules.usage().used_bytes, vec![1; 1 << 20]);
+    let index = rules.add_open("db-shm", &contents);
+    assert!(rules.is_clean() && rules.can_replicate_index(index));
+    rules.replicate_index(index, &contents);
+    assert_eq!(rules.commit().len(), 4);
+    assert_eq!(rules.usage().used_bytes, used + 1024 + (1 << 20));
+}
+
+#[test]
+fn a_reused_inode_number_has_a_new_generation() {
+    let mut rules = empty(&[]);
+    let id = rules.add(ROOT, "first", libc::S_IFREG);
+    let generation = rules.tree[id].generation;
+    rules.unlink((ROOT, b"first")).and(rules.forget(id, 1)).unwrap();
+    assert_eq!(rules.add(ROOT, "second", libc::S_IFREG), id);
+    assert_ne!(rules.tree[id].generation, generation);
+}
+
+#[test]
+fn each_mapped_file_is_named_once_unless_it_is_a_small_lock_file() {
+    let mut rules = empty(&[]);
+    for (name, size, count) in [("lock.mdb", 8192, 0), ("blocks", 9, 1), ("a.lock", 99_999, 1)] {
+        let id = rules.add_open(name, &vec![1; size]);
+        rules.warn_of_mapping(id);
+        rules.warn_of_mapping(id);
+        assert_eq!(rules.take_warnings().iter().filter(|text| text.contains(name)).count(), count);
+    }
 }
 
 #[test]
@@ -196,6 +266,34 @@ fn local_files_are_never_sent_and_never_change_sides() {
 }
 
 #[test]
+fn all_databases_share_one_overdraft_on_full_nodes() {
+    let (mut rules, _, first) = with_wal();
+    rules.add_open("other", HEADER);
+    let second = rules.add_open("other-journal", &[1; 512]);
+    let mut resize = |id, size| {
+        rules.set_space(Space { used: rules.usage().used_bytes, available: 0, ..SPACE });
+        rules.resize(id, size)
+    };
+    resize(first, 5 << 20).unwrap();
+    assert_eq!(resize(second, 5 << 20), Err(libc::ENOSPC));
+    resize(first, 0).unwrap();
+    resize(second, 5 << 20).unwrap();
+}
+
+#[test]
+fn a_batch_ends_between_freeing_a_large_file_and_extending_it() {
+    for (size, batches) in [(1 << 20, 1), (100 << 20, 2)] {
+        let mut rules = empty(&[]);
+        let file = rules.add_open("file", b"x");
+        rules.waits(|rules| rules.resize(file, size));
+        rules.commit();
+        rules.waits(|rules| rules.resize(file, 0));
+        rules.waits(|rules| rules.resize(file, size));
+        assert_eq!(rules.commit().len(), batches);
+    }
+}
+
+#[test]
 fn without_space_only_growth_fails() {
     for are_nodes_full in [false, true] {
         let (mut rules, database, wal) = with_wal();
@@ -220,6 +318,18 @@ fn without_space_only_growth_fails() {
         rules.rename((ROOT, b"file"), (ROOT, b"old"), RenameMode::Keep).unwrap();
         rules.resize(file, 0).unwrap();
         rules.write(file, 0, b"fits again").unwrap();
+    }
+}
+
+#[test]
+fn only_a_small_super_journal_of_an_open_database_may_exceed_the_limit() {
+    let (mut rules, database, _) = with_wal();
+    rules.set_space(Space { used: rules.usage().used_bytes, available: 0, ..SPACE });
+    let super_journal = rules.add_open("db-mj0123459AB", b"/data/db-journal\0");
+    assert_eq!(rules.resize(super_journal, 1 << 20), Err(libc::ENOSPC));
+    rules.release(database, true).unwrap();
+    for name in ["db-mj5432109AB", "absent-mj0123459AB"] {
+        assert_eq!(rules.admit_name(ROOT, name.as_bytes(), 1024), Err(libc::ENOSPC), "{name}");
     }
 }
 

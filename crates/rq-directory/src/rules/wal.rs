@@ -5,15 +5,17 @@
 
 use std::ops::Range;
 
-use super::Rules;
+use super::{Rules, barriers::Companion};
 
-const HEADER_BYTES: u64 = 32;
+pub(super) const HEADER_BYTES: u64 = 32;
 const FRAME_HEADER_BYTES: u64 = 24;
 /// The lowest bit is set if checksums use big-endian words.
 const MAGIC: u32 = 0x377f_0682;
+/// A longer WAL is not searched for the pages of a checkpoint, whose one wait matters little then.
+const SEARCHED_FRAMES_MAX: u64 = 128;
 
 /// The big-endian number at this offset.
-fn field(bytes: &[u8], offset: usize) -> Option<u32> {
+pub(super) fn field(bytes: &[u8], offset: usize) -> Option<u32> {
     bytes.get(offset..)?.first_chunk().copied().map(u32::from_be_bytes)
 }
 
@@ -56,7 +58,36 @@ impl Rules {
             let sum = checksum(checksum(sum, &frame[..8], is_big_endian), &page, is_big_endian);
             if sum == [field(&frame, 16)?, field(&frame, 20)?] {
                 self.tree[id].committed_size = u64::from(pages) * page_size;
+                self.tree[id].committed_frames = index + 1;
                 return Some(true);
+            }
+        }
+        Some(false)
+    }
+
+    /// Whether a write to a database copies the last committed version of a page from its WAL, as a successor would do
+    /// too; `None` if that is unknown.
+    pub(super) fn is_checkpoint(
+        &mut self,
+        database: u32,
+        offset: u64,
+        data: &[u8],
+    ) -> Option<bool> {
+        let wal = self
+            .open_companion(database, Companion::Wal)
+            .filter(|wal| (1..=SEARCHED_FRAMES_MAX).contains(&wal.committed_frames))?;
+        let (id, frames) = (wal.inode.id, wal.committed_frames);
+        let header = self.cached(id, 0..HEADER_BYTES)?;
+        let page_size = page_size(&header)?;
+        for index in (0..frames).rev() {
+            let start = HEADER_BYTES + index * (FRAME_HEADER_BYTES + page_size);
+            let page = start + FRAME_HEADER_BYTES;
+            let frame = self.cached(id, start..page)?;
+            if frame.get(8..16)? != header.get(16..24)? {
+                break;
+            }
+            if u64::from(field(&frame, 0)?) * page_size == offset + page_size {
+                return Some(self.cached(id, page..page + page_size)? == data);
             }
         }
         Some(false)
