@@ -1,31 +1,14 @@
-//! The layout of the cache directory.
-//!
-//! ```text
-//! rq-mount.lock          locked while a mount uses the directory
-//! rq-copy/db.sqlite      the copy, with its -wal
-//! rq-copy/cluster        the ID of the cluster that the copy belongs to
-//! rq-copy/position       term, index, and the checksum of all pages at that entry
-//! rq-copy/last-change    term and index of the last write, and the times of the operator's last decision and the last term
-//! rq-local-NAME/         the local files of a replicated directory
-//! rq-seen-NAME           the newest state of that directory that this host has seen
-//! rq-set-aside-N/        a former copy that may have writes which the cluster lacks
-//! ```
+//! The mount's copy in its cache directory; [`rq_supervisor::cache`] lists the files.
 
 use std::{
-    fs::{self, DirBuilder, File, TryLockError},
+    fs::{self, File},
     io::{self, Write as _},
-    os::unix::fs::{DirBuilderExt as _, FileExt as _},
-    path::{Path, PathBuf},
+    os::unix::fs::FileExt as _,
+    path::PathBuf,
 };
 
 use rq_mount_protocol::{KnownWrites, Leases, Position};
-use rustix::fs::{Access, AtFlags, CWD, StatVfsMountFlags, accessat, statvfs};
-
-use crate::{Error, ErrorKind};
-
-const LOCK_FILE: &str = "rq-mount.lock";
-/// A disk with less free space counts as full.
-const FREE_BYTES_MIN: u64 = 1 << 20;
+use rq_supervisor::cache::{COPY, CacheDirectory, create_private, open};
 
 /// The file `last-change`. Unlike the stored position, it is written before each commit is acknowledged.
 pub(crate) struct ChangeRecord {
@@ -57,43 +40,12 @@ impl ChangeRecord {
 pub(crate) struct Cache(pub(crate) PathBuf);
 
 impl Cache {
-    /// Creates the directory, and locks it until the file is dropped.
-    pub(crate) fn lock(&self) -> Result<File, Error> {
-        let file = create_private(&self.0).and_then(|()| open(&self.0.join(LOCK_FILE)));
-        self.try_lock(file.map_err(|error| self.unusable(&error))?)
-    }
-
-    /// Checks that [`Self::lock`] would succeed, without creating anything.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        match File::options().write(true).open(self.0.join(LOCK_FILE)) {
-            Ok(file) => self.try_lock(file).map(drop),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                check_writable(&self.0).map_err(|error| self.unusable(&error))
-            }
-            Err(error) => Err(self.unusable(&error)),
-        }
-    }
-
-    fn unusable(&self, error: &io::Error) -> Error {
-        Error::file("use the cache", &self.0, format!("{error}; choose another with --cache-dir"))
-    }
-
-    fn try_lock(&self, file: File) -> Result<File, Error> {
-        match file.try_lock() {
-            Ok(()) => Ok(file),
-            Err(TryLockError::Error(error)) => Err(self.unusable(&error)),
-            Err(TryLockError::WouldBlock) => Err(Error::new(
-                ErrorKind::InUse,
-                format!(
-                    "another mount uses the cache {}; stop it, or choose another with --cache-dir",
-                    self.0.display()
-                ),
-            )),
-        }
+    pub(crate) fn directory(&self) -> CacheDirectory {
+        CacheDirectory(self.0.clone())
     }
 
     pub(crate) fn copy(&self) -> PathBuf {
-        self.0.join("rq-copy")
+        self.0.join(COPY)
     }
 
     /// The path of the database, or of the companion with this suffix.
@@ -147,6 +99,7 @@ impl Cache {
             term_start_ms: term_start_ms.try_into().ok()?,
             are_missing: false,
             path: self.database("").display().to_string(),
+            ..KnownWrites::default()
         })
     }
 
@@ -159,21 +112,6 @@ impl Cache {
             decision_ms,
             term_start_ms,
         })
-    }
-
-    /// Why the cache's disk cannot take writes, if that is so.
-    pub(crate) fn fault(&self) -> Option<String> {
-        let disk = statvfs(&self.0).ok()?;
-        let blocks =
-            if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
-        let state = if disk.f_flag.contains(StatVfsMountFlags::RDONLY) {
-            "read-only; repair that disk"
-        } else if disk.f_blocks > 0 && blocks.saturating_mul(disk.f_frsize) < FREE_BYTES_MIN {
-            "full; free space there"
-        } else {
-            return None;
-        };
-        Some(format!("the disk of the cache {} is {state}", self.0.display()))
     }
 
     fn read_numbers<const N: usize>(&self, name: &str) -> Option<(Position, [u64; N])> {
@@ -190,18 +128,4 @@ impl Cache {
             open(&self.copy().join("position")).and_then(|it| it.write_all_at(text.as_bytes(), 0)),
         );
     }
-}
-
-/// Checks that this process may write to the directory, or create it. The path is absolute.
-pub(crate) fn check_writable(directory: &Path) -> io::Result<()> {
-    let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(directory);
-    Ok(accessat(CWD, existing, Access::WRITE_OK | Access::EXEC_OK, AtFlags::EACCESS)?)
-}
-
-fn create_private(directory: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)
-}
-
-pub(crate) fn open(path: &Path) -> io::Result<File> {
-    File::options().read(true).write(true).create(true).truncate(false).open(path)
 }

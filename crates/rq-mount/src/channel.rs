@@ -3,17 +3,11 @@
 //! The agent's standard input carries transactions, and its standard output everything else. So a long transaction never
 //! delays the renewal of a lease.
 
-use std::{
-    io::{self, BufRead, Write as _},
-    os::unix::net::UnixStream,
-    path::PathBuf,
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 
-use rq_client::{Credentials, TimeLimits, TlsOptions};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-use crate::{Error, PasswordSource, application::LeaseUpdate, clock::BootTime};
+use rq_client::{Credentials, TlsOptions};
+use rq_supervisor::{Error, LeaseUpdate, PasswordSource, clock::BootTime, cluster::time_limits};
+use serde::{Deserialize, Serialize};
 
 /// The first message to an agent.
 #[derive(Clone, Serialize, Deserialize)]
@@ -26,6 +20,7 @@ pub(crate) struct AgentConfig {
     pub(crate) database: PathBuf,
     pub(crate) cache: PathBuf,
     pub(crate) stale_reads: bool,
+    pub(crate) has_command: bool,
     pub(crate) exclusive: Option<Duration>,
     /// The cluster ID, once the file system is mounted.
     pub(crate) cluster: Option<String>,
@@ -80,7 +75,7 @@ pub(crate) struct CommitFrame {
 
 /// The agent's response to a [`FileEvent`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Decision {
+pub(crate) enum AgentResponse {
     Begin {
         transaction: u64,
         is_granted: bool,
@@ -114,7 +109,7 @@ pub(crate) enum Report {
         epoch: u64,
         has_tables: bool,
     },
-    /// Requests a [`Standing`](crate::application::Standing). The agent renews nothing without one, so a frozen main process loses its leases.
+    /// Requests a [`Standing`](rq_supervisor::Standing). The agent renews nothing without one, so a frozen main process loses its leases.
     StandingRequest,
     Info(String),
     /// A problem. Messages with the same topic are rate-limited together.
@@ -158,34 +153,7 @@ impl ConnectionConfig {
             hosts: self.hosts.iter().map(|host| host.parse()).collect::<Result<_, _>>()?,
             credentials: self.credentials.map(|(user, password)| Credentials { user, password }),
             tls: TlsOptions { authority, identity, server_name, insecure },
-            limits: TimeLimits {
-                connect: self.connect_timeout,
-                silence: Duration::from_secs(10),
-                total: None,
-            },
+            limits: time_limits(self.connect_timeout),
         })
     }
-}
-
-pub(crate) fn encode(message: &impl Serialize) -> io::Result<Vec<u8>> {
-    let mut line = serde_json::to_vec(message)?;
-    line.push(b'\n');
-    Ok(line)
-}
-
-/// Sends a message. A failure means that the other process has exited, which the reader of the socket notices.
-pub(crate) fn send(mut socket: &UnixStream, message: &impl Serialize) {
-    drop(encode(message).and_then(|line| socket.write_all(&line)));
-}
-
-/// Waits for the next message; `None` once the other process has exited.
-pub(crate) fn receive<M: DeserializeOwned>(socket: &mut impl BufRead) -> Option<M> {
-    let mut line = String::new();
-    socket.read_line(&mut line).ok()?;
-    serde_json::from_str(&line).ok()
-}
-
-/// A random ID for a mount or a commit.
-pub(crate) fn random_id() -> Result<u64, Error> {
-    Ok(getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?)
 }

@@ -1,6 +1,8 @@
-//! The options of a mount, and of a host of a directory.
+//! The options of a mount.
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
+
+use rq_supervisor::{CommandOptions, PasswordSource};
 
 /// The options of a mount, as the operator gave them.
 #[derive(Clone, Debug)]
@@ -31,55 +33,4 @@ pub struct Options {
     pub allow_other: bool,
     /// The application.
     pub command: CommandOptions,
-}
-
-/// The options of a host of a replicated directory.
-#[derive(Clone, Debug)]
-pub struct HostOptions {
-    /// How to reach the cluster.
-    pub connection: rq_client::Options,
-    /// Where to read the password again when a node rejects it.
-    pub password_source: Option<PasswordSource>,
-    /// The name of the directory in the cluster.
-    pub name: String,
-    /// The mount point; created if absent.
-    pub directory: PathBuf,
-    /// The directory of this host's local files and state; `None` derives one from the mount point.
-    pub cache: Option<PathBuf>,
-    /// The duration of the exclusive lease.
-    pub lease: Duration,
-    /// Whether other users may use the files, although this process is not root.
-    pub allow_other: bool,
-    /// The application.
-    pub command: CommandOptions,
-}
-
-/// How an application is run, checked and stopped.
-#[derive(Clone, Debug)]
-pub struct CommandOptions {
-    /// The program to run, and its arguments; empty for none.
-    pub words: Vec<OsString>,
-    /// The user who runs all commands, as `USER[:GROUP]`.
-    pub run_as: Option<String>,
-    /// A shell command that succeeds while the application works.
-    pub health_command: Option<String>,
-    /// How long after the start failed health checks are ignored, unless one has succeeded.
-    pub health_grace: Duration,
-    /// A shell command that stops the application.
-    pub stop_command: Option<String>,
-    /// How long a stop may take. `None` means 30 seconds, and no limit after a signal.
-    pub stop_timeout: Option<Duration>,
-    /// Prints a line about normal operation.
-    pub inform: fn(&str),
-    /// Prints a line about a problem.
-    pub warn: fn(&str),
-}
-
-/// Where a password can be read repeatedly, as the first line.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub enum PasswordSource {
-    /// A regular file.
-    File(PathBuf),
-    /// The output of a shell command.
-    Command(String),
 }

@@ -5,13 +5,13 @@
 use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::{Action, Outcome, POLL_TIME};
+use rq_supervisor::Error;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep},
 };
 
 use super::link::Link;
-use crate::Error;
 
 /// How long an application's lock request waits for another writer. SQLite holds a process-wide mutex meanwhile.
 pub(super) const BUSY_WAIT: Duration = Duration::from_millis(50);

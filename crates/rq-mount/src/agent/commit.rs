@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use rq_mount_protocol::{Action, Commit, Outcome, Receipt, RejectionKind, commit_too_large};
+use rq_supervisor::{Error, cluster::random_id};
 use tokio::time::{Instant, sleep};
 
 use super::{
     copy::{LocalCopy, SumChanges},
     link::{Link, OVERDUE},
 };
-use crate::{
-    Error,
-    channel::{CommitFrame, Report},
-};
+use crate::channel::{CommitFrame, Report};
 
 /// How long a commit is repeated, plus a second for every [`BYTES_PER_SECOND`].
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -75,7 +73,7 @@ pub(super) async fn send(
     }
     let (records, changes) = copy.encode(&frames, page_count).map_err(Error::from)?;
     let body = link.encode(Action::Commit(Commit {
-        id: crate::channel::random_id()?,
+        id: random_id()?,
         epoch,
         page_count,
         records: records.into(),

@@ -11,13 +11,14 @@ use std::{
 };
 
 use rq_mount_protocol::{PageStreamHeader, Position};
-use rq_sqlite::{MountedDatabase, PageRecord, PageTransaction, Sums};
+use rq_sqlite::{LocalError, LocalKind, MountedDatabase, PageRecord, PageTransaction, Sums};
+use rq_supervisor::{Error, ErrorKind};
 
 use super::{
     link::Download,
     pages::{CachedPages, IndexHeader},
 };
-use crate::{Error, ErrorKind, cache::Cache, channel::CommitFrame};
+use crate::{cache::Cache, channel::CommitFrame};
 
 /// A larger WAL file is truncated after a checkpoint.
 const WAL_BYTES_KEPT: u64 = 16 << 20;
@@ -47,8 +48,8 @@ impl UnmountedCopy {
     pub(super) fn open_complete(cache: &Cache) -> Result<Self, Error> {
         if cache.open("-wal")?.metadata()?.len() > 0 {
             let mut database = connect(&cache.database(""))?;
-            drop(database.begin()?);
-            database.checkpoint(true)?;
+            drop(database.begin().map_err(sqlite_error)?);
+            database.checkpoint(true).map_err(sqlite_error)?;
         }
         Ok(Self::open(cache)?)
     }
@@ -126,7 +127,7 @@ impl LocalCopy {
 
     /// Rebuilds the WAL index if a process has died while writing it.
     pub(super) fn recover(&mut self) -> Result<(), Error> {
-        Ok(self.database.begin().map(drop)?)
+        self.database.begin().map(drop).map_err(sqlite_error)
     }
 
     pub(super) fn header(&mut self) -> Result<IndexHeader, Error> {
@@ -204,12 +205,12 @@ impl LocalCopy {
         let mut sums = Vec::new();
         while let Some((number, data)) = page {
             if let Some(sum) = new_sum(number, data) {
-                transaction.write(number, data)?;
+                transaction.write(number, data).map_err(sqlite_error)?;
                 sums.push((number, sum));
             }
             page = stream.next_page()?;
         }
-        transaction.commit(page_count)?;
+        transaction.commit(page_count).map_err(sqlite_error)?;
         self.record(&SumChanges { page_count, sums })
     }
 
@@ -223,7 +224,7 @@ impl LocalCopy {
             return Ok(false);
         };
         let page_count = self.sums.page_count();
-        transaction.commit(page_count)?;
+        transaction.commit(page_count).map_err(sqlite_error)?;
         self.record(&SumChanges { page_count, sums: Vec::new() })
     }
 
@@ -288,7 +289,8 @@ impl LocalCopy {
             return Ok(backlog(header));
         }
         self.database
-            .checkpoint(may_truncate && self.pages.wal.metadata()?.len() > WAL_BYTES_KEPT)?;
+            .checkpoint(may_truncate && self.pages.wal.metadata()?.len() > WAL_BYTES_KEPT)
+            .map_err(sqlite_error)?;
         self.header().map(backlog)
     }
 
@@ -315,10 +317,20 @@ fn begin<'a>(
     pages: &mut CachedPages,
     version: Option<(u32, [u32; 2])>,
 ) -> Result<Option<PageTransaction<'a>>, Error> {
-    let Some(mut transaction) = database.begin()? else { return Ok(None) };
+    let Some(mut transaction) = database.begin().map_err(sqlite_error)? else { return Ok(None) };
     let Some(header) = IndexHeader::read(index)?.filter(|it| Some(it.version) == version) else {
         return Ok(None);
     };
-    transaction.write(1, &pages.first_page(header)?)?;
+    transaction.write(1, &pages.first_page(header)?).map_err(sqlite_error)?;
     Ok(Some(transaction))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn sqlite_error(error: LocalError) -> Error {
+    match error.kind {
+        LocalKind::Corrupt => {
+            Error::new(ErrorKind::Damaged, format!("{error}; mount again to repair the cache"))
+        }
+        _ => Error::new(ErrorKind::Local, error.to_string()),
+    }
 }

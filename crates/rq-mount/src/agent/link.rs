@@ -13,17 +13,17 @@ use rq_mount_protocol::{
     PageStreamReader, PagesRequest, Position, READ_LEASE, RENEWAL_INTERVAL,
 };
 use rq_sqlite::Sums;
-use tempfile::SpooledTempFile;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-
-use super::shared::Shared;
-use crate::{
+use rq_supervisor::{
     Error, ErrorKind,
     cluster::{
         connections::{Connections, repeatable},
         operations::mount_outcome,
     },
 };
+use tempfile::SpooledTempFile;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use super::shared::Shared;
 
 /// A larger response with pages is kept in a temporary file in the cache.
 const MEMORY_BYTES_MAX: usize = 1 << 20;
@@ -54,6 +54,7 @@ impl Download {
 
 impl Link {
     pub(super) fn new(shared: &Arc<Shared>) -> Result<Arc<Self>, Error> {
+        crate::cache::Cache(shared.config.cache.clone()).directory().remember_addresses();
         let options = shared.config.connection.clone().into_options()?;
         let connections =
             Arc::new(Connections::new(options, shared.config.password_source.clone())?);

@@ -24,6 +24,7 @@ use std::{
 
 use rq_mount_protocol::{Leases, Position};
 use rq_sqlite::Sums;
+use rq_supervisor::{Error, ErrorKind, lines};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, Lines},
     runtime::Runtime,
@@ -38,9 +39,8 @@ use self::{
     shared::Shared,
 };
 use crate::{
-    Error,
     cache::Cache,
-    channel::{self, AgentConfig, Decision, FileEvent, Report},
+    channel::{AgentConfig, AgentResponse, FileEvent, Report},
 };
 
 /// The first argument of the agent's process.
@@ -61,8 +61,8 @@ impl FileChannel {
         serde_json::from_str(&self.0.next_line().await.ok()??).ok()
     }
 
-    async fn decide(&mut self, decision: Decision) {
-        let line = channel::encode(&decision).unwrap_or_default();
+    async fn decide(&mut self, decision: AgentResponse) {
+        let line = lines::encode(&decision).unwrap_or_default();
         // If the file server has exited, the next read says so.
         drop(self.0.get_mut().write_all(&line).await);
     }
@@ -73,7 +73,7 @@ pub(crate) fn run() -> ExitCode {
     let connect = || {
         let socket = UnixStream::from(io::stdout().as_fd().try_clone_to_owned().ok()?);
         let mut orders = BufReader::new(socket.try_clone().ok()?);
-        let config: AgentConfig = channel::receive(&mut orders)?;
+        let config: AgentConfig = lines::receive(&mut orders)?;
         Some((Arc::new(Shared::new(config, socket)), orders))
     };
     let Some((shared, orders)) = connect() else { return ExitCode::FAILURE };
@@ -131,6 +131,8 @@ async fn prepare(link: &Arc<Link>, cache: &Cache, leases: Leases) -> Result<Sums
     let failed = |error| Error::file("update the cache", &cache.0, error);
     if leases.lacks_known_writes && link.shared.config.exclusive.is_some() {
         await_decision(link, cache).await?;
+    } else if leases.lacks_known_writes && link.shared.config.has_command {
+        refuse_empty_cluster(link, cache).await?;
     }
     link.shared.state().cached_writes = None;
     if let Some(path) = cache.claim(&leases).map_err(failed)? {
@@ -152,6 +154,25 @@ async fn prepare(link: &Arc<Link>, cache: &Cache, leases: Leases) -> Result<Sums
     link.shared
         .report(&Report::Prepared { cluster: leases.cluster, page_size: copy.sums.page_size });
     Ok(copy.sums)
+}
+
+/// Keeps a command from initializing a new database, while its data is in the cache of another cluster.
+async fn refuse_empty_cluster(link: &Link, cache: &Cache) -> Result<(), Error> {
+    let sums = match UnmountedCopy::open_complete(cache) {
+        Ok(copy) if copy.sums.page_count() <= 1 => return Ok(()),
+        copy => copy.map(|copy| copy.sums).unwrap_or_default(),
+    };
+    if download(link, None, &sums).await?.read()?.header.page_count > 1 {
+        return Ok(());
+    }
+    let message = format!(
+        "the cluster was replaced and is empty, but the cache {} has data, so the command was not started. Check the \
+         nodes' data directories, or restore a backup or that file with rqctl restore run. To start without the data, \
+         move {} away",
+        cache.database("").display(),
+        cache.copy().display()
+    );
+    Err(Error::new(ErrorKind::Refused, message))
 }
 
 /// Leaves a cache untouched while it may have writes that the cluster lacks, until the operator has decided about them.

@@ -7,27 +7,31 @@ use rq_mount_protocol::{
     Action, CALL_PATH, KnownWrites, Leases, Message as _, MountCall, Outcome, Position,
     RejectionKind, Renewal,
 };
+use rq_supervisor::{
+    Error, ErrorKind,
+    clock::{self, BootTime},
+    cluster::{
+        operations::mount_outcome,
+        renewals::{Attempt, Renewals},
+    },
+    lines,
+};
 use tokio::{
     sync::oneshot,
     time::{Instant, sleep_until},
 };
 
 use super::{link::Link, shared::Shared};
-use crate::{
-    Error, ErrorKind,
-    channel::{self, Report},
-    clock,
-    cluster::{
-        operations::mount_outcome,
-        renewals::{Attempt, Renewals},
-    },
-};
+use crate::{cache::Cache, channel::Report};
 
 struct Renewer<'a> {
     shared: &'a Shared,
     /// The renewals, each with the position of the copy when it was sent.
     renewals: Renewals<Position>,
     first_leases: Option<oneshot::Sender<Leases>>,
+    /// When an exclusive mount found that the cluster has lost entries. Before it exits, the mount reports its last write,
+    /// so that no standby starts without that.
+    loss_found: Option<BootTime>,
 }
 
 /// Renews the leases until the main process exits. After a fatal error it only waits for that.
@@ -37,16 +41,19 @@ pub(super) async fn run(
     first_leases: oneshot::Sender<Leases>,
 ) {
     let shared = &link.shared;
-    let renewals = Renewals::new(
+    let mut renewals = Renewals::new(
         Arc::clone(&link.connections),
         CALL_PATH.to_owned(),
         shared.config.exclusive.is_some(),
     );
-    let mut renewer = Renewer { shared, renewals, first_leases: Some(first_leases) };
+    renewals.has_run_before =
+        shared.config.exclusive.is_some() && shared.state().cached_writes.is_some();
+    let mut renewer =
+        Renewer { shared, renewals, first_leases: Some(first_leases), loss_found: None };
     let mut has_failed = false;
     loop {
         shared.report(&Report::StandingRequest);
-        let Some(standing) = channel::receive(&mut orders) else { return };
+        let Some(standing) = lines::receive(&mut orders) else { return };
         shared.state().standing = standing;
         let start = Instant::now();
         if !has_failed {
@@ -78,12 +85,13 @@ impl Renewer<'_> {
     fn renewal(&self, position: Position) -> Renewal {
         let config = &self.shared.config;
         let state = self.shared.state();
-        let is_standby = config.exclusive.is_some() && state.epoch <= state.standing.ended_epoch;
+        let is_standby =
+            config.exclusive.is_some() && state.epoch <= state.standing.ended_epoch.unwrap_or(0);
         let mut standing = state.standing.clone();
         if let Some((_, cause)) =
             state.commit_failure.as_ref().filter(|(end, _)| clock::now() < *end)
         {
-            standing.problem = format!("commits fail: {cause}");
+            standing.problem = Some(format!("commits fail: {cause}"));
         }
         let current = (position.index > 0).then(|| KnownWrites {
             cluster: state.cluster.clone(),
@@ -92,10 +100,13 @@ impl Renewer<'_> {
             term_start_ms: state.term_start_ms,
             ..KnownWrites::default()
         });
+        let last_write = self.loss_found.and_then(|_| Cache(config.cache.clone()).known_writes());
+        let current =
+            last_write.map(|writes| KnownWrites { are_missing: true, ..writes }).or(current);
         Renewal {
             wants_read_lease: state.is_ready() && !config.stale_reads && !is_standby,
             holds_lock: state.holds_lock,
-            is_ready: state.is_ready(),
+            is_ready: state.is_ready() && standing.is_admitted,
             known_writes: current.or_else(|| state.cached_writes.clone()).map(Box::new),
             ..standing.into_renewal(&config.database, config.exclusive)
         }
@@ -120,8 +131,16 @@ impl Renewer<'_> {
         if !["", &leases.cluster].contains(&shared.state().cluster.as_str()) {
             return Ok(());
         }
-        if position.index > leases.commit_index || (position.index > 0 && leases.lacks_known_writes)
+        if self.loss_found.is_some()
+            || position.index > leases.commit_index
+            || (position.index > 0 && leases.lacks_known_writes)
         {
+            if shared.config.exclusive.is_some()
+                && sent <= *self.loss_found.get_or_insert_with(clock::now)
+            {
+                shared.renew_now.notify_one();
+                return Ok(());
+            }
             return Err(foreign_copy("the cluster has lost entries that this mount has"));
         }
         if let Some(message) = self.renewals.succeed(&host, &leases) {
@@ -144,6 +163,7 @@ impl Renewer<'_> {
             })?;
         if let Some(outage) = outage {
             let effect = match shared.config.stale_reads {
+                _ if is_starting && self.renewals.has_run_before => "The mount waits",
                 _ if is_starting => "The mount waits a few more seconds",
                 true => "Writes fail, and reads return old data",
                 false => "Reads and writes wait for ten seconds, then fail",

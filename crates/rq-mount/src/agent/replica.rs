@@ -5,6 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::{Action, Position, READ_LEASE, RejectionKind};
+use rq_supervisor::{Error, ErrorKind, clock};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, sleep_until},
@@ -19,10 +20,8 @@ use super::{
     shared::AgentState,
 };
 use crate::{
-    Error, ErrorKind,
     cache::{Cache, ChangeRecord},
-    channel::{CommitFrame, Decision, FileEvent, Report},
-    clock,
+    channel::{AgentResponse, CommitFrame, FileEvent, Report},
 };
 
 /// How long the start of a transaction waits for a failover, or for the copy to catch up.
@@ -188,7 +187,7 @@ impl Replica {
             FileEvent::Checkpoint(ticket) => {
                 let backlog = self.copy.checkpoint(1, false);
                 let is_complete = matches!(backlog, Ok(0));
-                self.files.decide(Decision::Checkpointed { ticket, is_complete }).await;
+                self.files.decide(AgentResponse::Checkpointed { ticket, is_complete }).await;
                 self.pinned_frames = backlog?;
             }
             FileEvent::ResetCaches(overwrite) => self.pending_reset = Some(overwrite),
@@ -228,7 +227,7 @@ impl Replica {
         match result {
             Ok((receipt, changes)) => {
                 self.changes.record_change(receipt.position);
-                self.files.decide(Decision::Commit { transaction, errno: None }).await;
+                self.files.decide(AgentResponse::Commit { transaction, errno: None }).await;
                 self.lock.after_commit(receipt.keeps_lock);
                 self.write = LocalWrite::Committed(receipt.position, changes);
                 let mut state = self.link.shared.state();
@@ -238,7 +237,7 @@ impl Replica {
             Err(error) => {
                 self.link.shared.report(&error.report(transaction));
                 self.files
-                    .decide(Decision::Commit { transaction, errno: Some(error.errno()) })
+                    .decide(AgentResponse::Commit { transaction, errno: Some(error.errno()) })
                     .await;
                 self.lock.release();
                 if error.kind != RejectionKind::Conflict {
@@ -273,7 +272,7 @@ impl Replica {
             self.pending_reset = None;
             self.damaged_since = None;
             self.idle_at = Some(Instant::now() + IDLE_TIME);
-            self.files.decide(Decision::CachesReset(overwrite)).await;
+            self.files.decide(AgentResponse::CachesReset(overwrite)).await;
         }
         self.apply()?;
         let is_behind = self.link.shared.state().is_behind() || self.needs_comparison;
@@ -320,7 +319,7 @@ impl Replica {
         if self.lock.is_held() && !is_behind && silence < READ_LEASE {
             self.write = LocalWrite::Open;
             self.lock.after_admission();
-            self.files.decide(Decision::Begin { transaction: id, is_granted: true }).await;
+            self.files.decide(AgentResponse::Begin { transaction: id, is_granted: true }).await;
             return None;
         }
         if is_ready && !self.needs_comparison {
@@ -344,7 +343,7 @@ impl Replica {
 
     async fn refuse(&mut self, transaction: u64) {
         self.write = LocalWrite::None;
-        self.files.decide(Decision::Begin { transaction, is_granted: false }).await;
+        self.files.decide(AgentResponse::Begin { transaction, is_granted: false }).await;
     }
 
     fn start_fetch(&mut self, is_behind: bool) {

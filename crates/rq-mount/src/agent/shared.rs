@@ -9,14 +9,17 @@ use std::{
 
 use rq_client::Host;
 use rq_mount_protocol::{KnownWrites, Leases, Origin, Position, READ_LEASE};
+use rq_supervisor::{
+    LeaseUpdate, Standing,
+    clock::{self, BootTime},
+    lines,
+};
 use rq_sync::lock;
 use tokio::sync::{Notify, watch};
 
 use crate::{
-    application::{LeaseUpdate, Standing},
     cache::Cache,
-    channel::{self, AgentConfig, Report},
-    clock::{self, BootTime},
+    channel::{AgentConfig, Report},
 };
 
 /// A mount that lags by more than this stops requesting read leases, which it cannot use and which delay all writes.
@@ -111,7 +114,7 @@ impl Shared {
     }
 
     pub(super) fn report(&self, report: &Report) {
-        channel::send(&lock(&self.supervisor), report);
+        lines::send(&lock(&self.supervisor), report);
     }
 
     pub(super) fn origin(&self) -> Origin {

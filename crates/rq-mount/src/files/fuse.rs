@@ -13,6 +13,7 @@ use fuser::{
     ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyLock,
     ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
+use rq_supervisor::{clock, procfs};
 use rq_sync::lock;
 
 use super::{
@@ -24,7 +25,7 @@ use super::{
     state::FileState,
     warnings::Warning,
 };
-use crate::{channel::Report, clock, procfs};
+use crate::channel::Report;
 
 /// The first byte of the range of the database file that SQLite locks for its shared and exclusive locks.
 const SHARED_FIRST: u64 = 0x4000_0002;

@@ -17,6 +17,10 @@ use std::{
 };
 
 use fuser::{Config, MountOption, Notifier, Session, SessionACL};
+use rq_supervisor::{
+    clock::{self, BootTime},
+    lines, procfs,
+};
 use rq_sync::lock;
 use tokio::sync::mpsc::Sender;
 
@@ -25,12 +29,7 @@ use self::{
     rules::{CacheTask, Event, FileKind},
     state::{BARRIER_OFFSET, FileState},
 };
-use crate::{
-    cache::Cache,
-    channel::{self, Report},
-    clock::{self, BootTime},
-    procfs,
-};
+use crate::{cache::Cache, channel::Report};
 
 /// How often timeouts are checked. After a suspend of the host, the read barrier is set within this time.
 const TICK: Duration = Duration::from_millis(50);
@@ -78,7 +77,7 @@ impl FileServer {
         state.observe(Event::AgentStarted);
         let server = self.clone();
         let read = move || {
-            while let Some(decision) = channel::receive(&mut decisions) {
+            while let Some(decision) = lines::receive(&mut decisions) {
                 lock(&server.0).observe(Event::Agent(decision));
             }
         };

@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, Condvar},
 };
 
+use rq_supervisor::{clock, lines, procfs};
 use tokio::sync::mpsc::Sender;
 
 use super::{
@@ -16,11 +17,7 @@ use super::{
     rules::{Effect, Event, FRAME_HEADER_BYTES, FileKind, Policy, Request, Rules, Verdict},
     warnings::Warning,
 };
-use crate::{
-    cache::Cache,
-    channel::{self, Report},
-    clock, procfs,
-};
+use crate::{cache::Cache, channel::Report};
 
 /// The offset of the read barrier in the WAL index: an unused field in the second copy of its header.
 pub(super) const BARRIER_OFFSET: u64 = 52;
@@ -126,7 +123,7 @@ impl FileState {
                 }
                 Effect::Notify(event) => {
                     if let Some((_, socket)) = &self.agent {
-                        channel::send(socket, &event);
+                        lines::send(socket, &event);
                     }
                 }
                 Effect::Warn(warning) => self.warn(warning),

@@ -7,11 +7,13 @@
 
 use std::time::Duration;
 
+use rq_supervisor::clock::BootTime;
+
 use super::{
     BUSY, Effect, Handle, LockRequest, Rule, Rules, Verdict, Warning,
     locks::{CHECKPOINTER, Holder, RECOVERY, WAL_READERS, WRITER},
 };
-use crate::{channel::FileEvent, clock::BootTime};
+use crate::channel::FileEvent;
 
 /// How long a system call waits while the agent copies no page.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
+use rq_supervisor::clock::BootTime;
+
 use super::{
     BUSY, Handle, Rules, Verdict, Warning,
     locks::{Holder, LockKind},
 };
-use crate::clock::BootTime;
 
 /// How long an application may take for the step that shows its lock request to be harmless.
 const GRACE: Duration = Duration::from_secs(3);

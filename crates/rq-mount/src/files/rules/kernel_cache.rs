@@ -14,9 +14,10 @@
 //!    next read, and no older snapshot can begin to write.
 
 use rq_mount_protocol::READ_LEASE;
+use rq_supervisor::clock::BootTime;
 
 use super::{Effect, Rules, Warning, locks::READERS};
-use crate::{channel::FileEvent, clock::BootTime};
+use crate::channel::FileEvent;
 
 /// What is known about the kernel's cache.
 #[derive(Clone, Debug, Default, Hash)]

@@ -1,9 +1,10 @@
 //! The inputs and outputs of the rules.
 
+use rq_supervisor::clock::BootTime;
+
 use super::{frames::CommitHeader, locks::LockKind};
 use crate::{
-    channel::{Decision, FileEvent},
-    clock::BootTime,
+    channel::{AgentResponse, FileEvent},
     files::warnings::Warning,
 };
 
@@ -100,7 +101,7 @@ pub(crate) enum Event {
     /// The epoch of the exclusive lease for files that are opened from now on.
     Epoch(u64),
     AgentStarted,
-    Agent(Decision),
+    Agent(AgentResponse),
     /// The kernel has dropped the pages of all overwrites up to this one.
     Invalidated(u64),
     /// An [`Effect::Acknowledge`] has failed.

@@ -24,6 +24,8 @@ mod writes;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use rq_supervisor::clock::BootTime;
+
 use self::{
     checkpoints::Checkpoints,
     database_locks::DatabaseUser,
@@ -37,10 +39,7 @@ pub(super) use self::{
     messages::{Access, Effect, Event, FileKind, LockRequest, Request, Verdict},
 };
 use super::warnings::Warning;
-use crate::{
-    channel::{Decision, FileEvent},
-    clock::BootTime,
-};
+use crate::channel::{AgentResponse, FileEvent};
 
 const BUSY: Verdict = Verdict::Refuse(libc::EAGAIN);
 
@@ -161,16 +160,16 @@ impl Rules {
                 self.fail_transaction("this host has lost the exclusive lease");
             }
             Event::AgentStarted => self.brief_agent(),
-            Event::Agent(Decision::Begin { transaction, is_granted }) => {
+            Event::Agent(AgentResponse::Begin { transaction, is_granted }) => {
                 self.decide_begin(transaction, is_granted);
             }
-            Event::Agent(Decision::Commit { transaction, errno }) => {
+            Event::Agent(AgentResponse::Commit { transaction, errno }) => {
                 self.decide_commit(transaction, errno);
             }
-            Event::Agent(Decision::Checkpointed { ticket, is_complete }) => {
+            Event::Agent(AgentResponse::Checkpointed { ticket, is_complete }) => {
                 self.finish_checkpoint(ticket, is_complete);
             }
-            Event::Agent(Decision::CachesReset(overwrite)) => self.finish_reset(overwrite),
+            Event::Agent(AgentResponse::CachesReset(overwrite)) => self.finish_reset(overwrite),
             Event::Invalidated(overwrite) => self.finish_invalidation(overwrite),
             Event::CommitNotStored => self.fail_after_commit(),
             Event::Stopping => self.stop(),

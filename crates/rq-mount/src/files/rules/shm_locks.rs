@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use rq_supervisor::clock::BootTime;
+
 use super::{
     BUSY, Handle, LockRequest, Rule, Rules, Verdict, Warning,
     locks::{
@@ -10,7 +12,7 @@ use super::{
     },
     transaction::Phase,
 };
-use crate::{channel::FileEvent, clock::BootTime};
+use crate::channel::FileEvent;
 
 /// Refused reads are logged once the lease has been missing for this long, which a failover does not take.
 const LEASE_WARNING: Duration = Duration::from_secs(5);

@@ -11,7 +11,7 @@ use super::{
         WAL_READERS, WRITER, mask,
     },
 };
-use crate::channel::Decision;
+use crate::channel::AgentResponse;
 
 /// The IDs of the processes, which are also their handles.
 const AGENT: u32 = 1;
@@ -39,7 +39,7 @@ impl Fixture {
     fn writing() -> Self {
         let mut this = Self::new();
         let transaction = ticket(this.lock(APPLICATION, WRITER, Exclusive));
-        this.observe(Event::Agent(Decision::Begin { transaction, is_granted: true }));
+        this.observe(Event::Agent(AgentResponse::Begin { transaction, is_granted: true }));
         this
     }
 
@@ -131,11 +131,11 @@ fn a_commit_that_the_agent_did_not_decide_is_logged_as_unknown() {
     for exit in exits {
         let mut mount = Fixture::writing();
         let transaction = ticket(mount.commit(APPLICATION));
-        mount.observe(Event::Agent(Decision::Begin { transaction, is_granted: true }));
+        mount.observe(Event::Agent(AgentResponse::Begin { transaction, is_granted: true }));
         mount.observe(Event::Stopping);
         assert!(mount.0.is_committing());
         exit(&mut mount);
-        mount.observe(Event::Agent(Decision::Commit { transaction, errno: None }));
+        mount.observe(Event::Agent(AgentResponse::Commit { transaction, errno: None }));
         mount.assert_effect(Effect::Resume(transaction, Verdict::Refuse(libc::EIO)));
         let effects = &mount.0.effects;
         assert!(
@@ -177,11 +177,11 @@ fn a_writer_that_misses_its_read_lock_cannot_commit() {
 fn another_thread_writes_during_a_passive_checkpoint() {
     let mut mount = Fixture::new();
     let wait = ticket(mount.lock(APPLICATION, CHECKPOINTER, Exclusive));
-    mount.observe(Event::Agent(Decision::Checkpointed { ticket: wait, is_complete: false }));
+    mount.observe(Event::Agent(AgentResponse::Checkpointed { ticket: wait, is_complete: false }));
     let lock =
         LockRequest { owner: 0, bytes: WRITER, kind: Exclusive, process: APPLICATION, thread: 9 };
     let transaction = ticket(mount.request(APPLICATION, Request::LockIndex(lock)));
-    mount.observe(Event::Agent(Decision::Begin { transaction, is_granted: true }));
+    mount.observe(Event::Agent(AgentResponse::Begin { transaction, is_granted: true }));
     mount.assert_effect(Effect::Resume(transaction, Verdict::Grant));
 }
 
@@ -217,7 +217,7 @@ fn a_checkpoint_that_makes_progress_is_awaited() {
             Verdict::Grant
         );
     }
-    mount.observe(Event::Agent(Decision::Checkpointed { ticket: wait, is_complete: true }));
+    mount.observe(Event::Agent(AgentResponse::Checkpointed { ticket: wait, is_complete: true }));
     mount.assert_effect(Effect::Resume(wait, Verdict::Grant));
 }
 
@@ -239,11 +239,11 @@ fn no_pair_of_lock_requests_breaks_an_assertion() {
         {
             let mut mount = Fixture(start.0.clone());
             let verdicts = pair.map(|(bytes, kind)| mount.lock(APPLICATION, bytes, kind));
-            mount.observe(Event::Agent(Decision::Checkpointed {
+            mount.observe(Event::Agent(AgentResponse::Checkpointed {
                 ticket: mount.0.last_ticket,
                 is_complete: true,
             }));
-            mount.observe(Event::Agent(Decision::Begin { transaction: 1, is_granted: true }));
+            mount.observe(Event::Agent(AgentResponse::Begin { transaction: 1, is_granted: true }));
             mount.hold(APPLICATION, u16::MAX, Unlock);
             assert!(mount.0.transaction.is_none(), "{pair:?}: {verdicts:?}");
             mount.hold(AGENT, WRITER, Exclusive);

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use rq_supervisor::clock::BootTime;
+
 use super::{
     BUSY, Effect, Handle, Rules, Verdict, Warning,
     frames::{CommitHeader, FrameTracker},
     locks::{Holder, LockKind, WRITER},
 };
-use crate::{channel::FileEvent, clock::BootTime};
+use crate::channel::FileEvent;
 
 /// How long a system call waits for an agent that does not respond. The agent's own timeouts are shorter.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(12);
@@ -73,6 +75,12 @@ impl Rules {
     pub(super) fn begin(&mut self, holder: Holder, handle: Handle, process: u32) -> Verdict {
         if self.policy.is_exclusive && (handle.epoch == 0 || handle.epoch != self.epoch) {
             self.warn(Warning::StandbyWrite);
+            return BUSY;
+        }
+        // A reader that finds the read barrier requests this lock too, a hundred times. It looks like a writer if another
+        // connection of its process has a read open.
+        if !self.lease_end.is_zero() && self.now.saturating_sub(self.lease_end) > BEGIN_TIMEOUT {
+            self.warn(Warning::NoLease);
             return BUSY;
         }
         // The agent finishes its own transaction before it responds.

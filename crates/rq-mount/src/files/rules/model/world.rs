@@ -4,7 +4,7 @@ use std::{collections::VecDeque, ops::Range, time::Duration};
 
 use super::connection::{Connection, Job, Locals, MARKS};
 use crate::{
-    channel::{CommitFrame, Decision, FileEvent},
+    channel::{AgentResponse, CommitFrame, FileEvent},
     files::rules::{
         Access, CacheTask, Effect, Event, FRAME_HEADER_BYTES, FileKind, LockRequest, Policy,
         Request, Rule, Rules, Verdict,
@@ -78,7 +78,7 @@ pub(super) enum Action {
 #[derive(Clone, Debug, Default, Hash)]
 struct Agent {
     events: VecDeque<FileEvent>,
-    decisions: VecDeque<Decision>,
+    decisions: VecDeque<AgentResponse>,
     waiting: Option<u64>,
     is_admitted: bool,
     checkpoint: Option<u64>,
@@ -195,7 +195,9 @@ impl World {
             Action::AgentReconciles => {
                 let transaction = self.agent.waiting.take().unwrap();
                 self.agent.is_admitted = true;
-                self.agent.decisions.push_back(Decision::Begin { transaction, is_granted: true });
+                self.agent
+                    .decisions
+                    .push_back(AgentResponse::Begin { transaction, is_granted: true });
             }
             Action::ServerReceives => {
                 self.rules
@@ -257,10 +259,10 @@ impl World {
             let Locals { has_committed, .. } = std::mem::take(&mut connection.locals);
             let is_complete = self.backfill >= self.header.frames;
             if let Some(ticket) = self.agent.checkpoint.take_if(|_| id == AGENT) {
-                self.agent.decisions.push_back(Decision::Checkpointed { ticket, is_complete });
+                self.agent.decisions.push_back(AgentResponse::Checkpointed { ticket, is_complete });
             }
             let reset = self.agent.reset.take_if(|_| id == AGENT && has_committed);
-            self.agent.decisions.extend(reset.map(Decision::CachesReset));
+            self.agent.decisions.extend(reset.map(AgentResponse::CachesReset));
         }
         self.connections[id] = connection;
     }
@@ -297,7 +299,7 @@ impl World {
             self.cluster = pages;
             self.commits += 1;
         }
-        self.agent.decisions.push_back(Decision::Commit {
+        self.agent.decisions.push_back(AgentResponse::Commit {
             transaction,
             errno: (!is_accepted).then_some(libc::EIO),
         });

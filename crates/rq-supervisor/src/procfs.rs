@@ -1,0 +1,148 @@
+//! Reads what `/proc` says about processes and mounts. None of it sends a request to a FUSE file system.
+
+use std::{
+    collections::HashMap,
+    ffi::OsString,
+    fs,
+    os::unix::ffi::OsStringExt as _,
+    path::{Path, PathBuf},
+    sync::LazyLock,
+};
+
+/// The source that the mount table shows for our mounts.
+pub const SOURCE: &str = "rq";
+
+/// Whether `/proc` uses the process IDs of this process's namespace.
+static IS_OURS: LazyLock<bool> = LazyLock::new(|| {
+    fs::read_link("/proc/self").is_ok_and(|link| link == Path::new(&std::process::id().to_string()))
+});
+
+/// One of our mounts, or a bind mount of one of its files.
+#[derive(Debug, PartialEq, Eq)]
+pub struct MountEntry {
+    /// The device number, which is the same in all namespaces.
+    pub device: String,
+    /// The path inside the file system: `/`, or that of the bound file.
+    pub root: PathBuf,
+    /// The mount point.
+    pub point: PathBuf,
+}
+
+/// Our mounts as a process sees them; `process` is an ID or `self`.
+pub fn mounts(process: &str) -> Vec<MountEntry> {
+    let table = fs::read(format!("/proc/{process}/mountinfo")).unwrap_or_default();
+    String::from_utf8_lossy(&table).lines().filter_map(parse_mount).collect()
+}
+
+/// Our topmost mount at this path, if there is one.
+pub fn mount_at(path: &Path) -> Option<MountEntry> {
+    mounts("self").into_iter().rfind(|entry| entry.point == path)
+}
+
+fn parse_mount(line: &str) -> Option<MountEntry> {
+    let (place, file_system) = line.split_once(" - ")?;
+    let mut fields = place.split(' ').skip(2);
+    (file_system.starts_with("fuse") && file_system.split(' ').nth(1) == Some(SOURCE))
+        .then_some(())?;
+    let device = fields.next()?.to_owned();
+    Some(MountEntry { device, root: unescape(fields.next()?)?, point: unescape(fields.next()?)? })
+}
+
+/// Decodes the octal escapes of the mount table.
+fn unescape(field: &str) -> Option<PathBuf> {
+    let mut parts = field.split('\\');
+    let mut bytes = parts.next()?.as_bytes().to_vec();
+    for part in parts {
+        let (code, rest) = part.split_at_checked(3)?;
+        bytes.push(u8::from_str_radix(code, 8).ok()?);
+        bytes.extend(rest.as_bytes());
+    }
+    Some(OsString::from_vec(bytes).into())
+}
+
+/// The process that a thread belongs to; 0 if it is not visible, as in another container.
+pub fn process_of(thread: u32) -> u32 {
+    status_field(thread, "Tgid:").unwrap_or(0)
+}
+
+/// The children of this process.
+pub fn children() -> Vec<u32> {
+    children_by_parent().remove(&std::process::id()).unwrap_or_default()
+}
+
+/// The descendants of this process, each after its parent.
+pub fn descendants() -> Vec<u32> {
+    let mut children = children_by_parent();
+    let mut found = children.remove(&std::process::id()).unwrap_or_default();
+    let mut visited = 0;
+    while let Some(parent) = found.get(visited).copied() {
+        found.extend(children.remove(&parent).unwrap_or_default());
+        visited += 1;
+    }
+    found
+}
+
+/// The IDs of all visible processes.
+pub(crate) fn processes() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().filter(|_| *IS_OURS).flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// Whether a process exists, and is not merely waiting to be collected.
+pub(crate) fn is_alive(process: u32) -> bool {
+    fs::read(format!("/proc/{process}/status"))
+        .is_ok_and(|status| !String::from_utf8_lossy(&status).contains("\nState:\tZ"))
+}
+
+fn children_by_parent() -> HashMap<u32, Vec<u32>> {
+    let mut children: HashMap<u32, Vec<u32>> = HashMap::new();
+    for process in processes() {
+        if let Some(parent) = status_field(process, "PPid:") {
+            children.entry(parent).or_default().push(process);
+        }
+    }
+    children
+}
+
+/// Whether a process has the file at this path open; `None` without the permission to check.
+pub fn has_open(process: u32, path: &Path) -> Option<bool> {
+    let mut descriptors = fs::read_dir(format!("/proc/{process}/fd")).ok()?.flatten();
+    Some(descriptors.any(|entry| fs::read_link(entry.path()).is_ok_and(|link| link == path)))
+}
+
+fn status_field(thread: u32, name: &str) -> Option<u32> {
+    let status = fs::read(format!("/proc/{thread}/status")).ok().filter(|_| *IS_OURS)?;
+    String::from_utf8_lossy(&status)
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+}
+
+/// The signals that this process ignores. The lowest bit is signal 1.
+pub(crate) fn ignored_signals() -> u128 {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+}
+
+/// Whether this process is in the foreground group of its terminal.
+pub fn is_in_foreground() -> bool {
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let fields: Vec<&str> =
+        stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+    matches!(fields[..], [_, _, group, _, _, foreground, ..] if group == foreground)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_our_mounts_are_read_from_the_table() {
+        let entry =
+            parse_mount(r"61 25 0:52 /app.db /srv/my\040app/a\134b rw shared:1 - fuse.rq rq rw")
+                .unwrap();
+        assert_eq!((&entry.device[..], entry.root.to_str()), ("0:52", Some("/app.db")));
+        assert_eq!(entry.point, Path::new(r"/srv/my app/a\b"));
+        assert_eq!(parse_mount("61 25 0:52 / /mnt rw - fuse.sshfs host: rw"), None);
+    }
+}
