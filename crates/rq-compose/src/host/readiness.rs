@@ -1,0 +1,93 @@
+//! Checks that this host has what a deployment needs, apart from the images. Nothing here needs the mount.
+
+use std::path::Path;
+
+use rq_terminal::failure::Failure;
+
+use crate::{
+    docker::refusal,
+    engine::{Container, Engine, encode},
+    instance::Instance,
+    model::{items, members, text},
+    plan::Source,
+};
+
+/// Fails with the first thing that is missing, and the remedy.
+pub(super) fn check(
+    engine: &Engine,
+    instance: &Instance,
+    containers: &[Container],
+) -> Result<(), Failure> {
+    let project = &instance.deployment.project;
+    check_project_name(instance, containers)?;
+    for storage in instance.deployment.plan.storage.iter().filter(|storage| storage.is_required) {
+        match &storage.source {
+            Source::Path(path) if !path.exists() => {
+                return Err(refusal(format!(
+                    "{} is missing, and is not replicated; create, copy or mount it",
+                    path.display()
+                )));
+            }
+            Source::Volume(name) if engine.volume(name)?.is_none() => {
+                return Err(refusal(format!(
+                    "the volume {name} is missing, and is not replicated; create it with docker volume create if each host may have its own data, or else replicate it (rqctl manual compose)"
+                )));
+            }
+            _ => {}
+        }
+    }
+    for (name, service) in project.active_services() {
+        let networks =
+            members(&service["networks"]).map(|(key, _)| &project.model["networks"][key]);
+        for network in networks
+            .filter(|network| network["external"] == true)
+            .map(|network| text(&network["name"]))
+        {
+            if engine.get(&format!("/networks/{}", encode(network)))?.is_none() {
+                return Err(refusal(format!(
+                    "the external network {network} is missing; run docker network create {network}"
+                )));
+            }
+        }
+        let mut devices = items(&service["devices"])
+            .filter_map(|device| text(device.get("source").unwrap_or(device)).split(':').next());
+        if let Some(device) =
+            devices.find(|device| device.starts_with('/') && !Path::new(device).exists())
+        {
+            return Err(refusal(format!(
+                "the device {device} of the service {name} is missing; attach it"
+            )));
+        }
+        let has_name = |container: &&Container| {
+            service["container_name"] == container.name() && !instance.owns(container)
+        };
+        if let Some(other) =
+            containers.iter().find(has_name).filter(|_| instance.project == project.name())
+        {
+            return Err(refusal(format!(
+                "another container is named {}, as the service {name} is; remove or rename it",
+                other.name()
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Compose selects containers by the project's name alone, so it must not run while another folder uses that name.
+pub(super) fn check_project_name(
+    instance: &Instance,
+    containers: &[Container],
+) -> Result<(), Failure> {
+    let is_namesake = |container: &&Container| {
+        container.is_regular()
+            && container.label("project") == instance.project
+            && !instance.owns(container)
+    };
+    let Some(other) = containers.iter().find(is_namesake) else { return Ok(()) };
+    Err(refusal(format!(
+        "the container {} from {} also has the project name {}; remove that project, or give it another name",
+        other.name(),
+        other.label("project.working_dir"),
+        instance.project
+    )))
+}
