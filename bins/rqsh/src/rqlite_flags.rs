@@ -3,7 +3,6 @@
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{ArgAction, CommandFactory as _, Parser};
-use rq_api::duration::GoDuration;
 use rq_terminal::settings::Settings;
 
 use crate::{cli::Cli, output::mode::Mode};
@@ -115,16 +114,10 @@ fn escaped(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
+/// Parses a duration. As in rqlite's shell, a number without a unit counts seconds.
 fn time(text: &str) -> Result<Duration, String> {
-    let text = if text.ends_with(|c: char| c.is_ascii_digit()) {
-        format!("{text}s")
-    } else {
-        text.to_owned()
-    };
-    let time: Result<GoDuration, _> = text.parse();
-    time.ok()
-        .and_then(GoDuration::positive)
-        .ok_or_else(|| "expected a duration such as 30s".to_owned())
+    let unit = if text.ends_with(|c: char| c.is_ascii_digit()) { "s" } else { "" };
+    rq_terminal::settings::duration(&format!("{text}{unit}"))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rq_api::nodes::Contact;
 use rq_client::{Client, Host};
-pub use rq_health::{Cluster, Member, MemberStatus, Votes};
+pub use rq_health::{Cluster, Member, MemberStatus, Votes, applications};
 use rq_terminal::failure::{Exit, Failure};
 use tokio::time::timeout;
 
@@ -40,8 +40,9 @@ pub(crate) trait ClusterRequests: Sized {
     /// No member has this ID.
     fn member(&self, name: &str) -> Result<&Member, Failure>;
 
-    /// Returns a client that tries all members except `name` first, then the configured hosts.
-    fn others(&self, name: &str, client: &Client) -> Client;
+    /// Returns a client that tries all members except `name` first, then the configured hosts. If members are reached
+    /// only by relay, the client is for one of the others, preferably the leader.
+    async fn others(&self, name: &str, client: &Client) -> Client;
 }
 
 impl ClusterRequests for Cluster {
@@ -73,8 +74,14 @@ impl ClusterRequests for Cluster {
         })
     }
 
-    fn others(&self, name: &str, client: &Client) -> Client {
+    async fn others(&self, name: &str, client: &Client) -> Client {
         let others = self.members.iter().filter(|member| member.node.id != name);
+        let best = others.clone().max_by_key(|member| (member.is_leader(), member.is_reachable()));
+        if let Some(Ok(member)) = best.map(|member| member.client(client))
+            && timeout(MEMBER_TIMEOUT, member.is_relayed()).await == Ok(true)
+        {
+            return member;
+        }
         let mut hosts: Vec<Host> =
             others.filter_map(|member| member.api_url().parse().ok()).collect();
         hosts.extend_from_slice(client.hosts());
@@ -85,10 +92,10 @@ impl ClusterRequests for Cluster {
 
 /// The operations on a member that need a client.
 pub(crate) trait MemberRequests: Sized {
-    /// Returns a client for this member only.
+    /// Returns a client for this member only. `client` has listed the member, and relays to it if necessary.
     ///
     /// # Errors
-    /// It is unreachable within the cluster, or lacks TLS while the configured hosts use it.
+    /// It is unreachable within the cluster, or lacks the TLS of the configured hosts, which cannot relay.
     fn client(&self, client: &Client) -> Result<Client, Failure>;
 
     /// Requests its status.
@@ -104,8 +111,7 @@ impl MemberRequests for Member {
             let message = format!("node {} is unreachable: {error}", self.node.id);
             return Err(Failure::new(Exit::Unreachable, message));
         }
-        let host: Host = self.api_url().parse()?;
-        Ok(client.for_member(host)?)
+        Ok(client.for_node(&self.node.id, self.api_url())?)
     }
 
     async fn ask(&self, client: &Client) -> Result<MemberStatus, String> {

@@ -276,7 +276,7 @@ pub(super) fn sysdump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
                 dump.push_str("unreachable\n");
                 continue;
             };
-            let member = client.for_member(api_url.parse()?)?;
+            let member = client.for_node(&node.id, api_url)?;
             let pretty = Params { pretty: true, ..Params::default() }.encode();
             for path in [paths::STATUS, paths::NODES, paths::READYZ, paths::DEBUG_VARS] {
                 let response = text(&member, Request::get(format!("{path}?{pretty}"))).await;

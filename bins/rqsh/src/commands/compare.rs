@@ -112,7 +112,9 @@ async fn query_nodes(client: &Client, statement: &Statement) -> Result<LabelledR
     let mut responses = Vec::new();
     for node in nodes {
         let rows = match &node.contact {
-            Contact::Reached { api_url, .. } => query_member(client, api_url, statement).await,
+            Contact::Reached { api_url, .. } => {
+                query_member(client, &node.id, api_url, statement).await
+            }
             Contact::Failed { error } => Err(Failure::new(Exit::Unreachable, error.clone())),
         };
         responses.push((format!("node {}", node.id), rows));
@@ -120,8 +122,13 @@ async fn query_nodes(client: &Client, statement: &Statement) -> Result<LabelledR
     Ok(responses)
 }
 
-async fn query_member(client: &Client, url: &str, statement: &Statement) -> Result<Rows, Failure> {
-    ask(&client.for_member(url.parse()?)?, Level::None, statement).await
+async fn query_member(
+    client: &Client,
+    id: &str,
+    url: &str,
+    statement: &Statement,
+) -> Result<Rows, Failure> {
+    ask(&client.for_node(id, url)?, Level::None, statement).await
 }
 
 async fn ask(client: &Client, level: Level, statement: &Statement) -> Result<Rows, Failure> {

@@ -8,7 +8,6 @@ use std::{
 
 use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
-use rq_archive::At;
 use rq_backup::{SCHEMA_PROBE_BYTES, SQLITE_MAGIC, SourceError, SourceFile, copy_advice};
 use rq_blob::{
     Blob,
@@ -71,24 +70,6 @@ impl BackupInput {
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
         Ok(Self { time, position, ..Self::examine(path, downloaded, &identities)? })
-    }
-
-    /// Opens a backup, or the newest one in a directory. If the newest is damaged, the error names the previous one.
-    ///
-    /// # Errors
-    /// As [`BackupInput::open`] and [`catalog::resolve_at`].
-    pub(crate) async fn open_newest(
-        context: &Context,
-        source: &Path,
-        at: Option<At>,
-    ) -> Result<Self, Failure> {
-        let path = catalog::resolve_at(source, at).await?;
-        match Self::open(context, &path).await {
-            Err(failure) if path != source => {
-                Err(BackupFile::find(&path).await?.with_advice(failure).await)
-            }
-            opened => opened,
-        }
     }
 
     /// Detects and validates the format of a file. `downloaded` is the local copy if `path` is a URL.
@@ -177,17 +158,21 @@ impl BackupInput {
 
     /// Its name, time, age and size, for a confirmation prompt.
     pub(crate) fn described(&self) -> String {
-        let time = self.time.map_or_else(String::new, |time| {
-            let age = catalog::age(time, catalog::now());
-            format!(" from {}, {age} old", catalog::whole_seconds(time))
-        });
-        let size =
-            self.length.map_or_else(String::new, |length| format!(" ({})", friendly_bytes(length)));
         // A file copied while a program was writing to it can be empty.
         let empty = if self.is_empty { ", WHICH HAS NO TABLES" } else { "" };
         let wal = if self.recovered.is_some() { ", with the commits in its WAL" } else { "" };
-        format!("{}{time}{size}{wal}{empty}", self.name)
+        format!("{}{wal}{empty}", describe_source(&self.name, self.time, self.length))
     }
+}
+
+/// Describes a backup or a restore point by its name, time, age and size.
+pub(crate) fn describe_source(name: &str, time: Option<Timestamp>, length: Option<u64>) -> String {
+    let time = time.map_or_else(String::new, |time| {
+        let age = catalog::age(time, catalog::now());
+        format!(" from {}, {age} old", catalog::whole_seconds(time))
+    });
+    let size = length.map_or_else(String::new, |length| format!(" ({})", friendly_bytes(length)));
+    format!("{name}{time}{size}")
 }
 
 /// Opens a source, or a recovered copy in the returned directory.

@@ -8,6 +8,8 @@ use rq_mount_protocol::{
     patterns::check_pattern,
 };
 
+use super::target::RecoveryTarget;
+
 /// The subcommands of `rqctl app` that need no mount.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AppData {
@@ -16,6 +18,12 @@ pub enum AppData {
     /// The first directory makes an empty cluster a cluster of directories, which rejects SQL writes. Stop the
     /// application before you use --from. An interrupted run leaves the original in place, and can be repeated.
     Create(AppCreate),
+    /// Apply a Compose project's edited files or new images, with a restore point
+    ///
+    /// Run this as root on the active host. It shows the changes, waits until a standby has the images, stops the project,
+    /// keeps a restore point, starts the project, and waits until it is healthy. It prints the command that undoes the
+    /// deployment, and never runs that command itself. Each wait lasts up to 5 minutes, or --timeout.
+    Deploy(AppDeploy),
     /// Change the size limit of a directory, also while its application runs
     Resize {
         /// Name of the application
@@ -24,6 +32,21 @@ pub enum AppData {
         /// New size limit, like 500MB or 2GiB
         #[arg(value_parser = size)]
         size: u64,
+    },
+    /// Replace the patterns of the paths that stay on the host, while the application is stopped
+    ///
+    /// The patterns apply to new files: a replicated file stays replicated until it is deleted. The current local files
+    /// are lost, as in a failover.
+    SetLocal {
+        /// Name of the application
+        #[arg(value_parser = parse_name)]
+        name: String,
+        /// All new patterns, as for "app create --local"
+        #[arg(value_name = "PATTERN", value_parser = pattern, required_unless_present = "none")]
+        patterns: Vec<String>,
+        /// Remove all patterns
+        #[arg(long, conflicts_with = "patterns")]
+        none: bool,
     },
     /// Write one consistent state of a directory to local files, also while its application runs
     ///
@@ -71,8 +94,34 @@ pub struct AppCreate {
     #[arg(long, value_parser = size)]
     pub size: Option<u64>,
     /// Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = |it: &str| check_pattern(it).map(|()| it.to_owned()))]
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub local: Vec<String>,
+    /// DIR is a Docker Compose project: stop it, copy its volumes and bound paths too, and pin its images. Needs root
+    #[arg(long, requires = "from")]
+    pub compose: bool,
+    /// Do not replicate this bound path or volume, such as a media library. Each host must have it; may be repeated
+    #[arg(long, value_name = "PATH|VOLUME", requires = "compose")]
+    pub keep_on_host: Vec<String>,
+}
+
+/// The arguments of `rqctl app deploy`.
+#[derive(Args, Clone, Debug)]
+pub struct AppDeploy {
+    /// Name of the application
+    #[arg(value_parser = parse_name)]
+    pub name: String,
+    /// Pull the newest image of each tag
+    #[arg(long)]
+    pub pull: bool,
+    /// Build the images of the services that have a build section
+    #[arg(long)]
+    pub build: bool,
+    /// Do not wait until a standby can run the new deployment
+    #[arg(long)]
+    pub without_standby: bool,
+    /// Do not replicate this new bound path or volume. Each host must have it; may be repeated
+    #[arg(long, value_name = "PATH|VOLUME")]
+    pub keep_on_host: Vec<String>,
 }
 
 /// A state of an application's directory.
@@ -83,26 +132,19 @@ pub struct AppSource {
     pub name: String,
     /// Restore point: a time like 2026-11-20T10:00Z or "10m ago", an ID like tx5012, or the name of a hold
     #[arg(long, value_name = "TIME|HOLD")]
-    pub at: Option<String>,
+    pub at: Option<RecoveryTarget>,
     /// Backup, directory of backups, or archive; a path or a URL [default with --at: the cluster's archive]
     #[arg(long, value_name = "SOURCE", value_hint = ValueHint::AnyPath)]
     pub from: Option<PathBuf>,
 }
 
+fn pattern(text: &str) -> Result<String, String> {
+    check_pattern(text).map(|()| text.to_owned())
+}
+
 fn size(text: &str) -> Result<u64, &'static str> {
-    let parse = || {
-        let (number, unit) = text.split_at(
-            text.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(text.len()),
-        );
-        let unit = unit.trim_start().to_ascii_lowercase();
-        let unit = unit.strip_suffix('b').unwrap_or(&unit);
-        let (prefix, base) = unit.strip_suffix('i').map_or((unit, 1000_u128), |it| (it, 1024));
-        let (power, _) = (0..).zip(["", "k", "m", "g", "t"]).find(|it| it.1 == prefix)?;
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let scaled = base.pow(power).checked_mul(format!("{whole}{fraction}").parse().ok()?)?;
-        u64::try_from(scaled / 10_u128.checked_pow(fraction.len().try_into().ok()?)?).ok()
-    };
-    parse()
-        .filter(|it| SIZE_LIMITS.contains(it))
+    rq_text::size::parse(text)
+        .ok()
+        .filter(|bytes| SIZE_LIMITS.contains(bytes))
         .ok_or("use a size from 1MB to 1024TiB, such as 500MB or 2GiB")
 }

@@ -3,8 +3,10 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueHint};
-use rq_archive::{At, Tiers};
+use rq_archive::Tiers;
 use rq_terminal::settings::duration;
+
+use super::target::{RecoveryTarget, hold_name};
 
 /// The arguments of `rqctl archive`.
 #[derive(Clone, Debug, Subcommand)]
@@ -16,9 +18,9 @@ pub enum Archive {
         /// The archive.
         #[command(flatten)]
         archive: ArchiveUrl,
-        /// Last restore point to list: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, or an ID like tx5012
+        /// Last restore point to list: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
         #[arg(long, value_name = "POINT", default_value = "latest")]
-        at: At,
+        at: RecoveryTarget,
         /// Maximum number of restore points to list
         #[arg(long, value_name = "NUMBER", default_value_t = 20)]
         limit: usize,
@@ -35,9 +37,9 @@ pub enum Archive {
         /// Query that was true before the mistake, like SELECT count(*) > 0 FROM users
         #[arg(long, value_name = "SQL")]
         until: String,
-        /// Last restore point to search: a time, a Raft index, or an ID like tx5012
+        /// Last restore point to search: a time, a Raft index, an ID like tx5012, or a hold
         #[arg(long, value_name = "POINT", default_value = "latest")]
-        at: At,
+        at: RecoveryTarget,
     },
     /// Read all files and report what cannot be restored; exits with code 8 if anything is missing or damaged
     Verify {
@@ -64,11 +66,11 @@ pub enum Archive {
         #[command(flatten)]
         archive: ArchiveUrl,
         /// Name for the hold
-        #[arg(value_parser = name)]
+        #[arg(value_parser = hold_name)]
         name: String,
-        /// Protect only this restore point: a time, a Raft index, or an ID like tx5012
+        /// Protect only this restore point: a time, a Raft index, an ID like tx5012, or a hold
         #[arg(long, value_name = "POINT")]
-        at: Option<At>,
+        at: Option<RecoveryTarget>,
     },
     /// Remove a hold
     #[command(allow_missing_positional = true)]
@@ -77,7 +79,7 @@ pub enum Archive {
         #[command(flatten)]
         archive: ArchiveUrl,
         /// Name of the hold
-        #[arg(value_parser = name)]
+        #[arg(value_parser = hold_name)]
         name: String,
     },
     /// Allow another cluster or file to continue the archive; restore a lost database before you do this
@@ -119,9 +121,9 @@ pub struct ArchiveServe {
     /// The archive.
     #[command(flatten)]
     pub archive: ArchiveUrl,
-    /// Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, or an ID like tx5012
+    /// Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
     #[arg(long, value_name = "POINT", default_value = "latest")]
-    pub at: At,
+    pub at: RecoveryTarget,
     /// Address to listen on; anyone who can reach it can read the data
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:4011")]
     pub listen: SocketAddr,
@@ -170,10 +172,4 @@ pub fn parse_store(text: &str) -> Result<String, String> {
         None => rq_blob::BlobStore::open(text).map(|directory| directory.to_string()),
     }
     .map_err(|error| error.to_string())
-}
-
-fn name(text: &str) -> Result<String, &'static str> {
-    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
-    let is_valid = is_plain && (1..=100).contains(&text.len());
-    is_valid.then(|| text.to_owned()).ok_or("use up to 100 letters, digits, - and _")
 }

@@ -6,9 +6,10 @@ use clap::{
     Args, Subcommand, ValueEnum, ValueHint,
     builder::{PathBufValueParser, TypedValueParser},
 };
-use rq_archive::At;
 use rq_terminal::settings::duration;
 use serde::{Deserialize, Serialize};
+
+use super::target::RecoveryTarget;
 
 /// The arguments of `rqctl backup`.
 #[derive(Clone, Debug, Subcommand)]
@@ -169,9 +170,9 @@ pub struct BackupDrill {
     /// Backup or archive, as for `restore run`, or a directory to use its newest backup
     #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
     pub source: PathBuf,
-    /// Use the newest backup or restore point at or before this time
+    /// Use the newest backup or restore point at or before this time, as for `restore run`
     #[arg(long, alias = "time", value_name = "TIME")]
-    pub at: Option<At>,
+    pub at: Option<RecoveryTarget>,
     /// File of queries that must each return one true value, like SELECT count(*) > 1000 FROM users;
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub check: Option<PathBuf>,
@@ -227,9 +228,9 @@ pub struct RestoreFrom {
     #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
     pub source: PathBuf,
     /// Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an
-    /// archive, also a Raft index or an ID like tx5012
+    /// archive, also a Raft index, an ID like tx5012, or the name of a hold
     #[arg(long, alias = "time", value_name = "TIME")]
-    pub at: Option<At>,
+    pub at: Option<RecoveryTarget>,
     /// Restore only this table, with its indexes and triggers, and leave the others alone; may be repeated
     #[arg(long = "table", value_name = "NAME", conflicts_with_all = ["to", "if_missing"])]
     pub tables: Vec<String>,

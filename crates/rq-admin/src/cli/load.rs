@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
-use rq_archive::At;
 use rq_rows::{Encoding, Format, encoding, number::Mark};
 
-use super::backup::place;
+use super::{backup::place, target::RecoveryTarget};
 
 /// The arguments of `rqctl boot`.
 #[derive(Args, Clone, Debug)]
@@ -17,7 +16,7 @@ pub struct Boot {
     pub file: PathBuf,
     /// Use the newest backup or restore point at or before this time, as for `restore run`
     #[arg(long, value_name = "TIME")]
-    pub at: Option<At>,
+    pub at: Option<RecoveryTarget>,
 }
 
 /// The arguments of `rqctl load`.

@@ -8,11 +8,12 @@ mod doctor;
 mod global;
 mod load;
 mod parsing;
+mod target;
 
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 
 pub use self::{
-    app::{AppCreate, AppData, AppSource},
+    app::{AppCreate, AppData, AppDeploy, AppSource},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, CompressionArg, Restore,
@@ -23,4 +24,5 @@ pub use self::{
     global::{GlobalOptions, LogFormat},
     load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
     parsing::{attach_compress_value, reason},
+    target::RecoveryTarget,
 };

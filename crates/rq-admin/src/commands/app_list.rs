@@ -8,13 +8,16 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::{app::largest_paths, status::application_table};
+use super::{
+    app::{describe_patterns, largest_paths, local_patterns},
+    status::application_table,
+};
 use crate::{
     Context,
     cluster::{Cluster, ClusterRequests as _},
 };
 
-/// Lists all applications, or one with its largest paths.
+/// Lists all applications, or one with its local patterns and largest paths.
 pub async fn run(context: &Context, name: Option<&str>) -> Result<(), Failure> {
     let cluster = Cluster::survey(&context.client()?).await?;
     let leader = cluster
@@ -34,6 +37,10 @@ pub async fn run(context: &Context, name: Option<&str>) -> Result<(), Failure> {
     if let Some(name) = name {
         let reasons = applications.iter().filter(|it| !it.reason.is_empty());
         text.extend(reasons.map(|it| format!("\nThe last run ended because {}\n", it.reason)));
+        if let Some(patterns) = Box::pin(local_patterns(context, name)).await? {
+            text.push_str(&format!("\nLocal patterns: {}\n", describe_patterns(&patterns)));
+            data["local_patterns"] = patterns.into();
+        }
         let paths = Box::pin(largest_paths(context, name)).await?;
         data["largest_paths"] =
             paths.iter().map(|(path, bytes)| json!({ "path": path, "bytes": bytes })).collect();

@@ -20,6 +20,7 @@ pub mod replace;
 mod replication;
 mod restore_conditions;
 mod restore_file;
+mod restore_source;
 mod restore_tables;
 pub mod rows;
 pub mod snapshot;

@@ -157,7 +157,7 @@ async fn remove(
         client.remove(name).await?;
     }
     // Query the other nodes: the removed one may never learn of its removal.
-    let others = cluster.others(name, client);
+    let others = cluster.others(name, client).await;
     if let Err(failure) = wait(context, &others, name, &[NodeState::Gone], REMOVAL_TIMEOUT).await {
         let message = format!(
             "node {name} was removed, but the change is not visible yet: {}",
@@ -167,7 +167,7 @@ async fn remove(
     }
     let text = format!(
         "node {name} was removed; stop it and disable its service, or -join may add it again. To add it back, \
-         start it with an empty data directory and -join"
+         move its data directory aside and start it with -join"
     );
     context.done(
         &text,

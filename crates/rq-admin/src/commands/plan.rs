@@ -17,7 +17,9 @@ use rq_terminal::{
 };
 use serde_json::{Value, json};
 
-use super::{identity::ClusterIdentity, objects::definitions_of_cluster};
+use super::{
+    identity::ClusterIdentity, objects::definitions_of_cluster, restore_source::RestoreSource,
+};
 use crate::{
     Context,
     backup::{
@@ -52,10 +54,10 @@ pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> 
     if !from.tables.is_empty() {
         return super::restore_tables::plan(context, from).await;
     }
-    if let Some(point) = super::archive::restore::choose_for(context, from).await? {
-        return point.plan(context).await;
+    match RestoreSource::choose_for(context, from).await? {
+        RestoreSource::Point(point) => point.plan(context).await,
+        RestoreSource::Backup(backup) => plan_backup(context, backup.file().await?).await,
     }
-    plan_backup(context, from).await
 }
 
 /// Verifies a backup, and warns about what its schema needs and the cluster lacks.
@@ -76,8 +78,7 @@ async fn examine_for(
 }
 
 /// Compares a whole backup with the cluster.
-async fn plan_backup(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
-    let copy = BackupFile::find(&catalog::resolve_at(&from.source, from.at).await?).await?;
+async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure> {
     let client = context.client()?;
     let cluster = Cluster::list(&client).await?;
     let Some(leader) = cluster.leader() else {

@@ -1,6 +1,7 @@
 //! `recover skip`, `apply` and `repair`: decide for running nodes what they cannot decide safely themselves.
 
-use rq_api::paths;
+use rq_api::{error::Code, paths};
+use rq_client::{Client, Error};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
@@ -26,7 +27,10 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
     )? {
         return Ok(());
     }
-    client.skip_entry(index).await?;
+    on_stopped_node(&client, &format!("rqctl recover skip {index}"), async |node| {
+        node.skip_entry(index).await
+    })
+    .await?;
     context.done(&format!("entry {index} was skipped"), &name, json!({ "skipped": index }))
 }
 
@@ -42,12 +46,34 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     if !context.agree(&change, Some(&Danger::Severe(name.clone())), &requests)? {
         return Ok(());
     }
-    client.apply_entry(index).await?;
+    on_stopped_node(&client, &format!("rqctl recover apply {index}"), async |node| {
+        node.apply_entry(index).await
+    })
+    .await?;
     context.done(
         &format!("the node continues with entry {index}"),
         &name,
         json!({ "applied": index }),
     )
+}
+
+/// Sends a decision about an entry. If the host refuses it, sends it to a member whose status advises that `command`:
+/// behind one address, the operator cannot choose the node.
+async fn on_stopped_node(
+    client: &Client,
+    command: &str,
+    decide: impl AsyncFn(&Client) -> Result<(), Error>,
+) -> Result<(), Failure> {
+    let refusal = match decide(client).await {
+        Err(error) if error.code() == Some(Code::Membership) => error,
+        result => return Ok(result?),
+    };
+    let members = Cluster::survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
+    let stopped = members.iter().find(|member| {
+        let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
+        impairments.any(|impairment| impairment.contains(command))
+    });
+    Ok(decide(&stopped.ok_or(refusal)?.client(client)?).await?)
 }
 
 /// `recover repair`.

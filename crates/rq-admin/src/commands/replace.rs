@@ -13,12 +13,13 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
-    archive::restore::{ChosenPoint, choose, choose_for},
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
-    restore_conditions, restore_file, restore_tables, rows,
-    undo::UndoPlan,
+    restore_conditions,
+    restore_source::RestoreSource,
+    restore_tables, rows,
+    undo::{KeptData, UndoPlan},
 };
 use crate::{
     Context,
@@ -37,27 +38,29 @@ pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failur
     if !from.tables.is_empty() {
         return restore_tables::restore(context, from).await;
     }
-    if let Some(point) = choose_for(context, from).await? {
-        if let Some(to) = &from.to {
-            return point.write_file(context, to, !from.no_check).await;
-        }
-        let client = context.client()?;
-        let cluster = Cluster::survey(&client).await?;
-        let can_boot = cluster.members.len() == 1;
-        return replace(context, &client, &cluster, point.placeholder(), Some(&point), can_boot)
-            .await;
-    }
-    let source = BackupInput::open_newest(context, &from.source, from.at).await?;
+    let source = RestoreSource::choose_for(context, from).await?;
+    source.confirm_shortfall(context)?;
     if let Some(to) = &from.to {
-        return restore_file::from_backup(context, source, to, !from.no_check).await;
+        return source.write_file(context, to, !from.no_check).await;
     }
+    let source = source.open(context).await?;
     let client = context.client()?;
     let cluster = Cluster::survey(&client).await?;
-    if source.kind == Kind::Sqlite {
-        let can_boot = cluster.members.len() == 1;
-        return replace(context, &client, &cluster, source, None, can_boot).await;
+    match source {
+        RestoreSource::Backup(script) if script.kind == Kind::Sql => {
+            restore_script(context, &client, script).await
+        }
+        source => replace(context, &client, &cluster, source, cluster.members.len() == 1).await,
     }
-    let objects = count_objects(&client).await?;
+}
+
+/// Restores a SQL dump, which needs an empty database.
+async fn restore_script(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+) -> Result<(), Failure> {
+    let objects = count_objects(client).await?;
     if objects > 0 {
         let message = format!(
             "{} is a SQL script, and the database already has {}: restore into an empty database, or run the script anyway \
@@ -68,22 +71,20 @@ pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failur
         );
         return Err(Failure::new(Exit::Refused, message));
     }
-    run_script(context, &client, source, None).await
+    run_script(context, client, source, None).await
 }
 
 /// `boot`.
 pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
     let path = context.locate(&args.file);
-    let point = choose(context, &path, args.at, false).await?;
-    let source = match &point {
-        Some(point) => point.placeholder(),
-        None => BackupInput::open_newest(context, &path, args.at).await?,
-    };
+    let source = RestoreSource::choose(context, &path, args.at.as_ref(), false).await?;
+    source.confirm_shortfall(context)?;
+    let source = source.open(context).await?;
     let client = context.client()?;
-    if source.kind != Kind::Sqlite {
+    if source.is_script() {
         let message = format!(
             "{} is not a SQLite file; run a SQL script with {}",
-            source.name,
+            source.name(),
             context.load_command()
         );
         return Err(Failure::new(Exit::Invalid, message));
@@ -97,7 +98,7 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Refused, message));
     }
-    replace(context, &client, &cluster, source, point.as_ref(), true).await
+    replace(context, &client, &cluster, source, true).await
 }
 
 /// `load`.
@@ -122,19 +123,18 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
         }
         Kind::Sqlite => {
             let cluster = Cluster::survey(&client).await?;
-            replace(context, &client, &cluster, source, None, false).await
+            replace(context, &client, &cluster, RestoreSource::Backup(source), false).await
         }
     }
 }
 
-/// Replaces the database with a SQLite file, and waits until all reachable nodes have it. With `point`, `source` is a
-/// placeholder, and the database is downloaded after the confirmation.
+/// Replaces the database with a SQLite file, and waits until all reachable nodes have it. A restore point is
+/// downloaded only after the confirmation.
 async fn replace(
     context: &Context,
     client: &Client,
     cluster: &Cluster,
-    mut source: BackupInput,
-    point: Option<&ChosenPoint>,
+    mut source: RestoreSource<BackupInput>,
     boots: bool,
 ) -> Result<(), Failure> {
     let Some(leader) = cluster.leader() else {
@@ -142,9 +142,10 @@ async fn replace(
     };
     let objects = count_objects(client).await?;
     let had_directories = objects > 0 && stores_directories(client).await?;
-    if point.is_none() {
-        source = warn_about_schema(client, source).await?;
+    if let RestoreSource::Backup(input) = source {
+        source = RestoreSource::Backup(warn_about_schema(client, input).await?);
     }
+    let expects_directories = source.stores_directories().unwrap_or(had_directories);
     let file = source.described();
     let identity = ClusterIdentity::query(context, client).await;
     let target = identity.described();
@@ -152,41 +153,40 @@ async fn replace(
     let (change, danger) = if objects == 0 {
         (format!("This fills the empty database of {target} with {file}"), None)
     } else {
-        let comparison =
-            History::of(cluster).zip(source.position.as_ref()).map(|(history, position)| {
-                format!("; {}", history.compare(position, "the cluster", "the source").text)
-            });
+        let comparison = History::of(cluster).zip(source.position()).map(|(history, position)| {
+            format!("; {}", history.compare(&position, "the cluster", "the source").text)
+        });
         let change = format!(
             "This replaces the whole database of {target}, {} on every node, with {file}{}. {}{}",
             counted(objects),
             comparison.unwrap_or_default(),
-            effect_on_kind(
-                had_directories,
-                point.map_or(source.stores_directories, |_| had_directories)
-            ),
-            undo_plan.describe()
+            effect_on_kind(had_directories, expects_directories),
+            undo_plan.describe_with_writes()
         );
-        (change, Some(identity.danger(&leader.node.id)))
+        (change, Some(UndoPlan::danger(identity.danger(&leader.node.id))))
     };
     let path = if boots { paths::BOOT } else { paths::LOAD };
-    if !context.agree(&change, danger.as_ref(), &[format!("POST {path}")])? {
+    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(path, danger.is_some()))? {
         return Ok(());
     }
-    let name = source.name.clone();
-    if let Some(point) = point {
-        source = warn_about_schema(client, point.fetch_resuming(context).await?).await?;
-        if let Some(danger) =
-            danger.as_ref().filter(|_| had_directories != source.stores_directories)
-        {
-            let effect = effect_on_kind(had_directories, source.stores_directories);
-            context.consent.ask(effect.trim_end_matches(". "), danger)?;
+    let name = source.name();
+    let input = match source {
+        RestoreSource::Point(point) => {
+            warn_about_schema(client, point.fetch_resuming(context).await?).await?
         }
-    }
-    let undo = match &danger {
-        Some(danger) => undo_plan.execute(context, client, danger, &[]).await?,
-        None => None,
+        RestoreSource::Backup(input) => input,
     };
-    send_database(context, client, BackupInput { name, ..source }, boots, undo).await
+    if let Some(danger) = &danger
+        && input.stores_directories != expects_directories
+    {
+        let effect = effect_on_kind(had_directories, input.stores_directories);
+        context.consent.ask(effect.trim_end_matches(". "), danger)?;
+    }
+    let kept = match &danger {
+        Some(danger) => undo_plan.execute(context, client, danger, &[]).await?,
+        None => KeptData::default(),
+    };
+    send_database(context, client, BackupInput { name, ..input }, boots, kept).await
 }
 
 /// What a replacement means for applications, as a sentence of the confirmation.
@@ -209,23 +209,34 @@ async fn send_database(
     client: &Client,
     source: BackupInput,
     boots: bool,
-    undo: Option<String>,
+    kept: KeptData,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
     let upload = upload(context, source);
     let without_default_timeout = context.without_default_timeout(client);
     let replacing = async {
         let replaced = if boots {
-            without_default_timeout.boot(upload).await
+            without_default_timeout.boot_unless_changed(upload, kept.mark).await
         } else {
-            without_default_timeout.load(upload).await.map(drop)
+            without_default_timeout.load_unless_changed(upload, kept.mark).await.map(drop)
         };
         replaced.map_err(|error| refusal(error, &name, Exit::Invalid))
     };
-    unless_stopped(replacing, "the database may still be replaced: wait, then check its contents")
-        .await?;
-    let spread = wait_for_replication(client).await?;
-    let objects = count_objects(client).await?;
+    let rest = "the database may still be replaced: wait, then check its contents";
+    let replaced = unless_stopped(replacing, rest).await;
+    let undo = kept.release().await;
+    let with_undo = |mut failure: Failure| {
+        failure.message.extend(
+            undo.iter()
+                .map(|undo| format!("\nIf the database was replaced, this undoes it: {undo}")),
+        );
+        failure
+    };
+    replaced.map_err(
+        |failure| if failure.exit == Exit::Invalid { failure } else { with_undo(failure) },
+    )?;
+    let spread = wait_for_replication(client).await.map_err(with_undo)?;
+    let objects = count_objects(client).await.map_err(with_undo)?;
     let text = format!("the database was replaced: {}, {}", counted(objects), spread.words());
     let data = json!({ "source": name, "replaced": true, "objects": objects, "nodes": spread.have, "silent": spread.silent });
     match undo {

@@ -32,6 +32,7 @@ impl Replication {
                 return "in the cluster; listing the nodes requires the status permission"
                     .to_owned();
             }
+            Some([]) => return "in the cluster; no node has reported its status".to_owned(),
             Some([name]) => format!("on node {name}"),
             Some(names) => format!("on nodes {}", names.join(", ")),
         };

@@ -21,17 +21,15 @@ use rq_terminal::{
 use serde_json::{Value, json};
 
 use super::{
-    archive::restore::choose_for, identity::ClusterIdentity, objects::definitions_of_cluster,
-    replication::wait_for_replication, undo::UndoPlan,
+    identity::ClusterIdentity,
+    objects::definitions_of_cluster,
+    replication::wait_for_replication,
+    restore_source::{FetchedDatabase, RestoreSource},
+    undo::{KeptData, UndoPlan},
 };
 use crate::{
     Context,
-    backup::{
-        input::BackupInput,
-        integrity::{scratch, write_database},
-        leftovers::ScratchDirectory,
-        spool::in_thread,
-    },
+    backup::{leftovers::ScratchDirectory, spool::in_thread},
     cli::RestoreFrom,
     cluster::survey,
     counted,
@@ -59,7 +57,8 @@ impl Selection {
 
 /// `restore plan --table`.
 pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
-    let selection = select(context, &context.client()?, from).await?;
+    let source = RestoreSource::choose_for(context, from).await?;
+    let selection = select(context, &context.client()?, from, source).await?;
     let impact = selection.impact()?;
     let Selection { source, restore, replaced, summary, .. } = selection;
     let RestoreImpact { differences, dependents, broken, unchecked } = &impact;
@@ -110,7 +109,9 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
         let message = "this cluster stores the directories of applications, which a table restore would damage; use rqctl app restore";
         return Err(Failure::new(Exit::Refused, message));
     }
-    let selection = select(context, &client, from).await?;
+    let source = RestoreSource::choose_for(context, from).await?;
+    source.confirm_shortfall(context)?;
+    let selection = select(context, &client, from, source).await?;
     let Selection { source, restore, replaced, summary, .. } = &selection;
     let impact = selection.impact()?;
     // As warnings, these precede the prompt, and also reach a script that has given --confirm.
@@ -118,36 +119,31 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     refuse_breakage(&impact)?;
     let identity = ClusterIdentity::query(context, &client).await;
     let undo_plan = UndoPlan::new(context, &cluster);
-    let danger = (!replaced.is_empty()).then(|| identity.danger(&leader.node.id));
-    let mut change = format!(
-        "This restores {summary} from {source} into {}. Writes wait meanwhile",
-        identity.described()
-    );
-    if danger.is_some() {
-        change = format!("{change}. {}", undo_plan.describe());
-    }
-    if !context.agree(&change, danger.as_ref(), &[format!("POST {}", paths::LOAD)])? {
+    let danger = (!replaced.is_empty()).then(|| UndoPlan::danger(identity.danger(&leader.node.id)));
+    let effect = if danger.is_some() {
+        undo_plan.describe_with_writes()
+    } else {
+        "Writes wait meanwhile".to_owned()
+    };
+    let change =
+        format!("This restores {summary} from {source} into {}. {effect}", identity.described());
+    if !context.agree(
+        &change,
+        danger.as_ref(),
+        &undo_plan.requests(paths::LOAD, danger.is_some()),
+    )? {
         return Ok(());
     }
-    let undo = match &danger {
-        Some(danger) => {
-            undo_plan
-                .execute(
-                    context,
-                    &client,
-                    danger,
-                    &Vec::from_iter(replaced.iter().map(String::as_str)),
-                )
-                .await?
-        }
-        None => None,
+    let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();
+    let kept = match &danger {
+        Some(danger) => undo_plan.execute(context, &client, danger, &replaced).await?,
+        None => KeptData::default(),
     };
     context.say(&format!("restoring {summary}; writes wait meanwhile"));
-    unless_stopped(
-        send(context, &client, &selection),
-        "the tables may still be restored: wait, then check them",
-    )
-    .await?;
+    let rest = "the tables may still be restored: wait, then check them";
+    let sent = unless_stopped(send(context, &client, &selection, kept.mark), rest).await;
+    let undo = kept.release().await;
+    sent?;
     let spread = wait_for_replication(&client).await?;
     let tables = restore.new_name.clone().map_or_else(|| restore.tables.clone(), |name| vec![name]);
     let violations = check_foreign_keys(&client, &tables).await;
@@ -162,36 +158,17 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     }
 }
 
-/// Makes the source a local database. Returns its name, a directory that must outlive its use, and its path.
-async fn fetch(
-    context: &Context,
-    from: &RestoreFrom,
-) -> Result<(String, ScratchDirectory, PathBuf), Failure> {
-    if let Some(point) = choose_for(context, from).await? {
-        let (directory, database) = point.fetch(context).await?;
-        return Ok((point.name(), directory, database));
-    }
-    let mut source = BackupInput::open_newest(context, &from.source, from.at).await?;
-    let directory = scratch()?;
-    // Even a plain file is copied: only that read notices a program that writes to it.
-    let database = directory.path().join("database");
-    let writing = in_thread(move |_| {
-        write_database(&source.name, source.kind, &mut source.reader, &database)
-            .map(|()| (source.name, database))
-    });
-    let (name, database) = unless_stopped(writing, "nothing was changed").await??;
-    Ok((name, directory, database))
-}
-
 async fn select(
     context: &Context,
     client: &Client,
     from: &RestoreFrom,
+    source: RestoreSource,
 ) -> Result<Selection, Failure> {
     if from.new_name.as_ref().is_some_and(|name| name.is_empty() || from.tables.len() > 1) {
         return Err(Failure::new(Exit::Usage, "--as requires a name, and exactly one --table"));
     }
-    let (source, directory, database) = fetch(context, from).await?;
+    let FetchedDatabase { name: source, directory, path: database, .. } =
+        source.fetch(context).await?;
     let target_schema = definitions_of_cluster(client).await?;
     let exists = |name: &str| {
         target_schema.iter().any(|[kind, it, _]| kind != "trigger" && it.eq_ignore_ascii_case(name))
@@ -252,7 +229,12 @@ async fn select(
 }
 
 /// Streams the script. If reading fails, the script lacks its COMMIT, and the server rejects it.
-async fn send(context: &Context, client: &Client, selection: &Selection) -> Result<(), Failure> {
+async fn send(
+    context: &Context,
+    client: &Client,
+    selection: &Selection,
+    mark: Option<u64>,
+) -> Result<(), Failure> {
     let (reader, mut writer) =
         io::pipe().map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     let restore = selection.restore.clone();
@@ -261,7 +243,10 @@ async fn send(context: &Context, client: &Client, selection: &Selection) -> Resu
     let progress = Progress::begin("sending", None, context.progress());
     let (written, loaded) = tokio::join!(
         writing,
-        client.load(Upload::stream(WithProgress { inner: reader, progress }, None))
+        client.load_unless_changed(
+            Upload::stream(WithProgress { inner: reader, progress }, None),
+            mark
+        )
     );
     match written? {
         // The pipe breaks when the request fails.

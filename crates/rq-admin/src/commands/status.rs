@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, time::Duration};
 
 use jiff::Timestamp;
-use rq_api::status::{EXCLUDED, REMOVED, friendly_bytes};
+use rq_api::status::{AWAITS_CLUSTER, EXCLUDED, REMOVED, friendly_bytes};
 use rq_client::{Client, Request};
 use rq_health::{
     ArchiveState, Problem, Verdict,
@@ -93,14 +93,16 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
     }
 }
 
-/// Returns an error if the responding node was removed from its cluster or has excluded itself, since it cannot report
+/// Returns an error if the responding node was removed, has excluded itself or waits for its cluster, since it cannot report
 /// on the others.
 async fn outside_cluster(client: &Client) -> Option<Failure> {
     let impairments = client.status().await.ok()?.store?.impairments;
     let host = client.preferred_host();
     let what = impairments.iter().find_map(|said| match said {
         _ if said.starts_with(REMOVED) => Some(format!("the node at {host} was {said}")),
-        _ if said.starts_with(EXCLUDED) => Some(format!("{host}: {said}")),
+        _ if said.starts_with(EXCLUDED) || said.starts_with(AWAITS_CLUSTER) => {
+            Some(format!("{host}: {said}"))
+        }
         _ => None,
     })?;
     let message = format!("{what}. Use --host to query another node");
@@ -167,6 +169,10 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
 }
 
 pub(super) fn application_table(applications: &[Application]) -> String {
+    let header =
+        ["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER", "ADDRESS"];
+    let has_addresses = applications.iter().any(|application| !application.addresses.is_empty());
+    let columns = header.len() - usize::from(!has_addresses);
     let rows = applications.iter().cloned().map(|it| {
         let takeover = it.last_takeover_ms.and_then(|time| Timestamp::from_millisecond(time).ok());
         let cells = [
@@ -177,14 +183,11 @@ pub(super) fn application_table(applications: &[Application]) -> String {
             it.used_bytes.map(friendly_bytes),
             it.limit_bytes.map(friendly_bytes),
             takeover.map(age),
+            Some(it.addresses.join(", ")).filter(|addresses| !addresses.is_empty()),
         ];
-        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec()
+        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()))[..columns].to_vec()
     });
-    table_without(
-        &["TAKEOVER"],
-        &["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER"],
-        rows,
-    )
+    table_without(&["TAKEOVER"], &header[..columns], rows)
 }
 
 fn mount_table(mounts: &[Mount]) -> String {

@@ -1,5 +1,7 @@
 //! `tls show`: the certificates of the members, as this client sees them.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_client::{CertificateFacts, Client, Host};
@@ -16,8 +18,11 @@ use tokio::time::timeout;
 
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _},
 };
+
+/// How long the address of a member that is reached by relay may take to present a certificate.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(500);
 
 const SECONDS_PER_DAY: i64 = 24 * 60 * 60;
 
@@ -36,24 +41,24 @@ struct HostCertificates {
 /// inspects the configured hosts.
 pub async fn show(context: &Context, min_days: u32) -> Result<(), Failure> {
     let client = context.client()?;
-    let mut hosts: Vec<(String, Result<Host, String>)> = Vec::new();
-    let mut internode = Vec::new();
-    match Cluster::survey(&client).await {
+    let (mut hosts_certificates, internode) = match Cluster::survey(&client).await {
         Ok(cluster) => {
-            hosts.extend(cluster.members.iter().map(|member| {
-                let host = member.client(&client).map(|client| client.hosts()[0].clone());
-                (member.node.id.clone(), host.map_err(|failure| failure.message))
-            }));
-            internode = internode_expiries(&cluster);
+            let members = cluster.members.iter().map(|member| inspect_member(&client, member));
+            (join_all(members).await, internode_expiries(&cluster))
         }
         Err(failure) if failure.exit == Exit::Unauthorized => return Err(failure),
         Err(failure) => {
             context.say(&format!("cannot list the members: {}", failure.message));
-            hosts.extend(client.hosts().iter().map(|host| ("?".to_owned(), Ok(host.clone()))));
+            (Vec::new(), Vec::new())
         }
+    };
+    let is_tls_proxy =
+        client.preferred_host().is_https() && first_to_expire(&hosts_certificates).is_none();
+    if hosts_certificates.is_empty() || is_tls_proxy {
+        let hosts =
+            client.hosts().iter().map(|host| inspect(&client, "?".to_owned(), Ok(host.clone())));
+        hosts_certificates.extend(join_all(hosts).await);
     }
-    let hosts_certificates = hosts.into_iter().map(|(node, host)| inspect(&client, node, host));
-    let hosts_certificates = join_all(hosts_certificates).await;
     let now = Timestamp::now().as_second();
     let mut report = report(&hosts_certificates, now);
     for (node, until) in &internode {
@@ -93,12 +98,9 @@ fn internode_expiry_warning(
 
 /// Reports expiring certificates that the members' status does not show: those of rqlite, or of a proxy.
 pub(super) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem> {
-    let hosts = cluster.members.iter().filter_map(|member| {
-        let host = member.client(client).ok()?.hosts()[0].clone();
-        host.is_https().then(|| (member.node.id.clone(), host))
-    });
+    let members = cluster.members.iter().filter(|member| member.api_url().starts_with("https:"));
     let hosts_certificates =
-        hosts.map(|(node, host)| timeout(MEMBER_TIMEOUT, inspect(client, node, Ok(host))));
+        members.map(|member| timeout(MEMBER_TIMEOUT, inspect_member(client, member)));
     let hosts_certificates = join_all(hosts_certificates).await.into_iter().flatten();
     let known = rq_health::problems(cluster);
     let problems = hosts_certificates.filter_map(|host| {
@@ -106,6 +108,42 @@ pub(super) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem>
         https_expiry(&host.node, &first.subject, Timestamp::from_second(first.valid_until).ok()?)
     });
     problems.filter(|problem| !known.contains(problem)).collect()
+}
+
+/// Inspects the certificates at a member's address. If the member is reached only by relay, takes them from its status.
+async fn inspect_member(client: &Client, member: &Member) -> HostCertificates {
+    let node = member.node.id.clone();
+    let member_client = match member.client(client) {
+        Ok(member_client) => member_client,
+        Err(failure) => return inspect(client, node, Err(failure.message)).await,
+    };
+    let host = member.api_url().parse::<Host>().map_err(|error| error.to_string());
+    let presented = Box::pin(inspect(client, node.clone(), host));
+    let chain = reported_chain(member).unwrap_or_default();
+    if chain.is_empty() || !member_client.is_relayed().await {
+        return presented.await;
+    }
+    match timeout(HANDSHAKE_TIMEOUT, presented).await {
+        // An untrusted certificate may be the reason for the relay.
+        Ok(presented) if !presented.chain.is_empty() && presented.trouble.is_some() => presented,
+        _ => HostCertificates { node, host: member.api_url().to_owned(), chain, trouble: None },
+    }
+}
+
+/// The certificate chain in a member's status.
+fn reported_chain(member: &Member) -> Option<Vec<CertificateFacts>> {
+    let second = |time: &Value| Some(time.as_str()?.parse::<Timestamp>().ok()?.as_second());
+    let read = |certificate: &Value| {
+        Some(CertificateFacts {
+            subject: certificate["subject"].as_str()?.to_owned(),
+            issuer: certificate["issuer"].as_str()?.to_owned(),
+            names: serde_json::from_value(certificate["names"].clone()).ok()?,
+            valid_from: second(&certificate["valid_from"])?,
+            valid_until: second(&certificate["expires"])?,
+        })
+    };
+    let chain = member.state.as_ref().ok()?.document["http"]["tls"]["chain"].as_array()?;
+    chain.iter().map(read).collect()
 }
 
 async fn inspect(client: &Client, node: String, host: Result<Host, String>) -> HostCertificates {

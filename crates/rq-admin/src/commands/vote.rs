@@ -112,7 +112,7 @@ fn done(context: &Context, name: &str, votes: bool, text: &str) -> Result<(), Fa
 /// The error for a server that has no endpoints to promote and demote nodes.
 fn unsupported(host: &str, name: &str) -> Failure {
     let message = format!(
-        "{host} cannot promote or demote nodes: remove node {name}, and start it with an empty data directory and \
+        "{host} cannot promote or demote nodes: remove node {name}, move its data directory aside, and start it with \
          -join, with or without -raft-non-voter"
     );
     Failure::new(Exit::Incompatible, message)

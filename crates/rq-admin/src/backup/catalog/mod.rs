@@ -129,6 +129,17 @@ async fn resolve_among(
     at: Option<At>,
     backups: fn(Inventory) -> Vec<BackupFile>,
 ) -> Result<PathBuf, Failure> {
+    if at.is_some_and(|at| at != At::Latest)
+        && !path.to_string_lossy().contains("://")
+        && path != Path::new("-")
+        && matches!(path.try_exists(), Ok(false))
+    {
+        let message = format!(
+            "{} does not exist; the archive or the backups must be reachable from the machine on which rqctl runs",
+            path.display()
+        );
+        return Err(Failure::new(Exit::Usage, message));
+    }
     let at = match at.unwrap_or_default() {
         At::Latest => None,
         At::Time(time) if time > now() => {

@@ -1,97 +1,228 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
 use rq_api::status::friendly_bytes;
-use rq_mount_protocol::directory::{AdminAction, Inode, Publication, ROOT};
+use rq_compose::OriginalContainers;
+use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
 use rq_terminal::{
     failure::{Exit, Failure},
-    terminal::warn,
+    terminal::{Danger, warn},
 };
 use rustix::process::{getegid, geteuid};
 use serde_json::json;
 
 use super::{
-    local::{LocalFiles, processes_within},
+    adoption::Adoption,
+    local::{ASIDE, LocalFiles, processes_within},
     original::Original,
-    remote::Remote,
+    remote::{RETRY_INTERVAL, Remote},
+    rollout,
     upload::StagedCopy,
 };
-use crate::{Context, backup::catalog, cli::AppCreate, signals::unless_stopped};
+use crate::{Context, backup::catalog, cli::AppCreate, command_line, signals::unless_stopped};
 
 const DEFAULT_LIMIT: u64 = 1_000_000_000;
 /// How many excluded paths, and how many other warnings of a kind, are printed.
 const WARNINGS_MAX: usize = 10;
+
+/// One run of the command.
+struct Creation<'a> {
+    context: &'a Context,
+    args: &'a AppCreate,
+    remote: Remote<'a>,
+    /// The directory that an interrupted run has published.
+    existing: Option<Description>,
+}
 
 /// `app create`.
 pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Failure> {
     let (name, remote) = (&args.name, Remote::new(context, &args.name)?);
     let existing = remote.describe().await?;
     let original = args.from.as_deref().map(|path| Original::new(path, name, &args.local));
+    // A run that was interrupted after publishing has left a directory that no host has taken over.
+    let is_unused = existing.as_ref().is_some_and(|directory| {
+        directory.id == directory.version.epoch && (directory.deployment != 0) == args.compose
+    });
     let original = match (original.transpose(), &existing) {
         (Ok(Some(original)), Some(_)) if original.partial.is_dir() => {
-            return finish_move(context, name, &original);
+            finish_move(context, name, &original)?;
+            return finish_retirement(context, args, &remote).await.map(drop);
         }
         (original, None) => original?,
-        // A run that was interrupted after publishing has left a directory that no host has taken over.
-        (Ok(original @ Some(_)), Some(it)) if it.id == it.version.epoch => original,
+        (Ok(original @ Some(_)), _) if is_unused => original,
+        _ if is_unused && finish_retirement(context, args, &remote).await? => {
+            return context.done(
+                &format!("{name} was already created; retired its original Compose file"),
+                name,
+                json!({ "name": name }),
+            );
+        }
         _ => return Err(remote.name_taken()),
     };
-    let files = original.as_ref().map_or_else(|| Ok(empty()), Original::scan)?;
-    warn_about(&files);
-    original.iter().for_each(warn_about_working_directories);
-    let used = files.tree.used();
-    let limit = existing
-        .as_ref()
-        .map(|it| it.space.limit)
-        .or(args.size)
-        .unwrap_or(DEFAULT_LIMIT.max(2 * used));
-    if used > limit && existing.is_none() {
-        return Err(Failure::new(
-            Exit::Refused,
-            format!("the files need {}; choose a larger --size", friendly_bytes(used)),
-        ));
+    let creation = Creation { context, args, remote, existing };
+    match original {
+        Some(original) if args.compose => Box::pin(creation.adopt_project(original)).await,
+        original => creation.copy_directory(original.as_ref()).await,
     }
-    let what = format!(
-        "{name} with {} and a size limit of {}",
-        files.tree.summary(),
-        friendly_bytes(limit)
-    );
-    let aside = original.as_ref().map(|it| it.aside.display().to_string());
-    let moved = |verb| {
-        aside.as_ref().map(|it| format!(", and {verb} the original to {it}")).unwrap_or_default()
-    };
-    let plan = format!("This creates {what}{}", moved("moves"));
-    if !context.agree(&plan, None, &remote.requests())? {
-        return Ok(());
-    }
-    let mut staged = StagedCopy::new(context, &remote, &files.tree, &files);
-    let copying = async {
-        if let Some(existing) = existing {
-            return staged
-                .equals(existing.version)
-                .await?
-                .then_some(())
-                .ok_or_else(|| remote.name_taken());
+}
+
+impl Creation<'_> {
+    async fn copy_directory(&self, original: Option<&Original>) -> Result<(), Failure> {
+        let files = original.map_or_else(|| Ok(empty()), Original::scan)?;
+        warn_about(&files);
+        original.into_iter().for_each(warn_about_working_directories);
+        if original.is_some_and(|original| !rq_compose::default_files(&original.path).is_empty()) {
+            warn(
+                "this directory has a Compose file; without --compose, the project's volumes and images are left out",
+            );
         }
-        let copy = staged.upload(limit, args.local.clone()).await?;
-        original.as_ref().map_or(Ok(()), |it| it.check_unchanged(&files))?;
-        let publication = Publication { copy, replaces: None };
-        remote.administer(AdminAction::Publish(publication)).await.map(drop)
-    };
-    let result = unless_stopped(copying, "no local file was changed; run the command again").await;
-    staged.discard_if_failed(result).await?;
-    original.as_ref().map_or(Ok(()), |it| it.retire(name))?;
-    remote.warn_about_space().await;
-    let directory = original.map_or("DIR".to_owned(), |it| it.path.display().to_string());
-    let text = format!(
-        "created {what}{}\nOn each host, run: {} -- COMMAND",
-        moved("moved"),
-        context.command(&["app", "run", name, &directory])
-    );
-    context.done(
-        &text,
-        name,
-        json!({ "name": name, "limit_bytes": limit, "used_bytes": used, "original": aside }),
-    )
+        let plan = format!("This creates {}", self.describe(&files, original, "moves")?);
+        if !self.context.agree(&plan, None, &self.remote.requests())? {
+            return Ok(());
+        }
+        self.publish(&files, original, None).await?;
+        original.map_or(Ok(()), |original| original.retire(&self.args.name))?;
+        let directory = original.map_or("DIR".into(), |original| original.path.to_string_lossy());
+        let command = self.context.command(&["app", "run", &self.args.name, &directory]);
+        self.report(&files, original, &format!("{command} -- COMMAND")).await
+    }
+
+    async fn adopt_project(&self, mut original: Original) -> Result<(), Failure> {
+        let Self { context, args, remote, .. } = self;
+        // Discarding a copy that does not exist checks the permission, before the project is stopped.
+        remote.administer(AdminAction::Discard(0)).await?;
+        rollout::check_versions(remote).await?;
+        let (adoption, imports) = Adoption::plan(context, args, &original.path)?;
+        let listing = format!("{}\n{}", imports.describe(Some(&original.path)), adoption.notes());
+        let mut question = format!(
+            "This {} {}, and moves the original folder to {}",
+            adoption.verb(),
+            args.name,
+            original.aside.display()
+        );
+        if context.global.dry_run {
+            question = format!("{listing}\n{question}");
+        } else {
+            context.say(&listing);
+        }
+        if !context.agree(&question, Some(&Danger::Moderate), &remote.requests())? {
+            return Ok(());
+        }
+        original.imports = Some(imports);
+        let stopping = async {
+            // The first pause installs the signal handlers, and the second lets them end the command.
+            tokio::task::yield_now().await;
+            let files = adoption.stop().and_then(|()| original.scan())?;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            Ok(files)
+        };
+        let copying = async {
+            let files = unless_stopped(stopping, "nothing was created").await?;
+            warn_about(&files);
+            Box::pin(self.publish(&files, Some(&original), Some(&adoption))).await.map(|()| files)
+        };
+        let files = copying.await.map_err(|failure| adoption.abandon(failure))?;
+        original.retire(&args.name)?;
+        OriginalContainers::retire_files(&adoption.deployment.project, &original.aside)?;
+        let directory = original.path.to_string_lossy();
+        let advice = format!(
+            "{}\nThe originals of the replicated volumes and paths are kept, but no longer used. Once the project runs, enter its folder again: {}",
+            context.command(&["app", "enable", &args.name, &directory, "--compose"]),
+            command_line(&["cd", &directory])
+        );
+        self.report(&files, Some(&original), &advice).await
+    }
+
+    fn limit(&self, files: &LocalFiles) -> Result<u64, Failure> {
+        match (&self.existing, self.args.size, files.tree.used()) {
+            (Some(existing), ..) => Ok(existing.space.limit),
+            (None, Some(size), used) if used > size => Err(Failure::new(
+                Exit::Refused,
+                format!("the files need {}; choose a larger --size", friendly_bytes(used)),
+            )),
+            (None, size, used) => Ok(size.unwrap_or(DEFAULT_LIMIT.max(2 * used))),
+        }
+    }
+
+    /// Continues a sentence after "creates" or "created". `verb` is "moves" or "moved".
+    fn describe(
+        &self,
+        files: &LocalFiles,
+        original: Option<&Original>,
+        verb: &str,
+    ) -> Result<String, Failure> {
+        let moved = original
+            .map(|original| format!(", and {verb} the original to {}", original.aside.display()));
+        let (name, limit) = (&self.args.name, friendly_bytes(self.limit(files)?));
+        Ok(format!(
+            "{name} with {} and a size limit of {limit}{}",
+            files.tree.summary(),
+            moved.unwrap_or_default()
+        ))
+    }
+
+    /// Copies, verifies and publishes the files, or verifies what an interrupted run has published.
+    async fn publish(
+        &self,
+        files: &LocalFiles,
+        original: Option<&Original>,
+        adoption: Option<&Adoption>,
+    ) -> Result<(), Failure> {
+        let Self { context, args, remote, existing } = self;
+        let mut staged = StagedCopy::new(context, remote, &files.tree, files);
+        let copying = async {
+            if let Some(existing) = existing {
+                staged
+                    .equals(existing.version)
+                    .await?
+                    .then_some(())
+                    .ok_or_else(|| remote.name_taken())?;
+                return adoption.map_or(Ok(()), Adoption::disable);
+            }
+            let deployment = adoption.map(|adoption| adoption.record.clone());
+            let copy = staged.upload(self.limit(files)?, args.local.clone(), deployment).await?;
+            original.map_or(Ok(()), |original| original.check_unchanged(files))?;
+            adoption.map_or(Ok(()), Adoption::disable)?;
+            remote
+                .administer(AdminAction::Publish(Publication { copy, replaces: None }))
+                .await
+                .map(drop)
+        };
+        let result =
+            unless_stopped(copying, "no local file was changed; run the command again").await;
+        staged.discard_if_failed(result).await
+    }
+
+    async fn report(
+        &self,
+        files: &LocalFiles,
+        original: Option<&Original>,
+        command: &str,
+    ) -> Result<(), Failure> {
+        self.remote.warn_about_space().await;
+        let (name, aside) =
+            (&self.args.name, original.map(|original| original.aside.display().to_string()));
+        let text = format!(
+            "created {}\nOn each host, run: {command}",
+            self.describe(files, original, "moved")?
+        );
+        self.context.done(&text, name, json!({ "name": name, "limit_bytes": self.limit(files)?, "used_bytes": files.tree.used(), "original": aside }))
+    }
+}
+
+/// Renames the original Compose files, after a run that had moved their folder. Returns whether there were any.
+async fn finish_retirement(
+    context: &Context,
+    args: &AppCreate,
+    remote: &Remote<'_>,
+) -> Result<bool, Failure> {
+    if !args.compose || context.global.dry_run {
+        return Ok(false);
+    }
+    let project = rollout::current(remote).await?.1.project;
+    let origin = &project.invocation.origin;
+    let beside = format!("{}{ASIDE}", origin.display());
+    Ok(OriginalContainers::retire_files(&project, beside.as_ref())?
+        || OriginalContainers::retire_files(&project, &origin.join(ASIDE))?)
 }
 
 /// Moves the remaining files aside, after a run that had created the application.

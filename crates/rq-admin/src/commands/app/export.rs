@@ -6,7 +6,7 @@ use std::{
     collections::HashMap,
     ffi::OsStr,
     fs::{self, File, Permissions},
-    io::{self, BufWriter, Write as _},
+    io::{self, BufWriter},
     os::unix::{
         ffi::OsStrExt as _,
         fs::{FileExt as _, PermissionsExt as _, lchown, symlink},
@@ -15,7 +15,7 @@ use std::{
 };
 
 use rq_blob::{AtomicFile, TemporaryName};
-use rq_mount_protocol::directory::{FileType, Inode, ROOT};
+use rq_mount_protocol::directory::{FileRange, FileType, Inode, ROOT};
 use rq_terminal::{failure::Failure, progress::Progress, terminal::warn};
 use rustix::{
     fs::{Access, AtFlags, CWD, Timespec, Timestamps, access, statvfs, utimensat},
@@ -23,12 +23,12 @@ use rustix::{
     process::geteuid,
 };
 use serde_json::json;
-use tar::{EntryType, Header};
 
 use super::{
     local::{ASIDE, LOST_AND_FOUND, is_mount_point, list, refusal},
     stored::StoredDirectory,
-    tree::{Contents as _, failed_at, is_hole, ranges},
+    tar_writer::TarWriter,
+    tree::{Contents as _, failed_at, is_hole, permissions},
 };
 use crate::{Context, cli::AppSource, signals::unless_stopped};
 
@@ -74,7 +74,8 @@ pub(super) async fn export(
             || access(parent, Access::WRITE_OK).is_err()
             || to.join(ASIDE).exists()
             || std::env::current_dir().is_ok_and(|it| it == *to));
-    let (_scratch, stored) = StoredDirectory::fetch(context, source).await?;
+    let (_scratch, mut stored) = StoredDirectory::fetch(context, source).await?;
+    let advice = super::leaving::prepare_export(&mut stored, to)?;
     let what =
         format!("{} of {} from {} to {name}", stored.tree.summary(), source.name, stored.origin);
     if !context.agree(&format!("This exports {what}"), None, &[])? {
@@ -100,7 +101,7 @@ pub(super) async fn export(
     };
     unless_stopped(writing, "nothing was exported").await?;
     let data = json!({ "name": source.name, "source": stored.origin, "to": name, "bytes": stored.tree.content_bytes() });
-    context.done(&format!("exported {what}"), &name, data)
+    context.done(&format!("exported {what}{advice}"), &name, data)
 }
 
 /// An export in progress.
@@ -121,12 +122,21 @@ impl Export<'_> {
             .cloned()
     }
 
+    /// The ranges to copy. The holes count as done.
+    fn data_ranges(&mut self, inode: &Inode) -> io::Result<Vec<FileRange>> {
+        let ranges =
+            self.stored.data_ranges(inode).map_err(|failure| io::Error::other(failure.message))?;
+        self.progress
+            .add(inode.size - ranges.iter().map(|range| u64::from(range.length)).sum::<u64>());
+        Ok(ranges)
+    }
+
     async fn copy(
         &mut self,
-        inode: &Inode,
+        ranges: Vec<FileRange>,
         mut write: impl FnMut(&[u8], u64) -> io::Result<()>,
     ) -> io::Result<()> {
-        for range in ranges(inode) {
+        for range in ranges {
             write(
                 &self.stored.read(range).map_err(|it| io::Error::other(it.message))?,
                 range.offset,
@@ -187,7 +197,8 @@ impl Export<'_> {
             Some(FileType::Regular) => {
                 let file = File::create_new(path)?;
                 file.set_len(inode.size)?;
-                self.copy(inode, |bytes, offset| {
+                let ranges = self.data_ranges(inode)?;
+                self.copy(ranges, |bytes, offset| {
                     if is_hole(bytes) { Ok(()) } else { file.write_all_at(bytes, offset) }
                 })
                 .await?;
@@ -206,42 +217,17 @@ impl Export<'_> {
 
     async fn write_tar(&mut self, to: &Path) -> io::Result<()> {
         let (tree, file) = (&self.stored.tree, AtomicFile::create(to, TemporaryName::Partial)?);
-        let mut tar = tar::Builder::new(BufWriter::new(file.as_file()));
+        let mut tar = TarWriter::new(BufWriter::new(file.as_file()));
         for (path, inode) in
             std::iter::once((PathBuf::from("."), &tree.inodes[&ROOT])).chain(tree.walk())
         {
-            let (entry_type, target) =
-                match (self.earlier_name(&path, inode).await, inode.file_type()) {
-                    // Some extractors follow a symbolic link when they create a hard link to it.
-                    (_, Some(FileType::Symlink)) => {
-                        (EntryType::Symlink, Some(OsStr::from_bytes(&inode.target).into()))
-                    }
-                    (Some(earlier), _) => (EntryType::Link, Some(earlier)),
-                    (None, Some(FileType::Directory)) => (EntryType::Directory, None),
-                    (None, Some(FileType::Fifo)) => (EntryType::Fifo, None),
-                    (None, _) => (EntryType::Regular, None),
-                };
-            let mut header = Header::new_gnu();
-            header.set_entry_type(entry_type);
-            header.set_mode(permissions(inode));
-            header.set_uid(inode.uid.into());
-            header.set_gid(inode.gid.into());
-            header.set_mtime((inode.mtime / NANOSECONDS).try_into().unwrap_or(0));
-            header.set_size(if entry_type.is_file() { inode.size } else { 0 });
-            match target {
-                Some(target)
-                    if header.set_link_name_literal(target.as_os_str().as_bytes()).is_err() =>
-                {
-                    tar.append_link(&mut header, &path, target)?;
-                }
-                _ => tar.append_data(&mut header, &path, io::empty())?,
-            }
-            if entry_type.is_file() {
-                self.copy(inode, |bytes, _| tar.get_mut().write_all(bytes)).await?;
-                tar.get_mut().write_all(&[0; 512][..(inode.size.wrapping_neg() % 512) as usize])?;
-            }
+            let earlier = self.earlier_name(&path, inode).await;
+            let has_contents = earlier.is_none() && inode.file_type() == Some(FileType::Regular);
+            let ranges = if has_contents { self.data_ranges(inode)? } else { Vec::new() };
+            tar.begin(&path, inode, earlier.as_deref(), &ranges)?;
+            self.copy(ranges, |bytes, _| tar.write(bytes)).await?;
         }
-        tar.into_inner()?.flush()?;
+        tar.finish()?;
         file.commit_new()
     }
 }
@@ -256,11 +242,6 @@ fn move_into(path: &Path, directory: &Path) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(0o700))?;
     fs::rename(path, &target)?;
     fs::set_permissions(target, metadata.permissions())
-}
-
-/// A faulty host must not be able to leave a set-user-ID program on the machine that exports its directory.
-fn permissions(inode: &Inode) -> u32 {
-    inode.mode & if inode.file_type() == Some(FileType::Regular) { 0o1777 } else { 0o7777 }
 }
 
 /// Sets the owner (only as root), the permissions and the time, without following a link.

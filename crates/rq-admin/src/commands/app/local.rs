@@ -14,6 +14,7 @@ use std::{
 use rq_mount_protocol::{
     directory::{Entry, FILES_MAX, FileRange, Inode, ROOT},
     patterns::Patterns,
+    sqlite_files::{Companion, super_journal_suffix},
 };
 use rq_terminal::failure::{Exit, Failure};
 use rustix::fs::{Mode, OFlags, lgetxattr};
@@ -90,7 +91,7 @@ pub(super) fn is_mount_point(root: &Path) -> Result<bool, Failure> {
 impl LocalFiles {
     /// Reads the metadata below a canonical path. Unchanged files give the same tree each time.
     pub(super) fn scan(root: &Path, local: &Patterns) -> Result<Self, Failure> {
-        let (mut files, mut pending) = (Self::default(), VecDeque::from([(ROOT, root.to_owned())]));
+        let mut files = Self::default();
         let metadata = root.metadata().map_err(failed_at(root))?;
         if !metadata.is_dir() {
             return Err(refusal(
@@ -99,6 +100,42 @@ impl LocalFiles {
             ));
         }
         files.add(root, &metadata)?;
+        files.add_contents(ROOT, root, Path::new(""), local, &[])?;
+        Ok(files)
+    }
+
+    /// Adds a file or a directory from elsewhere at a relative `place`, without the contents of the `omitted` paths.
+    pub(super) fn graft(
+        &mut self,
+        source: &Path,
+        place: &Path,
+        local: &Patterns,
+        omitted: &[PathBuf],
+    ) -> Result<(), Failure> {
+        let parent = self.tree.make_directories(place.parent().unwrap_or(place), 0o755)?;
+        self.paths.resize(self.tree.inodes.len(), PathBuf::new());
+        let metadata = source.metadata().map_err(failed_at(source))?;
+        let inode = self.add(source, &metadata)?;
+        self.tree.link(parent, place.file_name().unwrap_or_default(), inode);
+        if metadata.is_dir() {
+            self.add_contents(inode, source, place, local, omitted)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Adds everything below `root`, which is the newest inode, so that the entries stay in order.
+    fn add_contents(
+        &mut self,
+        inode: u32,
+        root: &Path,
+        place: &Path,
+        local: &Patterns,
+        omitted: &[PathBuf],
+    ) -> Result<(), Failure> {
+        // The links in a volume are meant for a container, so their targets on the host say nothing.
+        let is_folder = inode == ROOT;
+        let mut pending = VecDeque::from([(inode, root.to_owned())]);
         while let Some((parent, directory)) = pending.pop_front() {
             if directory.join("db.sqlite").is_file() && directory.join("raft").is_dir() {
                 return Err(refusal(
@@ -108,26 +145,29 @@ impl LocalFiles {
             }
             for path in list(&directory).map_err(failed_at(&directory))? {
                 let metadata = path.symlink_metadata().map_err(failed_at(&path))?;
-                let relative = path.strip_prefix(root).unwrap_or(&path);
-                let is_local = local.matches(relative.as_os_str().as_bytes());
-                files.excluded.extend(is_local.then(|| relative.to_owned()));
+                let relative = &place.join(path.strip_prefix(root).unwrap_or(&path));
+                let bytes = relative.as_os_str().as_bytes();
+                let is_local = local.matches(bytes) && super_journal_suffix(bytes).is_none();
+                self.excluded.extend(is_local.then(|| relative.to_owned()));
+                let is_local = is_local || omitted.contains(&path);
                 if (is_local && !metadata.is_dir())
                     || metadata.file_type().is_socket()
-                    || relative == Path::new(LOST_AND_FOUND)
+                    || path == root.join(LOST_AND_FOUND)
                     || is_wal_index(&path)
                 {
                     continue;
                 }
-                let inode = files.add(&path, &metadata)?;
-                files.tree.entries.push(Entry {
+                let inode = self.add(&path, &metadata)?;
+                self.tree.entries.push(Entry {
                     parent,
                     name: path.file_name().unwrap_or_default().as_bytes().to_vec().into(),
                     inode,
                 });
-                if let Some(target) =
-                    metadata.is_symlink().then(|| resolve(&path)).filter(|it| !it.starts_with(root))
+                if let Some(target) = (metadata.is_symlink() && is_folder)
+                    .then(|| resolve(&path))
+                    .filter(|target| !target.starts_with(root))
                 {
-                    files.warnings.push(format!(
+                    self.warnings.push(format!(
                         "{} links to {}, which is outside the directory and is not replicated",
                         path.display(),
                         target.display()
@@ -138,7 +178,7 @@ impl LocalFiles {
                 }
             }
         }
-        Ok(files)
+        Ok(())
     }
 
     /// Adds an inode, or counts another hard link to one. Returns its number.
@@ -277,14 +317,17 @@ fn read_at(path: &Path, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
     File::from(rustix::fs::open(path, flags, Mode::empty())?).read_exact_at(bytes, offset)
 }
 
-/// Whether a file is the `-shm` file of a SQLite database, which SQLite rebuilds.
+/// Whether a file is the `-shm` file of a SQLite database, which SQLite rebuilds. Of an encrypted database, only the
+/// WAL is recognizable.
 fn is_wal_index(path: &Path) -> bool {
-    let mut header = [0; 16];
-    path.as_os_str().as_bytes().strip_suffix(b"-shm").is_some_and(|database| {
-        read_at(Path::new(std::ffi::OsStr::from_bytes(database)), 0, &mut header).is_ok()
-            && header.starts_with(rq_backup::SQLITE_MAGIC)
-            && path.is_file()
-    })
+    let Some(database) = path.as_os_str().as_bytes().strip_suffix(b"-shm") else { return false };
+    let header = |suffix: &[u8]| {
+        let (path, mut header) = ([database, suffix].concat(), [0; 16]);
+        read_at(Path::new(std::ffi::OsStr::from_bytes(&path)), 0, &mut header).map(|()| header)
+    };
+    let is_in_use = header(b"").is_ok_and(|bytes| bytes.starts_with(rq_backup::SQLITE_MAGIC))
+        || header(Companion::Wal.suffix()).is_ok_and(|bytes| Companion::Wal.has_header(&bytes));
+    is_in_use && path.is_file()
 }
 
 /// The path to which a symbolic link leads, even if nothing exists there.

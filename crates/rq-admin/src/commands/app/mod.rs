@@ -1,15 +1,23 @@
 //! `app`: creates, resizes, exports, restores and removes the directories of applications.
 //!
 //! A `tree` of files comes from a `local` directory, or is `stored` in a backup. `upload` copies a tree into the cluster,
-//! and `export` writes one to local files.
+//! and `export` writes one to local files. `adoption`, `imports`, `rollout` and `leaving` add what a Compose project needs.
 
+mod adoption;
 mod create;
+mod deploy;
 mod export;
+mod imports;
+mod leaving;
 mod local;
 mod original;
+mod patterns;
 mod remote;
 mod restore;
+mod rollout;
 mod stored;
+mod suspension;
+mod tar_writer;
 mod tree;
 mod upload;
 
@@ -20,6 +28,7 @@ use rq_mount_protocol::directory::{AdminAction, FileType};
 use rq_terminal::{failure::Failure, terminal::Danger};
 use serde_json::json;
 
+pub(super) use self::patterns::{describe_patterns, local_patterns};
 use self::remote::Remote;
 use crate::{Context, cli::AppData};
 
@@ -30,7 +39,11 @@ const LARGEST_PATHS: usize = 10;
 pub async fn run(context: &Context, command: &AppData) -> Result<(), Failure> {
     match command {
         AppData::Create(args) => Box::pin(create::create(context, args)).await,
+        AppData::Deploy(args) => Box::pin(deploy::deploy(context, args)).await,
         AppData::Resize { name, size } => resize(context, name, *size).await,
+        AppData::SetLocal { name, patterns, .. } => {
+            patterns::set_local(context, name, patterns).await
+        }
         AppData::Export { source, to } => Box::pin(export::export(context, source, to)).await,
         AppData::Restore { source, other } => {
             Box::pin(restore::restore(context, source, other.as_deref())).await
@@ -74,6 +87,9 @@ async fn remove(context: &Context, name: &str) -> Result<(), Failure> {
     );
     if !context.agree(&change, Some(&Danger::Severe(name.to_owned())), &remote.requests())? {
         return Ok(());
+    }
+    if !stop.is_empty() {
+        remote.stop_application().await?;
     }
     remote.administer(AdminAction::Remove(current.id)).await?;
     let text = format!(

@@ -12,6 +12,7 @@ use rq_terminal::failure::{Exit, Failure};
 use rustix::fs::{Access, access};
 
 use super::{
+    imports::Imports,
     local::{ASIDE, LOST_AND_FOUND, LocalFiles, is_mount_point, list, refusal},
     tree::failed_at,
 };
@@ -24,6 +25,8 @@ pub(super) struct Original {
     /// Collects the contents of a `path` that cannot be renamed. It exists only until the last file is moved.
     pub(super) partial: PathBuf,
     local: Patterns,
+    /// The volumes and paths of a Compose project, which are copied too.
+    pub(super) imports: Option<Imports>,
 }
 
 impl Original {
@@ -59,7 +62,7 @@ impl Original {
                 "the original would be moved here, but the name is taken; move that directory elsewhere",
             ));
         }
-        Ok(Self { path, aside, partial, local: Patterns::new(local) })
+        Ok(Self { path, aside, partial, local: Patterns::new(local), imports: None })
     }
 
     pub(super) fn scan(&self) -> Result<LocalFiles, Failure> {
@@ -69,7 +72,8 @@ impl Original {
                 "an interrupted run has moved files here; use the same cluster again, or move them back",
             ));
         }
-        let files = LocalFiles::scan(&self.path, &self.local)?;
+        let mut files = LocalFiles::scan(&self.path, &self.local)?;
+        self.imports.iter().try_for_each(|imports| imports.graft(&mut files, &self.local))?;
         files.check_unused().map(|()| files)
     }
 
@@ -99,24 +103,19 @@ impl Original {
     fn move_aside(&self) -> io::Result<()> {
         let Self { path, aside, partial, .. } = self;
         let metadata = path.metadata()?;
-        let created = if aside.starts_with(path) {
+        let created = if !aside.starts_with(path) && try_rename(path, aside)? {
+            fs::create_dir(path)?;
+            path
+        } else {
             fs::create_dir_all(partial)?;
             fs::set_permissions(partial, metadata.permissions())?;
             for file in
                 list(path)?.iter().filter(|it| *it != partial && !it.ends_with(LOST_AND_FOUND))
             {
-                let target = partial.join(file.file_name().unwrap_or_default());
-                if target.symlink_metadata().is_ok() {
-                    return Err(io::Error::other(format!("{} exists", target.display())));
-                }
-                fs::rename(file, target)?;
+                move_into(file, partial)?;
             }
             fs::rename(partial, aside)?;
             aside
-        } else {
-            fs::rename(path, aside)?;
-            fs::create_dir(path)?;
-            path
         };
         // Only root and the owner can do this, and `app run` protects the directory again.
         drop(chown(created, Some(metadata.uid()), Some(metadata.gid())));
@@ -125,4 +124,35 @@ impl Original {
         drop(super::local::set_immutable(path, true));
         File::open(aside.parent().unwrap_or(path))?.sync_all()
     }
+}
+
+/// Returns false if a directory cannot be renamed because it is in a lower layer of overlayfs.
+fn try_rename(from: &Path, to: &Path) -> io::Result<bool> {
+    match fs::rename(from, to) {
+        Err(error)
+            if error.kind() == io::ErrorKind::CrossesDevices
+                && from.symlink_metadata()?.is_dir() =>
+        {
+            Ok(false)
+        }
+        result => result.map(|()| true),
+    }
+}
+
+/// Moves a file or a subdirectory, if necessary file by file. Continues an interrupted move, and overwrites nothing.
+fn move_into(path: &Path, directory: &Path) -> io::Result<()> {
+    let target = directory.join(path.file_name().unwrap_or_default());
+    let metadata = path.symlink_metadata()?;
+    match target.symlink_metadata() {
+        Ok(existing) if existing.is_dir() && metadata.is_dir() => {}
+        Ok(_) => return Err(io::Error::other(format!("{} exists", target.display()))),
+        Err(_) if try_rename(path, &target)? => return Ok(()),
+        Err(_) => fs::create_dir(&target)?,
+    }
+    // Only root can give a directory away.
+    drop(chown(&target, Some(metadata.uid()), Some(metadata.gid())));
+    fs::set_permissions(&target, metadata.permissions())?;
+    list(path)?.iter().try_for_each(|child| move_into(child, &target))?;
+    File::open(&target)?.set_modified(metadata.modified()?)?;
+    fs::remove_dir(path)
 }

@@ -24,6 +24,8 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// After this time without a response, a call goes to the next node.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long an application stays stopped for a restore whose command was killed.
+const SUSPENSION_MS: u32 = 20_000;
 
 /// A directory in a cluster.
 pub(super) struct Remote<'a> {
@@ -105,7 +107,8 @@ impl<'a> Remote<'a> {
         &self,
         action: AdminAction,
     ) -> Result<DirectoryOutcome, Failure> {
-        self.call(Operation::Admin(AdminCall { action: Some(action) })).await
+        let expiry_ms = if matches!(action, AdminAction::Suspend(())) { SUSPENSION_MS } else { 0 };
+        self.call(Operation::Admin(AdminCall { action: Some(action), expiry_ms })).await
     }
 
     pub(super) async fn describe(&self) -> Result<Option<Description>, Failure> {
@@ -123,6 +126,18 @@ impl<'a> Remote<'a> {
                 format!("there is no application {}; see rqctl app list", self.name),
             )
         })
+    }
+
+    /// Stops the application, and waits until its command has exited or the timeout has passed. Unlike `app stop`, this
+    /// needs the same permission as a removal.
+    pub(super) async fn stop_application(&self) -> Result<(), Failure> {
+        let deadline = Instant::now() + self.timeout;
+        while let DirectoryOutcome::Described(_) = self.administer(AdminAction::Suspend(())).await?
+            && Instant::now() < deadline
+        {
+            sleep(RETRY_INTERVAL).await;
+        }
+        Ok(())
     }
 
     pub(super) fn name_taken(&self) -> Failure {

@@ -1,35 +1,29 @@
 //! Reads one directory from a backup or a restore point. Nothing in that database is trusted.
 
 use std::{
-    path::{Path, PathBuf},
+    collections::HashMap,
+    path::PathBuf,
     time::{Duration, Instant},
 };
 
-use rq_archive::At;
-use rq_mount_protocol::directory::{
-    APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, Inode,
+use rq_mount_protocol::{
+    directory::{APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, FileType, Inode},
+    sqlite_files::{Repair, Repairs, may_need_repair, ranges_to_examine},
 };
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, Statement, Value, ValueRef};
 use rq_sqlite::{Query, Readers};
 use rq_terminal::failure::{Exit, Failure};
 
-use super::tree::{Contents, Tree};
+use super::tree::{Contents, RANGE_BYTES, Tree};
 use crate::{
     Context,
     backup::{
-        input::BackupInput,
-        integrity::{check_integrity, scratch, write_database},
+        catalog,
+        integrity::{check_integrity, scratch},
         leftovers::ScratchDirectory,
-        spool::in_thread,
     },
-    cli::{AppSource, ArchiveUrl},
-    commands::{
-        archive::{
-            restore::choose,
-            store::{list, location, with},
-        },
-        backup::save_unchecked,
-    },
+    cli::AppSource,
+    commands::{archive::store::location, backup::save_unchecked, restore_source::RestoreSource},
     signals::unless_stopped,
 };
 
@@ -43,6 +37,10 @@ pub(super) struct StoredDirectory {
     pub(super) tree: Tree,
     pub(super) limit: u64,
     pub(super) local_patterns: Vec<String>,
+    /// The deployment of a Compose project.
+    pub(super) deployment: Option<rq_compose::Deployment>,
+    /// The contents of the files that an export adds, by inode.
+    pub(super) generated: HashMap<u32, Vec<u8>>,
     /// The number in the names of the tables.
     number: u32,
     readers: Readers,
@@ -64,11 +62,15 @@ impl StoredDirectory {
                 tree: Tree::default(),
                 limit: 0,
                 local_patterns: Vec::new(),
+                deployment: None,
+                generated: HashMap::new(),
                 number: 0,
                 readers,
             };
             let used = stored.find(&source.name)?;
             stored.tree = stored.read_tree(used)?;
+            stored.repair()?;
+            stored.deployment = stored.read_deployment()?;
             Ok((scratch, stored))
         };
         unless_stopped(opening, "nothing was changed").await
@@ -120,6 +122,21 @@ impl StoredDirectory {
         Ok(*used)
     }
 
+    fn read_deployment(&self) -> Result<Option<rq_compose::Deployment>, Failure> {
+        if self
+            .query("SELECT 1 FROM sqlite_schema WHERE name = 'deployment'", [], |_| Some(()))?
+            .is_empty()
+        {
+            return Ok(None);
+        }
+        let sql =
+            "SELECT document FROM deployment JOIN directory ON id = directory WHERE number = #";
+        self.query(sql, [], |row| bytes(row[0]))?
+            .first()
+            .map(|document| rq_compose::Deployment::decode(document))
+            .transpose()
+    }
+
     fn read_tree(&self, used: u64) -> Result<Tree, Failure> {
         let inodes = self.query(
             "SELECT id, mode, uid, gid, nlink, size, mtime, ctime, target FROM inode_#",
@@ -162,6 +179,55 @@ impl StoredDirectory {
         Ok(tree)
     }
 
+    /// Repairs SQLite's files, as a takeover does.
+    fn repair(&mut self) -> Result<(), Failure> {
+        let mut repairs = Repairs::default();
+        for entry in self.tree.entries.iter().filter(|entry| may_need_repair(&entry.name)) {
+            let inode = &self.tree.inodes[&entry.inode];
+            if inode.file_type() == Some(FileType::Regular) {
+                let [head, tail] =
+                    ranges_to_examine(inode.id, inode.size).map(|range| self.read(range));
+                repairs.examine(entry, inode.size, &head?, &tail?);
+            }
+        }
+        let now = catalog::now().as_nanosecond().try_into().unwrap_or_default();
+        let Tree { inodes, entries } = &mut self.tree;
+        for repair in repairs.plan() {
+            match repair {
+                Repair::Touch(id) => inodes.entry(id).and_modify(|inode| inode.mtime = now),
+                Repair::Truncate(id, size) => {
+                    inodes.entry(id).and_modify(|inode| inode.size = size)
+                }
+                Repair::Remove(removed) => {
+                    entries.retain(|entry| *entry != removed);
+                    inodes
+                        .entry(removed.inode)
+                        .and_modify(|inode| inode.links = inode.links.saturating_sub(1))
+                }
+            };
+        }
+        inodes.retain(|_, inode| inode.links > 0);
+        Ok(())
+    }
+
+    /// The ranges of a regular file that are not holes, in order.
+    pub(super) fn data_ranges(&self, inode: &Inode) -> Result<Vec<FileRange>, Failure> {
+        if self.generated.contains_key(&inode.id) {
+            return Ok(super::tree::ranges(inode).collect());
+        }
+        let values = [
+            u64::from(inode.id) << 32,
+            inode.size.div_ceil(CHUNK_BYTES.into()),
+            (RANGE_BYTES / CHUNK_BYTES).into(),
+        ];
+        let sql = "SELECT DISTINCT (id - ?1) / ?3 FROM chunk_# WHERE id >= ?1 AND id < ?1 + ?2 ORDER BY 1";
+        self.query(sql, values.map(|value| Value::Integer(value.cast_signed())), |row| {
+            let offset = number::<u64>(row[0])?.checked_mul(RANGE_BYTES.into())?;
+            let length = inode.size.checked_sub(offset)?.min(RANGE_BYTES.into()).try_into().ok()?;
+            Some(FileRange { inode: inode.id, offset, length })
+        })
+    }
+
     fn damaged(&self, problem: &str) -> Failure {
         Failure::new(
             Exit::Invalid,
@@ -193,11 +259,16 @@ impl StoredDirectory {
 
 impl Contents for StoredDirectory {
     fn read(&self, range: FileRange) -> Result<Vec<u8>, Failure> {
+        if let Some(contents) = self.generated.get(&range.inode) {
+            let start = usize::try_from(range.offset).unwrap_or(usize::MAX);
+            return Ok(contents.iter().skip(start).take(range.length as usize).copied().collect());
+        }
+        let skipped = u32::try_from(range.offset % u64::from(CHUNK_BYTES)).unwrap_or_default();
+        let length = skipped + range.length;
         let first = u64::from(range.inode) << 32 | (range.offset / u64::from(CHUNK_BYTES));
-        let values =
-            [first.cast_signed(), range.length.div_ceil(CHUNK_BYTES).into()].map(Value::Integer);
+        let values = [first.cast_signed(), length.div_ceil(CHUNK_BYTES).into()].map(Value::Integer);
         let sql = "SELECT id - ?1, data FROM chunk_# WHERE id >= ?1 AND id < ?1 + ?2";
-        let mut contents = vec![0; range.length as usize];
+        let mut contents = vec![0; length as usize];
         for (index, data) in
             self.query(sql, values, |row| Some((number(row[0])?, bytes(row[1])?)))?
         {
@@ -205,6 +276,7 @@ impl Contents for StoredDirectory {
             let length = target.len().min(data.len());
             target[..length].copy_from_slice(&data[..length]);
         }
+        contents.drain(..skipped as usize);
         Ok(contents)
     }
 }
@@ -227,40 +299,11 @@ async fn fetch_database(
             return Ok((scratch, database, "the cluster".to_owned()));
         }
     };
-    let at = match &source.at {
-        Some(text) => Some(restore_point(context, &from, text).await?),
-        None => None,
-    };
-    if let Some(point) = choose(context, &from, at, at.is_some()).await? {
-        let (scratch, database) = point.fetch(context).await?;
-        return Ok((scratch, database, point.placeholder().described()));
-    }
-    let (mut input, scratch) = (BackupInput::open_newest(context, &from, at).await?, scratch()?);
-    let (origin, database) = (input.described(), scratch.path().join("database"));
-    let writing = in_thread(move |_| {
-        write_database(&input.name, input.kind, &mut input.reader, &database).map(|()| database)
-    });
-    Ok((scratch, writing.await??, origin))
-}
-
-/// Interprets `--at` as a restore point, or else as the name of a hold.
-async fn restore_point(context: &Context, archive: &Path, text: &str) -> Result<At, Failure> {
-    let advice = match text.parse() {
-        Ok(at) => return Ok(at),
-        Err(advice) => advice,
-    };
-    let holds = match list(context, &ArchiveUrl { url: Some(archive.display().to_string()) }).await
-    {
-        Err(failure) if failure.exit == Exit::NotFound || archive.is_file() => Vec::new(),
-        catalog => with(&catalog?, |it| it.archive.holds()).await?,
-    };
-    match holds.into_iter().find(|it| it.name == text) {
-        Some(hold) => Ok(hold.txid.map_or(At::Time(hold.placed), At::Txid)),
-        None => Err(Failure::new(
-            Exit::Usage,
-            format!("--at: {text} is neither a hold nor a restore point: {advice}"),
-        )),
-    }
+    let chosen =
+        RestoreSource::choose(context, &from, source.at.as_ref(), source.at.is_some()).await?;
+    chosen.confirm_shortfall(context)?;
+    let fetched = chosen.fetch(context).await?;
+    Ok((fetched.directory, fetched.path, fetched.description))
 }
 
 fn number<T: TryFrom<i64>>(value: ValueRef<'_>) -> Option<T> {

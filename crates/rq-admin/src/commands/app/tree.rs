@@ -12,11 +12,11 @@ use rq_mount_protocol::directory::{Entry, FileRange, FileType, Inode, RECORD_BYT
 use rq_terminal::failure::{Exit, Failure};
 
 /// Files are copied in ranges of this size, which is a multiple of the size of a chunk.
-const RANGE_BYTES: u32 = 128 << 10;
+pub(super) const RANGE_BYTES: u32 = 128 << 10;
 
 /// The contents of the files of a [`Tree`].
 pub(super) trait Contents {
-    /// Reads one of the [`ranges`] of a file.
+    /// Reads a range of a file.
     fn read(&self, range: FileRange) -> Result<Vec<u8>, Failure>;
 }
 
@@ -89,6 +89,58 @@ impl Tree {
         })
     }
 
+    /// The inode that has this name in a directory.
+    pub(super) fn child(&self, parent: u32, name: &OsStr) -> Option<&Inode> {
+        self.inodes.get(&self.entries[self.position(parent, name).ok()?].inode)
+    }
+
+    fn position(&self, parent: u32, name: &OsStr) -> Result<usize, usize> {
+        self.entries.binary_search_by(|entry| {
+            (entry.parent, &entry.name[..]).cmp(&(parent, name.as_bytes()))
+        })
+    }
+
+    /// Gives an inode a name, which replaces an existing entry.
+    pub(super) fn link(&mut self, parent: u32, name: &OsStr, inode: u32) {
+        match self.position(parent, name) {
+            Ok(index) => self.entries[index].inode = inode,
+            Err(index) => self
+                .entries
+                .insert(index, Entry { parent, name: name.as_bytes().to_vec().into(), inode }),
+        }
+    }
+
+    /// Adds an inode under a name, and returns its new number.
+    pub(super) fn insert(&mut self, parent: u32, name: &OsStr, inode: Inode) -> u32 {
+        let id = self.inodes.last_key_value().map_or(ROOT, |(last, _)| last + 1);
+        self.inodes.insert(id, Inode { id, links: 1, ..inode });
+        self.link(parent, name, id);
+        id
+    }
+
+    /// Finds or adds the directories of a relative path, and returns the last one. New directories belong to root.
+    pub(super) fn make_directories(&mut self, path: &Path, mode: u32) -> Result<u32, Failure> {
+        path.iter().filter(|name| *name != ".").try_fold(ROOT, |parent, name| {
+            match self.child(parent, name) {
+                Some(existing) if existing.file_type() == Some(FileType::Directory) => {
+                    Ok(existing.id)
+                }
+                Some(_) => Err(Failure::new(
+                    Exit::Refused,
+                    format!(
+                        "rq needs the directory {}, but a file is in the way; rename that file",
+                        path.display()
+                    ),
+                )),
+                None => Ok(self.insert(
+                    parent,
+                    name,
+                    Inode { mode: 0o040_000 | mode, uid: 0, gid: 0, ..self.inodes[&ROOT].clone() },
+                )),
+            }
+        })
+    }
+
     /// Checks that all names are valid and unique, and that they form one tree.
     pub(super) fn check(&self) -> Result<(), &'static str> {
         self.inodes.values().try_for_each(Inode::check)?;
@@ -108,6 +160,12 @@ pub(super) fn ranges(inode: &Inode) -> impl Iterator<Item = FileRange> {
         offset,
         length: u32::try_from(size - offset).unwrap_or(u32::MAX).min(RANGE_BYTES),
     })
+}
+
+/// The permissions of an exported file. A faulty host must not be able to leave a set-user-ID program on the machine
+/// that exports its directory.
+pub(super) fn permissions(inode: &Inode) -> u32 {
+    inode.mode & if inode.file_type() == Some(FileType::Regular) { 0o1777 } else { 0o7777 }
 }
 
 /// Whether bytes can be left out as a hole.

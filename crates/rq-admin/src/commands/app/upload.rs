@@ -5,8 +5,8 @@ use std::time::Duration;
 use rq_mount_protocol::{
     Message,
     directory::{
-        AdminAction, BATCH_BYTES, Batch, CHUNK_BYTES, DirectoryOutcome, Extent, Operation,
-        RANGES_MAX, ReadRequest, Staging, Version,
+        AdminAction, BATCH_BYTES, Batch, CHUNK_BYTES, DeploymentRecord, DirectoryOutcome, Extent,
+        Operation, RANGES_MAX, ReadRequest, Staging, Version,
     },
 };
 use rq_terminal::{
@@ -58,10 +58,16 @@ impl<'a> StagedCopy<'a> {
         &mut self,
         limit: u64,
         local_patterns: Vec<String>,
+        deployment: Option<DeploymentRecord>,
     ) -> Result<Version, Failure> {
         let tree = self.tree;
-        let staging =
-            Staging { id: self.batch.base.epoch, limit, bytes: tree.used(), local_patterns };
+        let staging = Staging {
+            id: self.batch.base.epoch,
+            limit,
+            bytes: tree.used(),
+            local_patterns,
+            deployment,
+        };
         self.remote.administer(AdminAction::Stage(staging)).await?;
         let mut progress =
             Progress::begin("copying", Some(tree.content_bytes()), self.context.progress());

@@ -5,8 +5,10 @@ mod find;
 pub(super) mod restore;
 mod retention;
 mod serve;
+mod shortfall;
 mod show;
 pub(super) mod store;
+pub(super) mod target;
 mod watch;
 
 use rq_terminal::failure::Failure;
@@ -20,10 +22,14 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure
     match command {
         Command::Show(archive) => show::show(context, list(context, &archive).await?).await,
         Command::Points { archive, at, limit } => {
-            show::points(context, list(context, &archive).await?, at, limit).await
+            let catalog = list(context, &archive).await?;
+            let at = target::resolve(&catalog, &at).await?;
+            show::points(context, catalog, at, limit).await
         }
         Command::Find { archive, until, at } => {
-            find::find(context, list(context, &archive).await?, until, at).await
+            let catalog = list(context, &archive).await?;
+            let at = target::resolve(&catalog, &at).await?;
+            find::find(context, catalog, until, at).await
         }
         Command::Verify { archive, quick } => {
             show::verify(context, list(context, &archive).await?, quick).await
@@ -32,7 +38,12 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure
             retention::prune(context, list(context, &archive).await?, keep).await
         }
         Command::Hold { archive, name, at } => {
-            retention::hold(context, list(context, &archive).await?, name, at).await
+            let catalog = list(context, &archive).await?;
+            let at = match at {
+                Some(at) => Some(target::resolve(&catalog, &at).await?),
+                None => None,
+            };
+            retention::hold(context, catalog, name, at).await
         }
         Command::Unhold { archive, name } => {
             retention::unhold(context, list(context, &archive).await?, name).await

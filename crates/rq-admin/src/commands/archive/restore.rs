@@ -9,10 +9,12 @@ use std::{
 use rq_api::status::friendly_bytes;
 use rq_archive::{At, Catalog, Pace, Plan};
 use rq_blob::encryption::Identities;
+use rq_health::history::LogPosition;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::Progress,
     report::Report,
+    terminal::{Consent, Danger},
 };
 use serde_json::json;
 
@@ -21,12 +23,11 @@ use crate::{
     Context,
     backup::{
         catalog::{self, BackupFile},
-        input::BackupInput,
-        inspector::Kind,
+        input::{BackupInput, describe_source},
         integrity::{check_integrity, scratch},
         leftovers::ScratchDirectory,
     },
-    cli::{ArchiveUrl, RestoreFrom},
+    cli::ArchiveUrl,
     commands::restore_file,
     signals::unless_stopped,
 };
@@ -35,6 +36,8 @@ use crate::{
 pub(crate) struct ChosenPoint {
     catalog: Catalog,
     plan: Plan,
+    /// Whether the archive ends before the target, although its cluster has later writes.
+    falls_short: bool,
 }
 
 /// Finds the restore point if the source is an archive; `None` for a backup or a directory of backups. If a directory
@@ -60,11 +63,13 @@ pub(crate) async fn choose(
         }) => None,
         Err(failure) => return Err(failure),
     };
-    let catalog = match list(context, &ArchiveUrl { url: Some(url.to_owned()) }).await {
+    let mut catalog = match list(context, &ArchiveUrl { url: Some(url.to_owned()) }).await {
         Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => return Ok(None),
         Err(_) if copy.is_some() => return Ok(None),
         catalog => catalog?,
     };
+    let shortfall =
+        Box::pin(super::shortfall::find(context, &mut catalog, at.unwrap_or_default())).await?;
     let plan = with(&catalog, move |catalog| catalog.plan(at.unwrap_or_default())).await;
     if let Some(copy) = copy {
         let is_newer = plan.as_ref().is_ok_and(|plan| plan.point.time >= copy.time());
@@ -89,24 +94,26 @@ pub(crate) async fn choose(
         ));
     }
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
-    Ok(Some(ChosenPoint { catalog, plan }))
-}
-
-/// [`choose`] for `restore`, where `--to` prefers an archive.
-pub(crate) async fn choose_for(
-    context: &Context,
-    from: &RestoreFrom,
-) -> Result<Option<ChosenPoint>, Failure> {
-    choose(context, &from.source, from.at, from.to.is_some()).await
+    let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
+    Ok(Some(ChosenPoint { catalog, plan, falls_short }))
 }
 
 impl ChosenPoint {
+    /// Asks whether to restore an older state than the user has named. `--confirm` does not answer that question.
+    pub(crate) fn confirm_shortfall(&self, context: &Context) -> Result<(), Failure> {
+        if !self.falls_short || context.global.dry_run {
+            return Ok(());
+        }
+        let change = format!("This uses {}, which may lack writes from before --at", self.name());
+        Consent { confirm: None, ..context.consent }.ask(&change, &Danger::Moderate)
+    }
+
     /// Its name in messages.
     pub(crate) fn name(&self) -> String {
         format!("tx{} in {}", self.plan.point.txid, self.catalog.archive)
     }
 
-    fn described(&self) -> String {
+    fn describe_download(&self) -> String {
         let Plan { point, files, .. } = &self.plan;
         let (age, size) =
             (catalog::age(point.time, catalog::now()), friendly_bytes(point.database_bytes));
@@ -124,7 +131,7 @@ impl ChosenPoint {
             "{}\nThe download takes about {seconds} s, plus time to write and check the file. To restore this \
              point, use --at tx{}\nTo compare its tables first, restore it with --to FILE and run restore plan on \
              that file\n",
-            self.described(),
+            self.describe_download(),
             point.txid
         );
         let data = json!({
@@ -138,23 +145,16 @@ impl ChosenPoint {
         })
     }
 
-    /// Describes the database for the confirmation prompt, before it is downloaded.
-    pub(crate) fn placeholder(&self) -> BackupInput {
-        let (length, time) = (Some(self.plan.point.database_bytes), Some(self.plan.point.time));
-        let reader = Box::new(std::io::empty());
-        BackupInput {
-            reader,
-            kind: Kind::Sqlite,
-            length,
-            name: self.name(),
-            is_empty: false,
-            stores_directories: false,
-            time,
-            database: None,
-            recovered: None,
-            position: super::compare::position(&self.catalog, self.plan.point.txid)
-                .filter(|it| it.index > 0),
-        }
+    /// The point's name, time, age and size, for a confirmation prompt.
+    pub(crate) fn described(&self) -> String {
+        let point = &self.plan.point;
+        describe_source(&self.name(), Some(point.time), Some(point.database_bytes))
+    }
+
+    /// The position of the point in its cluster's log, if known.
+    pub(crate) fn position(&self) -> Option<LogPosition> {
+        super::compare::position(&self.catalog, self.plan.point.txid)
+            .filter(|position| position.index > 0)
     }
 
     /// Restores the point into a temporary directory named after it, so that an interrupted run can resume.
@@ -205,11 +205,11 @@ impl ChosenPoint {
     ) -> Result<(), Failure> {
         let name = to.display().to_string();
         restore_file::check_target(to)?;
-        let change = format!("This writes {name} with {}", self.described());
+        let change = format!("This writes {name} with {}", self.describe_download());
         if !context.agree(&change, None, &[])? {
             return Ok(());
         }
-        context.say(&self.described());
+        context.say(&self.describe_download());
         restore_file::remove_if_empty(to);
         let rest = format!("to resume, run the command again with --at tx{}", self.plan.point.txid);
         unless_stopped(self.restore(context, to), &rest).await?;

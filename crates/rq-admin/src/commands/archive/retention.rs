@@ -61,6 +61,11 @@ pub(super) async fn hold(
         );
         return Err(Failure::new(Exit::Refused, message));
     }
+    if name.parse::<At>().is_ok() {
+        rq_terminal::terminal::warn(&format!(
+            "--at {name} will not select this hold, because {name} also names a restore point"
+        ));
+    }
     let what = point.map_or("all restore points".to_owned(), |point| point.to_string());
     if !context.agree(&format!("This keeps {what}"), None, &[])? {
         return Ok(());

@@ -5,7 +5,10 @@ use std::net::TcpListener;
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 
-use super::store::{list, with};
+use super::{
+    store::{list, with},
+    target,
+};
 use crate::{
     Context,
     backup::temporary_node::{TemporaryNode, find_rqd},
@@ -15,8 +18,8 @@ use crate::{
 
 /// `archive serve`.
 pub(super) async fn serve(context: &Context, args: &ArchiveServe) -> Result<(), Failure> {
-    let (rqd, catalog, at) =
-        (find_rqd(args.rqd.as_deref())?, list(context, &args.archive).await?, args.at);
+    let (rqd, catalog) = (find_rqd(args.rqd.as_deref())?, list(context, &args.archive).await?);
+    let at = target::resolve(&catalog, &args.at).await?;
     let plan = with(&catalog, move |catalog| {
         let plan = catalog.plan(at)?;
         catalog.check_keys(&plan).map(|()| plan)

@@ -25,6 +25,13 @@ pub(in crate::commands) async fn location(
     let failure = match reported.await {
         Ok(Some(archive)) => {
             let url = reachable_url(context, &archive.url);
+            if is_missing_directory(&url) {
+                let message = format!(
+                    "the cluster's archive is the directory {url}, which this machine cannot reach. rqctl reads the \
+                     archive itself: run it on a node, mount the directory here, or name its location on this machine"
+                );
+                return Err(Failure::new(Exit::NotFound, message));
+            }
             context.say(&format!("using the cluster's archive, {url}"));
             return Ok(url);
         }
@@ -38,6 +45,12 @@ pub(in crate::commands) async fn location(
     };
     context.say(&format!("{}; using the profile's store, {url}", failure.message));
     Ok(url)
+}
+
+/// Whether a location is a local path at which this machine has no directory.
+pub(in crate::commands) fn is_missing_directory(url: &str) -> bool {
+    let path = url.strip_prefix("file://").unwrap_or(url);
+    !path.contains("://") && !Path::new(path).is_dir()
 }
 
 /// Adapts the URL that a node reports. The profile knows best how to reach the bucket from this machine.

@@ -20,7 +20,6 @@ use super::verify::examine_and_record;
 use crate::{
     Context,
     backup::{
-        catalog::{self, BackupFile},
         input::BackupInput,
         inspector::Kind,
         integrity::check_integrity,
@@ -28,7 +27,7 @@ use crate::{
         temporary_node::{TemporaryNode, find_rqd},
     },
     cli::BackupDrill,
-    commands::archive,
+    commands::restore_source::RestoreSource,
     counted,
     signals::unless_stopped,
 };
@@ -50,21 +49,27 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let (examined, fetched);
     let identities = context.identities()?;
     let open = |database: &Path| BackupInput::examine(database, None, &identities);
-    let (name, source) = if let Some(point) =
-        archive::restore::choose(context, &args.source, args.at, false).await?
-    {
-        fetched = point.fetch(context).await?;
-        unless_stopped(check_integrity(&fetched.1, context.progress()), "it was not checked")
+    let chosen = RestoreSource::choose(context, &args.source, args.at.as_ref(), false).await?;
+    let (name, source) = match chosen {
+        RestoreSource::Point(_) => {
+            fetched = chosen.fetch(context).await?;
+            unless_stopped(
+                check_integrity(&fetched.path, context.progress()),
+                "it was not checked",
+            )
             .await?;
-        (point.name(), open(&fetched.1)?)
-    } else if args.extensions_path.is_some() {
+            (fetched.name.clone(), open(&fetched.path)?)
+        }
         // Only the node has the extensions that a complete check, or running a SQL dump, may need.
-        let source = BackupInput::open_newest(context, &args.source, args.at).await?;
-        (source.name.clone(), source)
-    } else {
-        let copy = BackupFile::find(&catalog::resolve_at(&args.source, args.at).await?).await?;
-        examined = examine_and_record(context, &copy).await?;
-        (copy.path, open(&examined.database)?)
+        RestoreSource::Backup(backup) if args.extensions_path.is_some() => {
+            let source = backup.open(context).await?;
+            (source.name.clone(), source)
+        }
+        RestoreSource::Backup(backup) => {
+            let file = backup.file().await?;
+            examined = examine_and_record(context, &file).await?;
+            (file.path, open(&examined.database)?)
+        }
     };
     let asking = async {
         let flags: Vec<_> =

@@ -325,7 +325,7 @@ fn archive(reports: &Reports<'_>, limit: AgeLimit) -> Vec<Problem> {
     if let Some(since) = behind.filter(|since| limit.now.duration_since(*since).as_mins() >= 1) {
         let what =
             format!("the archive fell behind {}: later writes have no restore point", age(since));
-        let advice = "see the leader's log, and check its connection to the store";
+        let advice = "test the store with rqctl store check on the leader's machine";
         findings.push(about_backups(what, advice, Severity::Critical));
     }
     findings
@@ -340,10 +340,14 @@ fn automatic_backups(reports: &Reports<'_>, limit: AgeLimit) -> Problem {
     match (made, verified) {
         (None, _) => {
             let what = "no automatic backup has been made yet";
-            about_backups(what, "see the leader's log", limit.pending(reports))
+            about_backups(
+                what,
+                "wait for the interval of -auto-backup; an empty database is not backed up",
+                limit.pending(reports),
+            )
         }
         (Some(at), _) if is_stale(at) => {
-            let advice = "shorten the interval of -auto-backup, or see the leader's log";
+            let advice = "shorten the interval of -auto-backup, or correct the failure that rqctl status reports";
             about_backups(
                 format!("the last automatic backup was {}", age(at)),
                 advice,

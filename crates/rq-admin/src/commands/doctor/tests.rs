@@ -72,6 +72,13 @@ fn the_number_of_voters_is_rated() {
 }
 
 #[test]
+fn a_disk_without_space_for_a_copy_endangers_backups_and_snapshots() {
+    let findings = review(3, 1, &[("store.dir_free", json!(900_000_000))]);
+    assert_only(&findings[..1], "critical disk: node 1 has 900 MB free, and a backup");
+    assert_only(&findings[1..], "warning disk: node 1 could not catch up after an outage");
+}
+
+#[test]
 fn a_flaw_of_one_node_is_one_finding() {
     for (path, value, expected) in [
         ("http.auth", json!("disabled"), "critical auth: clients need no password (on 1)"),
@@ -90,11 +97,6 @@ fn a_flaw_of_one_node_is_one_finding() {
             "store.dir_free",
             json!(2_000_000_000),
             "warning disk: node 1 has 2.0 GB free, and a restore",
-        ),
-        (
-            "store.dir_free",
-            json!(900_000_000),
-            "critical disk: node 1 has 900 MB free, and a backup",
         ),
         (
             "build.rq",

@@ -1,0 +1,189 @@
+//! Turns a location and `--at` into one restore point or one backup, for every command that restores data.
+
+use std::path::{Path, PathBuf};
+
+use rq_health::history::LogPosition;
+use rq_terminal::failure::Failure;
+
+use super::{
+    archive::{
+        restore::{self, ChosenPoint},
+        target,
+    },
+    restore_file,
+};
+use crate::{
+    Context,
+    backup::{
+        catalog::{self, BackupFile},
+        input::BackupInput,
+        inspector::Kind,
+        integrity::{scratch, write_database},
+        leftovers::ScratchDirectory,
+        spool::in_thread,
+    },
+    cli::{RecoveryTarget, RestoreFrom},
+    signals::unless_stopped,
+};
+
+/// The data that a command restores. The backup is a [`ChosenBackup`] at first, and a [`BackupInput`] once it is open.
+pub(super) enum RestoreSource<Backup = ChosenBackup> {
+    /// A restore point of an archive. It can be described without being downloaded.
+    Point(Box<ChosenPoint>),
+    /// A SQLite file or a SQL dump.
+    Backup(Backup),
+}
+
+/// A backup that has not been read yet.
+pub(super) struct ChosenBackup {
+    path: PathBuf,
+    /// Whether the user has named a directory of backups, rather than this file.
+    is_from_directory: bool,
+}
+
+/// A source as a temporary SQLite file.
+pub(super) struct FetchedDatabase {
+    /// The name of the source in messages.
+    pub(super) name: String,
+    /// The name with the source's time, age and size.
+    pub(super) description: String,
+    pub(super) path: PathBuf,
+    /// Dropping this removes the file.
+    pub(super) directory: ScratchDirectory,
+}
+
+impl RestoreSource {
+    /// Chooses the newest restore point or backup that is not after `target`. If the location has both, the newer one is
+    /// used, unless `prefers_archive` is set or the target is a hold.
+    pub(super) async fn choose(
+        context: &Context,
+        location: &Path,
+        target: Option<&RecoveryTarget>,
+        prefers_archive: bool,
+    ) -> Result<Self, Failure> {
+        let at = match target {
+            Some(target) => Some(target::resolve_in(context, location, target).await?),
+            None => None,
+        };
+        let prefers_archive =
+            prefers_archive || matches!(target, Some(RecoveryTarget::Hold { .. }));
+        if let Some(point) = restore::choose(context, location, at, prefers_archive).await? {
+            return Ok(Self::Point(Box::new(point)));
+        }
+        let path = catalog::resolve_at(location, at).await?;
+        Ok(Self::Backup(ChosenBackup { is_from_directory: path != location, path }))
+    }
+
+    /// [`Self::choose`] for `restore plan` and `restore run`, where `--to` prefers an archive.
+    pub(super) async fn choose_for(context: &Context, from: &RestoreFrom) -> Result<Self, Failure> {
+        Self::choose(context, &from.source, from.at.as_ref(), from.to.is_some()).await
+    }
+
+    /// Asks whether to continue if the archive ends before the target.
+    pub(super) fn confirm_shortfall(&self, context: &Context) -> Result<(), Failure> {
+        match self {
+            Self::Point(point) => point.confirm_shortfall(context),
+            Self::Backup(_) => Ok(()),
+        }
+    }
+
+    /// Reads as much as is needed to describe the source.
+    pub(super) async fn open(
+        self,
+        context: &Context,
+    ) -> Result<RestoreSource<BackupInput>, Failure> {
+        Ok(match self {
+            Self::Point(point) => RestoreSource::Point(point),
+            Self::Backup(backup) => RestoreSource::Backup(backup.open(context).await?),
+        })
+    }
+
+    /// Writes the database to a temporary directory.
+    pub(super) async fn fetch(self, context: &Context) -> Result<FetchedDatabase, Failure> {
+        let source = self.open(context).await?;
+        let (name, description) = (source.name(), source.described());
+        let (directory, path) = match source {
+            RestoreSource::Point(point) => point.fetch(context).await?,
+            RestoreSource::Backup(mut input) => {
+                // Even a plain file is copied: only that read notices a program that writes to it.
+                let directory = scratch()?;
+                let path = directory.path().join("database");
+                let writing = in_thread(move |_| {
+                    write_database(&input.name, input.kind, &mut input.reader, &path).map(|()| path)
+                });
+                (directory, unless_stopped(writing, "nothing was changed").await??)
+            }
+        };
+        Ok(FetchedDatabase { name, description, path, directory })
+    }
+
+    /// `restore run --to`.
+    pub(super) async fn write_file(
+        self,
+        context: &Context,
+        to: &Path,
+        checks: bool,
+    ) -> Result<(), Failure> {
+        match self.open(context).await? {
+            RestoreSource::Point(point) => point.write_file(context, to, checks).await,
+            RestoreSource::Backup(input) => {
+                restore_file::from_backup(context, input, to, checks).await
+            }
+        }
+    }
+}
+
+impl RestoreSource<BackupInput> {
+    /// The name of the source in messages.
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::Point(point) => point.name(),
+            Self::Backup(input) => input.name.clone(),
+        }
+    }
+
+    /// The source's name, time, age and size, for a confirmation prompt.
+    pub(super) fn described(&self) -> String {
+        match self {
+            Self::Point(point) => point.described(),
+            Self::Backup(input) => input.described(),
+        }
+    }
+
+    /// The position of the source in its cluster's log, if known.
+    pub(super) fn position(&self) -> Option<LogPosition> {
+        match self {
+            Self::Point(point) => point.position(),
+            Self::Backup(input) => input.position.clone(),
+        }
+    }
+
+    /// Whether the source stores the directories of applications; `None` if only a download can tell.
+    pub(super) fn stores_directories(&self) -> Option<bool> {
+        match self {
+            Self::Point(_) => None,
+            Self::Backup(input) => Some(input.stores_directories),
+        }
+    }
+
+    pub(super) fn is_script(&self) -> bool {
+        matches!(self, Self::Backup(BackupInput { kind: Kind::Sql, .. }))
+    }
+}
+
+impl ChosenBackup {
+    /// Reads the backup's metadata.
+    pub(super) async fn file(&self) -> Result<BackupFile, Failure> {
+        BackupFile::find(&self.path).await
+    }
+
+    /// Opens the backup. If the newest backup of a directory is damaged, the error names the previous one.
+    pub(super) async fn open(&self, context: &Context) -> Result<BackupInput, Failure> {
+        match BackupInput::open(context, &self.path).await {
+            Err(failure) if self.is_from_directory => {
+                Err(self.file().await?.with_advice(failure).await)
+            }
+            opened => opened,
+        }
+    }
+}
