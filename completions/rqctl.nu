@@ -394,6 +394,9 @@ module completions {
     --owner: string           # Owner of the files [default: that of --run-as, or the current user]
     --mode: string            # Permissions of the files, in octal
     --allow-other             # Let other users use the files, as far as --mode permits. Implied by another owner
+    --address: string         # Floating IPv4 or IPv6 address that the active host holds: a free one in the hosts' subnet. Repeatable. Needs root
+    --takeover-command: string # Shell command to run once the application has started on this host. It is retried until it succeeds
+    --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
     --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
@@ -538,6 +541,8 @@ module completions {
     --from: directory         # Copy this directory, verify the copy, and move the original to DIR.before-rq
     --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
     --local: string           # Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
+    --compose                 # DIR is a Docker Compose project: stop it, copy its volumes and bound paths too, and pin its images. Needs root
+    --keep-on-host: string    # Do not replicate this bound path or volume, such as a media library. Each host must have it; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -558,6 +563,56 @@ module completions {
     --verbose(-v)             # Log each request with its status and duration
     --progress: string@"nu-complete rqctl app create progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app create log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app deploy tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app deploy output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app deploy progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app deploy log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Apply a Compose project's edited files or new images, with a restore point
+  export extern "rqctl app deploy" [
+    --pull                    # Pull the newest image of each tag
+    --build                   # Build the images of the services that have a build section
+    --without-standby         # Do not wait until a standby can run the new deployment
+    --keep-on-host: string    # Do not replicate this new bound path or volume. Each host must have it; may be repeated
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app deploy tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app deploy output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app deploy progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app deploy log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
     --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
@@ -611,6 +666,54 @@ module completions {
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # Name of the application
     size: string              # New size limit, like 500MB or 2GiB
+  ]
+
+  def "nu-complete rqctl app set-local tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app set-local output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app set-local progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app set-local log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Replace the patterns of the paths that stay on the host, while the application is stopped
+  export extern "rqctl app set-local" [
+    --none                    # Remove all patterns
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app set-local tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app set-local output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app set-local progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app set-local log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+    ...patterns: string       # All new patterns, as for "app create --local"
   ]
 
   def "nu-complete rqctl app export tls" [] {
@@ -775,10 +878,14 @@ module completions {
 
   # Run an application on its directory, or wait as a standby
   export extern "rqctl app run" [
+    --compose                 # Run the Docker Compose project of "app create --compose", instead of a command. Needs root
     --lease: string           # How long after a failure of the active host a standby takes over
     --run-as: string          # Run all commands as this user. Needs root
     --cache-dir: directory    # Directory of this host's local files and state [default: below ~/.cache/rq/mounts]
     --allow-other             # Let other users use the files, as far as their modes permit. Implied for root
+    --address: string         # Floating IPv4 or IPv6 address that the active host holds: a free one in the hosts' subnet. Repeatable. Needs root
+    --takeover-command: string # Shell command to run once the application has started on this host. It is retried until it succeeds
+    --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
     --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
@@ -810,6 +917,162 @@ module completions {
     --help(-h)                # Print help (see more with '--help')
     name: string@"nu-complete rqctl profile"              # Name of the application
     directory: directory      # Empty directory in which the files appear; created if absent. It rejects writes while nothing is mounted
+  ]
+
+  def "nu-complete rqctl app enable tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app enable output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app enable progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app enable log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Make this machine a host: install and start "app run" as the systemd service rq-app@NAME
+  export extern "rqctl app enable" [
+    --compose                 # Run the Docker Compose project of "app create --compose", instead of a command. Needs root
+    --lease: string           # How long after a failure of the active host a standby takes over
+    --run-as: string          # Run all commands as this user. Needs root
+    --cache-dir: directory    # Directory of this host's local files and state [default: below ~/.cache/rq/mounts]
+    --allow-other             # Let other users use the files, as far as their modes permit. Implied for root
+    --address: string         # Floating IPv4 or IPv6 address that the active host holds: a free one in the hosts' subnet. Repeatable. Needs root
+    --takeover-command: string # Shell command to run once the application has started on this host. It is retried until it succeeds
+    --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
+    --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
+    --health-grace: string    # How long the application may take to pass its first health check
+    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app enable tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app enable output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app enable progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app enable log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+    directory: directory      # Empty directory in which the files appear; created if absent. It rejects writes while nothing is mounted
+  ]
+
+  def "nu-complete rqctl app disable tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app disable output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app disable progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app disable log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Hand an application over to a standby, and remove its systemd service from this machine
+  export extern "rqctl app disable" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app disable tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app disable output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app disable progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app disable log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+  ]
+
+  def "nu-complete rqctl app exec tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app exec output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app exec progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app exec log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Run one command on the directory of a stopped application
+  export extern "rqctl app exec" [
+    --lease: string           # The command is stopped within this time if the cluster becomes unreachable
+    --run-as: string          # Run the command as this user. Needs root
+    --cache-dir: directory    # Directory of this host's local files and state [default: below ~/.cache/rq/mounts]
+    --allow-other             # Let other users use the files, as far as their modes permit. Implied for root
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app exec tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app exec output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app exec progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app exec log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name: string@"nu-complete rqctl profile"              # Name of the application
+    directory: directory      # Empty directory in which the files appear; created if absent
   ]
 
   def "nu-complete rqctl app list tls" [] {
@@ -855,7 +1118,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    name?: string             # Show only this application, with its largest paths
+    name?: string             # Show only this application, with its local patterns and largest paths
   ]
 
   def "nu-complete rqctl app handover tls" [] {
@@ -874,9 +1137,9 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Move an application to a standby
+  # Move an application to a standby, and wait until it is healthy
   export extern "rqctl app handover" [
-    --to: string              # Host name of the standby [default: the one that has waited longest]
+    --to: string              # Host name of the standby; nothing happens if that host is active [default: the one that has waited longest]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -897,6 +1160,52 @@ module completions {
     --verbose(-v)             # Log each request with its status and duration
     --progress: string@"nu-complete rqctl app handover progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app handover log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    name?: string             # Name of the application [default: the command of the exclusive mounts]
+  ]
+
+  def "nu-complete rqctl app restart tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl app restart output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl app restart progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl app restart log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Restart an application on its active host
+  export extern "rqctl app restart" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl app restart tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl app restart output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl app restart progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl app restart log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
     --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
@@ -1052,8 +1361,16 @@ module completions {
   export extern "rqctl app help create" [
   ]
 
+  # Apply a Compose project's edited files or new images, with a restore point
+  export extern "rqctl app help deploy" [
+  ]
+
   # Change the size limit of a directory, also while its application runs
   export extern "rqctl app help resize" [
+  ]
+
+  # Replace the patterns of the paths that stay on the host, while the application is stopped
+  export extern "rqctl app help set-local" [
   ]
 
   # Write one consistent state of a directory to local files, also while its application runs
@@ -1072,12 +1389,28 @@ module completions {
   export extern "rqctl app help run" [
   ]
 
+  # Make this machine a host: install and start "app run" as the systemd service rq-app@NAME
+  export extern "rqctl app help enable" [
+  ]
+
+  # Hand an application over to a standby, and remove its systemd service from this machine
+  export extern "rqctl app help disable" [
+  ]
+
+  # Run one command on the directory of a stopped application
+  export extern "rqctl app help exec" [
+  ]
+
   # List the applications, with their hosts and their space
   export extern "rqctl app help list" [
   ]
 
-  # Move an application to a standby
+  # Move an application to a standby, and wait until it is healthy
   export extern "rqctl app help handover" [
+  ]
+
+  # Restart an application on its active host
+  export extern "rqctl app help restart" [
   ]
 
   # Stop an application until "app start"; its hosts wait as standbys
@@ -1114,13 +1447,17 @@ module completions {
 
   # Write the configuration, certificates and users of a secure cluster
   export extern "rqctl init" [
-    --name: string            # Name of the cluster, used for the profile and the directory
+    --name: string            # Name of the cluster, used for the profile and the directory; with --apps, the default is apps
     --dir: directory          # Directory to create [default: ./NAME]
     --archive: directory      # Bucket URL or shared directory of the continuous archive, for point-in-time recovery
     --encrypt                 # Create a key pair, and encrypt the archive and the nightly backups with it
     --data-dir: directory     # Data directory on the hosts; a relative path is relative to rqd.toml [default: /var/lib/rq, or data if all hosts are loopback addresses]
     --instance                # Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts; give them other ports
+    --apps                    # Set up a cluster for rqctl app: root on each host gets a profile with which to run and restore applications
     --add                     # Add the hosts to the directory of an earlier init, with the settings of its first host
+    --kubernetes              # Write Kubernetes manifests for three nodes, instead of directories for hosts
+    --image: string           # With --kubernetes: rq's image in your registry
+    --namespace: string       # With --kubernetes: an existing namespace that has no other rq cluster [default: a new one, rq-NAME]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -2491,7 +2828,7 @@ module completions {
 
   # Test a restore in a temporary node; exits with code 8 if a check fails
   export extern "rqctl backup drill" [
-    --at: string              # Use the newest backup or restore point at or before this time
+    --at: string              # Use the newest backup or restore point at or before this time, as for `restore run`
     --check: path             # File of queries that must each return one true value, like SELECT count(*) > 1000 FROM users;
     --extensions-path: path   # SQLite extensions for the temporary node, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
@@ -2714,7 +3051,7 @@ module completions {
 
   # List restore points, oldest first
   export extern "rqctl archive points" [
-    --at: string              # Last restore point to list: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, or an ID like tx5012
+    --at: string              # Last restore point to list: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
     --limit: string           # Maximum number of restore points to list
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -2763,7 +3100,7 @@ module completions {
   # Find the last restore point at which a query is true, such as the one before a mistake
   export extern "rqctl archive find" [
     --until: string           # Query that was true before the mistake, like SELECT count(*) > 0 FROM users
-    --at: string              # Last restore point to search: a time, a Raft index, or an ID like tx5012
+    --at: string              # Last restore point to search: a time, a Raft index, an ID like tx5012, or a hold
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -2904,7 +3241,7 @@ module completions {
 
   # Protect one restore point, or all, from pruning
   export extern "rqctl archive hold" [
-    --at: string              # Protect only this restore point: a time, a Raft index, or an ID like tx5012
+    --at: string              # Protect only this restore point: a time, a Raft index, an ID like tx5012, or a hold
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3045,7 +3382,7 @@ module completions {
 
   # Query a restore point without restoring it, until Ctrl-C
   export extern "rqctl archive serve" [
-    --at: string              # Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, or an ID like tx5012
+    --at: string              # Restore point to serve: a time like 2026-11-20T10:00Z or "10m ago", a Raft index, an ID like tx5012, or a hold
     --listen: string          # Address to listen on; anyone who can reach it can read the data
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
@@ -3343,7 +3680,7 @@ module completions {
 
   # Show what a restore would change, without changing anything
   export extern "rqctl restore plan" [
-    --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index or an ID like tx5012
+    --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index, an ID like tx5012, or the name of a hold
     --table: string           # Restore only this table, with its indexes and triggers, and leave the others alone; may be repeated
     --as: string              # Restore the table under this new name, without its triggers
     --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
@@ -3396,7 +3733,7 @@ module completions {
 
   # Replace the database on all nodes with a backup, or with a restore point (point-in-time recovery)
   export extern "rqctl restore run" [
-    --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index or an ID like tx5012
+    --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index, an ID like tx5012, or the name of a hold
     --table: string           # Restore only this table, with its indexes and triggers, and leave the others alone; may be repeated
     --as: string              # Restore the table under this new name, without its triggers
     --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
@@ -4761,7 +5098,7 @@ module completions {
   ]
 
   def "nu-complete rqctl runbook name" [] {
-    [ "lost-node" "lost-quorum" "lost-cluster" "lost-key" "roll-back" "full-disk" "split-network" "stuck-mount" "nightly-backup" "upgrade" "certificates" "replace-disk" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
+    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "nightly-backup" "upgrade" "app-upgrade" "certificates" "replace-disk" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
   }
 
   def "nu-complete rqctl runbook tls" [] {
@@ -4811,7 +5148,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "apps" "mount" "connecting" "production" "kubernetes" "multi-region" "clusters" "discovery" "backups" "archive" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "troubleshooting" "recovery" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "apps" "hosting" "compose" "mount" "connecting" "production" "kubernetes" "multi-region" "clusters" "discovery" "backups" "archive" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "troubleshooting" "recovery" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -5460,8 +5797,16 @@ module completions {
   export extern "rqctl help app create" [
   ]
 
+  # Apply a Compose project's edited files or new images, with a restore point
+  export extern "rqctl help app deploy" [
+  ]
+
   # Change the size limit of a directory, also while its application runs
   export extern "rqctl help app resize" [
+  ]
+
+  # Replace the patterns of the paths that stay on the host, while the application is stopped
+  export extern "rqctl help app set-local" [
   ]
 
   # Write one consistent state of a directory to local files, also while its application runs
@@ -5480,12 +5825,28 @@ module completions {
   export extern "rqctl help app run" [
   ]
 
+  # Make this machine a host: install and start "app run" as the systemd service rq-app@NAME
+  export extern "rqctl help app enable" [
+  ]
+
+  # Hand an application over to a standby, and remove its systemd service from this machine
+  export extern "rqctl help app disable" [
+  ]
+
+  # Run one command on the directory of a stopped application
+  export extern "rqctl help app exec" [
+  ]
+
   # List the applications, with their hosts and their space
   export extern "rqctl help app list" [
   ]
 
-  # Move an application to a standby
+  # Move an application to a standby, and wait until it is healthy
   export extern "rqctl help app handover" [
+  ]
+
+  # Restart an application on its active host
+  export extern "rqctl help app restart" [
   ]
 
   # Stop an application until "app start"; its hosts wait as standbys

@@ -33,7 +33,10 @@ use crate::cli::Cli;
 pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     let words: Vec<_> = words.into_iter().collect();
     #[cfg(target_os = "linux")]
-    if let Some(code) = rq_mount::run_helper(&words) {
+    if let Some(code) = rq_supervisor::run_helper(&words)
+        .or_else(|| rq_mount::run_helper(&words))
+        .or_else(|| rq_directory_host::run_helper(&words))
+    {
         return code;
     }
     let parsed = match complete::handle_request(&words) {
@@ -77,7 +80,7 @@ fn fail(failure: &Failure, as_json: bool) -> ExitCode {
 
 fn start(cli: Cli) -> Result<u8, Failure> {
     let Some(command) = cli.command else {
-        return terminal::print(cli::command().render_help().to_string().as_bytes()).map(|()| 0);
+        return terminal::print(cli::overview().render_help().to_string().as_bytes()).map(|()| 0);
     };
     let context = Context::new(cli.global);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

@@ -1,4 +1,5 @@
-//! Lays out the help of each command: its purpose and examples first, and one line about the global options last.
+//! Lays out the help. That of `rqctl` itself groups the commands by task. That of a command has its purpose and examples
+//! first, and one line about the global options last.
 
 use std::fmt::Write as _;
 
@@ -11,7 +12,46 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const GLOBAL_OPTIONS: &str =
     "Global options (--host, --profile, --output, --dry-run, --yes and more): see rqctl --help";
 
-/// Adapts the definition for printing the help of commands. The help of `rqctl` itself uses the unchanged definition.
+/// The headings in the help of `rqctl` itself, each with its commands.
+const TASKS: [(&str, &[&str]); 9] = [
+    ("Set up a cluster", &["demo", "init", "user", "tls"]),
+    ("Check a cluster", &["status", "health", "doctor", "bench", "diag"]),
+    ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "recover"]),
+    ("Back up", &["backup", "archive", "store"]),
+    ("Restore and load data", &["restore", "boot", "load"]),
+    ("Run applications", &["app", "mount", "handover"]),
+    ("Connect to a cluster", &["profile", "auth", "api"]),
+    ("Read the documentation", &["manual", "runbook"]),
+    ("Other commands", &["version", "completion"]),
+];
+
+/// Adapts the definition for printing the help of `rqctl` itself.
+pub(super) fn for_overview(root: Command) -> Command {
+    // clap has only one heading for commands, so each task is rendered as a program of its own.
+    let sections = TASKS.map(|(heading, names)| {
+        let commands = names.iter().map(|name| {
+            let summary = root.find_subcommand(name).and_then(Command::get_about);
+            Command::new(name).about(summary.expect("a task lists existing commands").clone())
+        });
+        let mut task = Command::new("task")
+            .subcommands(commands)
+            .subcommand_help_heading(heading)
+            .disable_help_flag(true)
+            .disable_help_subcommand(true)
+            .help_template("{all-args}");
+        task.render_help().ansi().to_string()
+    });
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}\n\
+         For a command's examples and options, run: rqctl help COMMAND\n\n{{all-args}}{{after-help}}",
+        sections.join("\n")
+    );
+    root.mut_subcommands(|command| command.hide(true))
+        .override_usage("rqctl [OPTIONS] [COMMAND]")
+        .help_template(template)
+}
+
+/// Adapts the definition for printing the help of commands.
 pub(super) fn for_commands(root: Command) -> Command {
     root.mut_args(|arg| arg.hide(true)).mut_subcommands(|command| lay_out(command, "rqctl"))
 }
@@ -57,6 +97,17 @@ fn examples(path: &str) -> impl Iterator<Item = &'static str> {
 mod tests {
     use super::*;
     use crate::cli::{command, parse};
+
+    #[test]
+    fn the_overview_lists_every_command_once_under_a_task() {
+        for request in ["--help", "-h", "help"] {
+            let help = parse(["rqctl", request].map(Into::into)).unwrap_err().to_string();
+            assert!(help.contains("Check a cluster:\n  status "), "{help}");
+            for name in command().get_subcommands().map(Command::get_name) {
+                assert_eq!(help.matches(&format!("\n  {name}  ")).count(), 1, "{name}:\n{help}");
+            }
+        }
+    }
 
     #[test]
     fn every_example_is_a_valid_command_line() {

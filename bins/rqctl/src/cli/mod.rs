@@ -23,7 +23,7 @@ use rq_terminal::{level::ReadLevel, terminal::colours};
 use crate::manual::{PageOrWord, RUNBOOKS};
 
 pub use self::{
-    app::{App, AppRun},
+    app::{App, AppExec, AppRun},
     bench::{Bench, BenchCheck, BenchLoad, Metric, Workload},
     mount::{Mount, Supervision},
     recover::{Diag, Reader, Recover},
@@ -297,6 +297,11 @@ pub fn command() -> clap::Command {
     Cli::command()
 }
 
+/// Returns the definition with which the help of `rqctl` itself is printed.
+pub(crate) fn overview() -> clap::Command {
+    help::for_overview(command())
+}
+
 /// Parses a command line.
 ///
 /// # Errors
@@ -337,7 +342,7 @@ fn help_for(words: &[OsString]) -> Option<clap::Error> {
     let before_flag: Vec<_> =
         words.iter().take_while(|word| !asks_for_help(word)).cloned().collect();
     let names_command = commands_of(&before_flag).len() > 1;
-    let definition = if names_command { help::for_commands(command()) } else { command() };
+    let definition = if names_command { help::for_commands(command()) } else { overview() };
     definition.try_get_matches_from(words).err()
 }
 

@@ -1,6 +1,6 @@
 //! Arguments of `rqctl mount`.
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::{ffi::OsString, net::IpAddr, path::PathBuf, time::Duration};
 
 use clap::{ArgGroup, Args, ValueHint, builder::NonEmptyStringValueParser};
 use rq_terminal::settings::duration;
@@ -8,7 +8,7 @@ use rq_terminal::settings::duration;
 /// The arguments of `rqctl mount`.
 #[derive(Args, Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
-#[command(group = ArgGroup::new("supervised").args(["health_command", "stop_command", "stop_timeout"]).multiple(true).requires("exclusive"))]
+#[command(group = ArgGroup::new("supervised").args(["health_command", "stop_command", "stop_timeout", "address", "takeover_command", "restart_on"]).multiple(true).requires("exclusive"))]
 pub struct Mount {
     /// Empty directory in which the database appears; created if absent
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -55,8 +55,19 @@ pub struct Mount {
 }
 
 /// The flags that exclusive mounts share with `rqctl app run`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct Supervision {
+    /// Floating IPv4 or IPv6 address that the active host holds: a free one in the hosts' subnet. Repeatable. Needs root
+    #[arg(long, value_name = "IP", value_parser = floating_address)]
+    pub address: Vec<IpAddr>,
+    /// Shell command to run once the application has started on this host. It is retried until it succeeds
+    ///
+    /// Its environment has `RQ_APP`, `RQ_APP_HOST`, `RQ_APP_PREVIOUS_HOST` and `RQ_APP_REASON`.
+    #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
+    pub takeover_command: Option<String>,
+    /// Exit code after which the command is started again on the same host. Repeatable
+    #[arg(long, value_name = "CODE", value_delimiter = ',')]
+    pub restart_on: Vec<u8>,
     /// Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
     pub health_command: Option<String>,
@@ -69,4 +80,9 @@ pub struct Supervision {
     /// How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub stop_timeout: Option<Duration>,
+}
+
+fn floating_address(text: &str) -> Result<IpAddr, &'static str> {
+    text.parse()
+        .map_err(|_| "expected an IP address such as 10.0.0.50, without a prefix length or a port")
 }

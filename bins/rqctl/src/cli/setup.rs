@@ -12,7 +12,7 @@ use rq_security::Permission;
 
 use crate::setup::{
     authority::{CA_DAYS, CERTIFICATE_DAYS},
-    host::{NewHost, certificate_name, file_name},
+    host::{NewHost, certificate_name, file_name, image_name, namespace_name},
 };
 
 /// The arguments of `rqctl demo`.
@@ -60,15 +60,19 @@ pub enum DemoCommand {
     },
 }
 
+/// The arguments of `rqctl init` that do not apply to Kubernetes.
+const HOST_ARGUMENTS: [&str; 5] = ["nodes", "data_dir", "instance", "apps", "add"];
+
 /// The arguments of `rqctl init`.
 #[derive(Args, Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Init {
     /// Host names or IP addresses at which clients and nodes reach each node. The node ID defaults to the host, and the
     /// HTTP port to 4001; the Raft port is the next one
-    #[arg(required = true, value_name = "[ID=]HOST[:PORT]", value_hint = ValueHint::Hostname)]
+    #[arg(required_unless_present = "kubernetes", value_name = "[ID=]HOST[:PORT]", value_hint = ValueHint::Hostname)]
     pub nodes: Vec<NewHost>,
-    /// Name of the cluster, used for the profile and the directory
-    #[arg(long, default_value = "prod", value_parser = file_name)]
+    /// Name of the cluster, used for the profile and the directory; with --apps, the default is apps
+    #[arg(long, default_value = "prod", default_value_if("apps", "true", "apps"), value_parser = file_name)]
     pub name: String,
     /// Directory to create [default: ./NAME]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -86,9 +90,21 @@ pub struct Init {
     /// Run the nodes as the service rqd@NAME, beside those of another cluster on the same hosts; give them other ports
     #[arg(long, conflicts_with_all = ["add", "data_dir"])]
     pub instance: bool,
+    /// Set up a cluster for rqctl app: root on each host gets a profile with which to run and restore applications
+    #[arg(long)]
+    pub apps: bool,
     /// Add the hosts to the directory of an earlier init, with the settings of its first host
     #[arg(long, conflicts_with_all = ["archive", "data_dir", "encrypt"])]
     pub add: bool,
+    /// Write Kubernetes manifests for three nodes, instead of directories for hosts
+    #[arg(long, requires = "image", conflicts_with_all = HOST_ARGUMENTS)]
+    pub kubernetes: bool,
+    /// With --kubernetes: rq's image in your registry
+    #[arg(long, requires = "kubernetes", conflicts_with_all = HOST_ARGUMENTS, value_parser = image_name)]
+    pub image: Option<String>,
+    /// With --kubernetes: an existing namespace that has no other rq cluster [default: a new one, rq-NAME]
+    #[arg(long, requires = "kubernetes", conflicts_with_all = HOST_ARGUMENTS, value_parser = namespace_name)]
+    pub namespace: Option<String>,
 }
 
 /// The arguments of `rqctl tls`.

@@ -1,10 +1,14 @@
-//! `handover`, and `app handover`, `stop`, `start` and `forget`. Without a name, they concern the exclusive mounts.
+//! `handover`, and `app handover`, `restart`, `stop`, `start` and `forget`. Without a name, they concern the exclusive mounts.
 
 use std::time::Duration;
 
-use rq_admin::Context;
+use rq_admin::{
+    Context,
+    cluster::{applications, survey},
+};
 use rq_client::{Client, Request};
-use rq_mount::{Control, ErrorKind};
+use rq_mount_protocol::Control;
+use rq_supervisor::{ErrorKind, cluster::operations};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
@@ -16,6 +20,10 @@ use super::mount::failure;
 
 /// How long a command waits for the hosts. By default, an application gets 30 seconds to exit.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a handover or a restart waits. By default, an application gets another minute to become healthy.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a new run must work before it is reported, so that a command that exits at once is no success.
+const STEADY_TIME: Duration = Duration::from_secs(1);
 /// How long the hosts may take to contact a new leader.
 const RECONNECT_TIME: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -27,18 +35,51 @@ struct LeaseView {
     active: Value,
     /// The state of the application; empty if the leader reports none.
     state: String,
+    /// Why the application does not work, and why its last run ended.
+    cause: String,
+    reason: String,
+    /// The time of the last grant, unless a leader of 0.3.0 has dropped it.
+    granted_ms: Option<i64>,
 }
 
-/// Moves an application, and succeeds only once the leader reports another active host, on `to` if that is given.
+impl LeaseView {
+    fn host(&self) -> Option<&str> {
+        self.active["host"].as_str()
+    }
+
+    fn has_other_grant_than(&self, earlier: &Self) -> bool {
+        self.active["id"] != earlier.active["id"]
+            || self.granted_ms.zip(earlier.granted_ms).is_some_and(|(new, old)| new != old)
+    }
+}
+
+/// Where the next run of an application takes place.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Destination<'a> {
+    /// On the standby with this host name, or on any standby.
+    Standby(Option<&'a str>),
+    SameHost,
+}
+
+/// Moves an application, and succeeds only once it works on another host, or on `to` if that is given.
 pub(super) async fn hand_over(
     context: &Context,
     name: Option<&str>,
     to: Option<&str>,
 ) -> Result<(), Failure> {
-    let client = context.client()?;
+    let client = connect(context, name).await?;
     let to = to.filter(|host| !host.is_empty());
-    let deadline = Instant::now() + context.timeout_or(None, TIMEOUT);
-    observe(&client, name).await?;
+    if let Some((view, to)) = observe(&client, name).await?.zip(to)
+        && view.host() == Some(to)
+        && view.state != "stopping"
+    {
+        if view.state == "down" {
+            let message = format!("{} is down: {}; see rqctl status", subject(name), view.cause);
+            return Err(Failure::new(Exit::Refused, message));
+        }
+        let text = format!("{} is already active on {to}", subject(name));
+        return context.done(&text, to, json!({ "active": view.active }));
+    }
     if !context.agree(
         "This stops the command on the active host, and starts it on a standby",
         None,
@@ -46,47 +87,142 @@ pub(super) async fn hand_over(
     )? {
         return Ok(());
     }
-    let mut former = None;
+    let deadline = Instant::now() + context.timeout_or(None, MOVE_TIMEOUT);
+    let run = request_run(&client, name, Destination::Standby(to), deadline).await?;
+    await_health(&client, name, &run, deadline).await?;
+    report_handover(context, name, to, run.host().unwrap_or_default(), &run.active)
+}
+
+/// Moves an application to any standby, and returns that host's name once the application works there.
+pub(super) async fn move_to_standby(
+    context: &Context,
+    client: &Client,
+    name: &str,
+) -> Result<String, Failure> {
+    let deadline = Instant::now() + context.timeout_or(None, MOVE_TIMEOUT);
+    let run = request_run(client, Some(name), Destination::Standby(None), deadline).await?;
+    await_health(client, Some(name), &run, deadline).await?;
+    Ok(run.host().unwrap_or_default().to_owned())
+}
+
+/// Restarts an application on its active host, and succeeds only once it works again.
+pub(super) async fn restart(context: &Context, name: Option<&str>) -> Result<(), Failure> {
+    let client = connect(context, name).await?;
+    observe(&client, name).await?;
+    if !context.agree(&format!("This restarts {} on its active host", subject(name)), None, &[])? {
+        return Ok(());
+    }
+    let deadline = Instant::now() + context.timeout_or(None, MOVE_TIMEOUT);
+    let run = request_run(&client, name, Destination::SameHost, deadline).await?;
+    await_health(&client, name, &run, deadline).await?;
+    let host = run.host().unwrap_or_default();
+    context.done(
+        &format!("{} was restarted on {host}", subject(name)),
+        host,
+        json!({ "active": run.active }),
+    )
+}
+
+/// Ends the current run, and waits for the next grant.
+async fn request_run(
+    client: &Client,
+    name: Option<&str>,
+    destination: Destination<'_>,
+    deadline: Instant,
+) -> Result<LeaseView, Failure> {
+    let mut former: Option<LeaseView> = None;
     // A leader of 0.3.0 does not store a handover, so the request is repeated in each term.
     let (mut term, mut term_start, mut is_accepted) = (0, Instant::now(), false);
     while Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
-        let Ok(Some(view)) = observe(&client, name).await else { continue };
+        let Ok(Some(view)) = observe(client, name).await else { continue };
         if view.term != term {
             (term, term_start, is_accepted) = (view.term, Instant::now(), false);
         }
         let is_settled = term_start.elapsed() > RECONNECT_TIME;
-        let must_send = match view.active["host"].as_str() {
-            Some(host)
-                if *former.get_or_insert_with(|| view.active["id"].clone())
-                    != view.active["id"] =>
-            {
-                return report_handover(context, name, to, host, &view.active);
-            }
-            Some(_) => !is_accepted && view.state != "stopping",
-            None if former.is_none() && is_settled => {
+        let is_stopping = view.state == "stopping";
+        match (view.host(), &former) {
+            (None, None) if is_settled => {
                 let message = match name {
                     Some(name) => format!("no host runs {name}; see rqctl app list"),
                     None => "no mount is active; name an application of rqctl app list, or start rqctl mount --exclusive".to_owned(),
                 };
                 return Err(Failure::new(Exit::Refused, message));
             }
-            None => false,
-        };
-        if must_send {
-            match rq_mount::hand_over(&client, name, to).await {
-                Ok(()) => is_accepted = true,
-                Err(error)
-                    if matches!(error.kind, ErrorKind::NotReady | ErrorKind::Unreachable) => {}
-                Err(error) if error.kind == ErrorKind::Refused && !is_settled => {}
-                Err(error) => return Err(failure(error)),
+            (None, Some(_)) if is_accepted && view.state == "down" => {
+                return Err(failed_start(&view));
             }
+            (None, _) => continue,
+            (host, _) if destination == Destination::Standby(host) && !is_stopping => {
+                return Ok(view);
+            }
+            (_, Some(former)) if view.has_other_grant_than(former) => {
+                let has_returned = destination != Destination::SameHost
+                    && view.active["id"] == former.active["id"];
+                return if has_returned { Err(failed_start(&view)) } else { Ok(view) };
+            }
+            _ => {}
+        }
+        former.get_or_insert(view);
+        let result = match destination {
+            _ if is_accepted || is_stopping => continue,
+            Destination::Standby(to) => operations::hand_over(client, name, to).await,
+            Destination::SameHost => operations::restart(client, name).await,
+        };
+        match result {
+            Ok(()) => is_accepted = true,
+            Err(error)
+                if error.is_transient() || (error.kind == ErrorKind::Refused && !is_settled) => {}
+            Err(error) => return Err(failure(error)),
         }
     }
     Err(Failure::new(
         Exit::TimedOut,
-        "no standby has taken over yet; check rqctl status, and repeat the command",
+        "no host has taken over yet; check rqctl status, and repeat the command",
     ))
+}
+
+/// Waits until the command of a new grant runs, and has passed its health check.
+async fn await_health(
+    client: &Client,
+    name: Option<&str>,
+    run: &LeaseView,
+    deadline: Instant,
+) -> Result<(), Failure> {
+    let mut last_trouble = Instant::now();
+    let mut cause = String::new();
+    while Instant::now() < deadline {
+        match observe(client, name).await {
+            // A leader of 0.3.0 reports no state.
+            Ok(Some(view)) if view.state.is_empty() => return Ok(()),
+            Ok(Some(view)) if view.has_other_grant_than(run) => return Err(failed_start(&view)),
+            Ok(Some(view)) if view.state == "running" => {
+                if last_trouble.elapsed() >= STEADY_TIME {
+                    return Ok(());
+                }
+            }
+            Ok(Some(view)) if view.state == "failing" => {
+                (last_trouble, cause) = (Instant::now(), format!(" ({})", view.cause));
+            }
+            _ => last_trouble = Instant::now(),
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    let host = run.host().unwrap_or_default();
+    Err(Failure::new(
+        Exit::TimedOut,
+        format!(
+            "{host} has taken over, but {} is not healthy yet{cause}; check rqctl status",
+            subject(name)
+        ),
+    ))
+}
+
+fn failed_start(view: &LeaseView) -> Failure {
+    Failure::new(
+        Exit::Failed,
+        format!("the new run has failed: {}; rqctl status shows which host is active", view.reason),
+    )
 }
 
 fn report_handover(
@@ -111,12 +247,12 @@ fn report_handover(
 
 /// Stops an application, and waits until its command has exited.
 pub(super) async fn stop(context: &Context, name: Option<&str>) -> Result<(), Failure> {
-    let client = context.client()?;
+    let client = connect(context, name).await?;
     observe(&client, name).await?;
     if !context.agree(&format!("This stops {} on all hosts", subject(name)), None, &[])? {
         return Ok(());
     }
-    rq_mount::control(&client, name, Control::Stop).await.map_err(failure)?;
+    operations::control(&client, name, Control::Stop).await.map_err(failure)?;
     let deadline = Instant::now() + context.timeout_or(None, TIMEOUT);
     while !matches!(observe(&client, name).await, Ok(Some(view)) if view.state == "disabled") {
         if Instant::now() >= deadline {
@@ -150,7 +286,7 @@ pub(super) async fn start(
     if !context.agree(&format!("This lets {} run{data}", subject(name)), danger, &[])? {
         return Ok(());
     }
-    rq_mount::control(&context.client()?, name, control).await.map_err(failure)?;
+    operations::control(&connect(context, name).await?, name, control).await.map_err(failure)?;
     context.done(
         &format!("{} starts as soon as a host is ready", subject(name)),
         subject(name),
@@ -167,12 +303,34 @@ pub(super) async fn forget(context: &Context, name: Option<&str>) -> Result<(), 
     )? {
         return Ok(());
     }
-    rq_mount::control(&context.client()?, name, Control::Forget).await.map_err(failure)?;
+    operations::control(&connect(context, name).await?, name, Control::Forget)
+        .await
+        .map_err(failure)?;
     context.done(
         &format!("{} is forgotten until a host starts", subject(name)),
         subject(name),
         json!({ "name": name }),
     )
+}
+
+/// Returns a client. Fails with the names of the applications if the cluster has directories and `name` is missing.
+async fn connect(context: &Context, name: Option<&str>) -> Result<Client, Failure> {
+    let client = context.client()?;
+    // Not every command needs the permission to read the status, so a failed survey is no error.
+    if name.is_none()
+        && let Ok(cluster) = Box::pin(survey(&client)).await
+    {
+        let applications = applications::list(&cluster).into_iter();
+        let names: Vec<_> = applications.map(|application| application.name).collect();
+        if !names.is_empty() && !names.iter().any(String::is_empty) {
+            let message = format!(
+                "rqctl app needs the name of an application; this cluster has: {}",
+                names.join(", ")
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
+    }
+    Ok(client)
 }
 
 fn subject(name: Option<&str>) -> &str {
@@ -197,6 +355,8 @@ async fn observe(client: &Client, name: Option<&str>) -> Result<Option<LeaseView
         .map(|id| json!({ "id": id, "host": application["active"] }));
     let active =
         find("mounts", "role", "active").filter(|_| name.is_none()).or(holder).unwrap_or_default();
-    let state = application["state"].as_str().unwrap_or_default().to_owned();
-    Ok(Some(LeaseView { term, active, state }))
+    let [state, cause, reason] = ["state", "cause", "reason"]
+        .map(|key| application[key].as_str().unwrap_or_default().to_owned());
+    let granted_ms = application["last_takeover_ms"].as_i64();
+    Ok(Some(LeaseView { term, active, state, cause, reason, granted_ms }))
 }

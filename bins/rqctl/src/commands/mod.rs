@@ -13,6 +13,8 @@ mod manual;
 mod mount;
 mod profile;
 mod recover;
+#[cfg(target_os = "linux")]
+mod service;
 mod user;
 mod version;
 mod void;
@@ -112,6 +114,14 @@ async fn app(context: &Context, command: App) -> Result<u8, Failure> {
         App::Handover { app, to } => {
             lease::hand_over(context, app.name.as_deref(), to.as_deref()).await
         }
+        #[cfg(target_os = "linux")]
+        App::Exec(args) => return mount::exec(context, args).await,
+        #[cfg(target_os = "linux")]
+        App::Restart(app) => lease::restart(context, app.name.as_deref()).await,
+        #[cfg(target_os = "linux")]
+        App::Enable(args) => service::enable(context, args).await,
+        #[cfg(target_os = "linux")]
+        App::Disable { name } => service::disable(context, &name).await,
         #[cfg(target_os = "linux")]
         App::Stop(app) => lease::stop(context, app.name.as_deref()).await,
         #[cfg(target_os = "linux")]

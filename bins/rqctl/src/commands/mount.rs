@@ -1,16 +1,18 @@
-//! `mount` and `app run`: the command lines of `rq-mount`.
+//! `mount`, `app run` and `app exec`: the command lines of `rq-mount` and `rq-directory-host`.
 
 use std::ffi::OsString;
 
 use rq_admin::Context;
-use rq_mount::{CommandOptions, ErrorKind, HostOptions, Options, PasswordSource};
+use rq_directory_host::HostOptions;
+use rq_mount::Options;
+use rq_supervisor::{CommandOptions, ErrorKind, PasswordSource};
 use rq_terminal::{
     failure::{Exit, Failure},
     settings::Settings,
     terminal,
 };
 
-use crate::cli::{AppRun, Mount, Supervision};
+use crate::cli::{AppExec, AppRun, Mount, Supervision};
 
 /// `mount`. Returns the exit code of the command.
 pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure> {
@@ -38,29 +40,64 @@ pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure>
     rq_mount::run(options).await.map_err(failure)
 }
 
-/// `app run`. Returns the exit code of the command.
-pub(super) async fn run_host(context: &Context, args: AppRun) -> Result<u8, Failure> {
+/// Converts the arguments of `app run`.
+pub(super) fn host_options(context: &Context, args: AppRun) -> Result<HostOptions, Failure> {
     let settings = context.settings()?;
-    let options = HostOptions {
+    let mut command = command_options(context, args.command, args.run_as, args.supervision);
+    if args.compose {
+        command.stop_timeout.get_or_insert(rq_compose::host::STOP_TIMEOUT);
+    }
+    Ok(HostOptions {
+        is_compose: args.compose,
         connection: settings.options(context.limits())?,
         password_source: password_source(settings),
+        command: CommandOptions { application: Some(args.name.clone()), ..command },
         name: args.name,
         directory: args.directory,
         cache: args.cache_dir,
         lease: args.lease,
         allow_other: args.allow_other,
-        command: command_options(context, args.command, args.run_as, args.supervision),
+    })
+}
+
+/// `app exec`. Returns the exit code of the command.
+pub(super) async fn exec(context: &Context, args: AppExec) -> Result<u8, Failure> {
+    let AppExec { name, directory, command, lease, run_as, cache_dir, allow_other } = args;
+    let supervision = Supervision::default();
+    let args = AppRun {
+        name,
+        directory,
+        command,
+        compose: false,
+        lease,
+        run_as,
+        cache_dir,
+        allow_other,
+        supervision,
     };
+    let mut options = host_options(context, args)?;
+    options.command.is_maintenance = true;
+    let change = format!("This runs the command on the files of {}", options.name);
+    run_or_check(context, options, &change).await
+}
+
+/// `app run`. Returns the exit code of the command.
+pub(super) async fn run_host(context: &Context, args: AppRun) -> Result<u8, Failure> {
+    let change =
+        format!("This makes this machine a host of {}, in {}", args.name, args.directory.display());
+    run_or_check(context, host_options(context, args)?, &change).await
+}
+
+async fn run_or_check(
+    context: &Context,
+    options: HostOptions,
+    change: &str,
+) -> Result<u8, Failure> {
     if context.global.dry_run {
-        rq_mount::check_host(&options).await.map_err(failure)?;
-        let change = format!(
-            "This makes this machine a host of {}, in {}",
-            options.name,
-            options.directory.display()
-        );
-        return context.agree(&change, None, &[]).map(|_| 0);
+        rq_directory_host::check_host(&options).await.map_err(failure)?;
+        return context.agree(change, None, &[]).map(|_| 0);
     }
-    Box::pin(rq_mount::run_host(options)).await.map_err(failure)
+    Box::pin(rq_directory_host::run_host(options)).await.map_err(failure)
 }
 
 fn command_options(
@@ -69,7 +106,15 @@ fn command_options(
     run_as: Option<String>,
     supervision: Supervision,
 ) -> CommandOptions {
-    let Supervision { health_command, health_grace, stop_command, stop_timeout } = supervision;
+    let Supervision {
+        health_command,
+        health_grace,
+        stop_command,
+        stop_timeout,
+        address,
+        takeover_command,
+        restart_on,
+    } = supervision;
     CommandOptions {
         words,
         run_as,
@@ -77,6 +122,12 @@ fn command_options(
         health_grace,
         stop_command,
         stop_timeout,
+        application: None,
+        takeover_command,
+        restart_codes: restart_on,
+        addresses: address,
+        fence: None,
+        is_maintenance: false,
         inform: if context.global.quiet { |_| {} } else { terminal::say },
         warn: terminal::warn,
     }
@@ -90,7 +141,7 @@ fn password_source(settings: Settings) -> Option<PasswordSource> {
     file.map(PasswordSource::File).or(settings.password_command.map(PasswordSource::Command))
 }
 
-pub(super) fn failure(error: rq_mount::Error) -> Failure {
+pub(super) fn failure(error: rq_supervisor::Error) -> Failure {
     let exit = match error.kind {
         ErrorKind::Usage => Exit::Usage,
         ErrorKind::InUse => Exit::Locked,

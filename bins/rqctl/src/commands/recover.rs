@@ -18,6 +18,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
+use super::init::service::Service;
 use super::void;
 use crate::{
     cli::Recover,
@@ -218,7 +219,8 @@ fn best(directories: &[DataDirectory]) -> Result<&DataDirectory, Failure> {
     if let Some(in_use) = directories.iter().find_map(in_use) {
         let message = format!(
             "{in_use}. It may have newer data: stop it first. If the other nodes are only stopped, start them \
-             instead, and nothing is lost"
+             instead, and nothing is lost{}",
+            container_hint()
         );
         return Err(Failure::new(Exit::Refused, message));
     }
@@ -289,7 +291,7 @@ fn recover(
     let contents = directory.contents()?;
     if let Some(in_use) = &contents.in_use {
         let advice = "If the other nodes are only stopped, start them instead, and nothing is lost";
-        return Err(refuse(format!("{in_use}. {advice}")));
+        return Err(refuse(format!("{in_use}. {advice}{}", container_hint())));
     }
     if let Some(obstacle) = contents.obstacle() {
         return Err(refuse(format!("{path}: {obstacle}")));
@@ -325,7 +327,11 @@ fn recover(
     }
     let file = json!([{ "id": own.id, "address": own.raft_addr, "non_voter": false }]);
     let file = directory.write_startup_file("peers.json", &file)?;
-    let next = next_steps(&directory.path, &own, &others, restore_advice);
+    let next = if is_in_image() {
+        container_steps(&own, restore_advice)
+    } else {
+        next_steps(&directory.path, &own, &others, restore_advice)
+    };
     let copied = copy
         .map(|copy| format!("The original directory was copied to {}.\n", copy.display()))
         .unwrap_or_default();
@@ -379,7 +385,9 @@ fn next_steps(
         command_line(&[&words[..], &["OTHER-FLAGS"], more].concat())
     };
     let host = if own.api_url.starts_with("https://") { own.api_url.clone() } else { http(own) };
-    let mut steps = vec![
+    let absolute = std::path::absolute(directory).unwrap_or_default();
+    let service = Service::installed_for(&absolute);
+    let mut steps = service.as_ref().map_or_else(|| vec![
         format!(
             "1. Start node {}. OTHER-FLAGS are its usual flags (-auth, TLS, -fk, backups), without -join and \
              -bootstrap-expect:",
@@ -388,8 +396,8 @@ fn next_steps(
         format!("   {}", start(own, &[&directory.display().to_string()])),
         "2. Check that it is the leader:".to_owned(),
         format!("   {}", command_line(&["rqctl", "--host", &host, "status"])),
-        "   If you use exclusive mounts, start them before any restore, and follow status: a cache may be newest".to_owned(),
-    ];
+    ], |service| service_start_steps(service, own));
+    steps.push("   If you use exclusive mounts, start them before any restore, and follow status: a cache may be newest".to_owned());
     // The archive is restored last, because it is usually newer.
     steps.extend(
         restore_advice.backup.map(|advice| format!("   Before applications write, {advice}")),
@@ -402,8 +410,12 @@ fn next_steps(
         "   If you keep backups in a directory, accept the new cluster there once: rqctl backup create DIR/ --force".to_owned(),
         "   If you use -auto-restore, move the old cluster's backup NAME.of-CLUSTER away after the next automatic backup".to_owned(),
     ]);
+    if let Some(service) = service.filter(|_| !others.is_empty()) {
+        steps.extend(service_join_steps(&service, own));
+        return steps;
+    }
     if !others.is_empty() {
-        steps.push("3. Join the other nodes to it, each with an EMPTY data directory (and with -join-as if you use -auth):".to_owned());
+        steps.push("3. Move the old directories of the other nodes aside, and join them, each with an EMPTY data directory (and with -join-as if you use -auth):".to_owned());
     }
     for other in others {
         let role = if other.is_voter { &[][..] } else { &["-raft-non-voter"] };
@@ -411,6 +423,57 @@ fn next_steps(
         steps.push(format!("   {}", start(other, &more)));
     }
     steps
+}
+
+/// Whether this program runs in rq's container image.
+fn is_in_image() -> bool {
+    ["/bin/docker-entrypoint.sh", "/rqlite"].iter().all(|path| Path::new(path).exists())
+}
+
+/// A further sentence about a directory in use: a node cannot be stopped from inside its container.
+fn container_hint() -> &'static str {
+    if is_in_image() { ". For containers, see rqctl runbook lost-quorum-containers" } else { "" }
+}
+
+/// The next steps under Compose or Kubernetes, where all nodes share their flags.
+fn container_steps(own: &ListedMember, advice: RestoreAdvice) -> Vec<String> {
+    let mut steps = vec![
+        format!("1. Give every node except {} an EMPTY volume", own.id),
+        "2. Start all nodes with their usual flags, if those include -bootstrap-expect".to_owned(),
+        "3. Follow rqctl status, and resume backups: rqctl runbook lost-quorum-containers"
+            .to_owned(),
+    ];
+    let restores = advice.backup.into_iter().chain(advice.archive);
+    steps.extend(restores.map(|advice| format!("   Before applications write, {advice}")));
+    steps
+}
+
+/// The steps that start a recovered node of the packaged service.
+fn service_start_steps(service: &Service<'_>, own: &ListedMember) -> Vec<String> {
+    vec![
+        format!(
+            "1. Start node {}. If {}/rqd.toml has the key join but not bootstrap-expect, first comment that line out:",
+            own.id,
+            service.config_directory()
+        ),
+        format!("   sudo systemctl start {}", service.unit()),
+        "2. Check that it is the leader:".to_owned(),
+        "   sudo rqctl status".to_owned(),
+    ]
+}
+
+/// The step that lets the other nodes of the packaged service join.
+fn service_join_steps(service: &Service<'_>, own: &ListedMember) -> [String; 2] {
+    let (unit, data) = (service.unit(), service.data_directory());
+    [
+        format!(
+            "3. On each other machine, check that the key join lists {}. Then move the old data aside, and start the node:",
+            own.raft_addr
+        ),
+        format!(
+            "   sudo systemctl stop {unit} && sudo mv -T {data} {data}.before-$(date +%s) && sudo systemctl start {unit}"
+        ),
+    ]
 }
 
 #[cfg(test)]

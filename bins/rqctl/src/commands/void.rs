@@ -35,7 +35,7 @@ pub(super) fn void(
     if contents.applied >= Some(entry.index) {
         return Err(refuse(format!(
             "{path}: node {node} has already applied entry {entry}, so its database would differ from the others. \
-             Start the others first, then join this node to them with an EMPTY data directory"
+             Start the others first, then move this node's data directory aside, and join it to them"
         )));
     }
     let what = next.filter(|(next, _)| *next == entry).map_or("", |(_, what)| what);

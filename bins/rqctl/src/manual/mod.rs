@@ -16,10 +16,12 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 37] = documents! { "man":
+pub const PAGES: [(&str, &str); 39] = documents! { "man":
     "tutorial"
     "install"
     "apps"
+    "hosting"
+    "compose"
     "mount"
     "connecting"
     "production"
@@ -57,17 +59,21 @@ pub const PAGES: [(&str, &str); 37] = documents! { "man":
 };
 
 /// The name and text of each runbook, emergencies first.
-pub const RUNBOOKS: [(&str, &str); 16] = documents! { "man/runbooks":
+pub const RUNBOOKS: [(&str, &str); 20] = documents! { "man/runbooks":
     "lost-node"
     "lost-quorum"
+    "lost-quorum-containers"
     "lost-cluster"
     "lost-key"
     "roll-back"
     "full-disk"
     "split-network"
+    "two-clusters"
+    "app-down"
     "stuck-mount"
     "nightly-backup"
     "upgrade"
+    "app-upgrade"
     "certificates"
     "replace-disk"
     "new-cluster"

@@ -1,4 +1,4 @@
-//! Parses the hosts of `rqctl init`, and the names that go into certificates and file names.
+//! Parses the hosts of `rqctl init`, and the names that go into certificates, file names and manifests.
 
 use std::{net::IpAddr, str::FromStr};
 
@@ -100,6 +100,34 @@ pub(crate) fn file_name(text: &str) -> Result<String, String> {
         return Ok(text.to_owned());
     }
     Err("a name must start with a letter or digit, and may also contain . - and _".to_owned())
+}
+
+/// Parses the name of a Kubernetes namespace.
+///
+/// # Errors
+/// Kubernetes would reject the name.
+pub(crate) fn namespace_name(text: &str) -> Result<String, String> {
+    let is_valid = (1..=63).contains(&text.len())
+        && text.trim_matches('-') == text
+        && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
+    if is_valid {
+        return Ok(text.to_owned());
+    }
+    Err("a namespace has up to 63 lowercase letters, digits and inner hyphens".to_owned())
+}
+
+/// Parses the name of a container image.
+///
+/// # Errors
+/// The name is a URL, or has characters that no image name has.
+pub(crate) fn image_name(text: &str) -> Result<String, String> {
+    let is_valid = text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && !text.contains("://")
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:@".contains(c));
+    if is_valid {
+        return Ok(text.to_owned());
+    }
+    Err("expected an image like registry.example.com/rq:VERSION".to_owned())
 }
 
 #[cfg(test)]

@@ -3,4 +3,5 @@
 pub(crate) mod authority;
 pub(crate) mod files;
 pub mod host;
+pub(crate) mod unit_file;
 pub(crate) mod users_file;

@@ -115,6 +115,7 @@ impl MockCluster {
                 self.removed.store(id["id"].as_str().unwrap().parse().unwrap(), Ordering::SeqCst);
                 http_response("200 OK", "")
             }
+            "POST /db/hold" => http_response("200 OK", r#"{"mark":"7"}"#),
             "GET /db/backup" => self.copy.clone(),
             // The server validates the file more thoroughly than the tool does.
             "POST /db/load" if seen.body.ends_with(b"damaged") => {
@@ -380,9 +381,14 @@ fn data_is_replaced_only_with_confirmation() {
     let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
     compressed.write_all(&file).unwrap();
     fs::write(home.path().join("new.db.gz"), compressed.finish().unwrap()).unwrap();
-    let server = MockCluster { objects: 5, ..MockCluster::new(2, &[]) }.start();
+    let copy = http_response("200 OK", database(4));
+    let server = MockCluster { objects: 5, copy, ..MockCluster::new(2, &[]) }.start();
     let loads = || {
-        server.seen().into_iter().filter(|seen| seen.line == "POST /db/load").collect::<Vec<_>>()
+        server
+            .seen()
+            .into_iter()
+            .filter(|seen| seen.line.starts_with("POST /db/load"))
+            .collect::<Vec<_>>()
     };
     let ended = run(&home, &["load", "new.db", "--yes", "--host", &server.address]);
     assert_eq!((ended.code, loads().len()), (Some(11), 0), "{ended:?}");

@@ -14,6 +14,7 @@ fn cluster() -> Server {
             http_response("200 OK", "")
         }
         Some("POST /snapshot") => http_response("200 OK", ""),
+        Some("GET /db/backup") => http_response("200 OK", database(4)),
         Some("GET /nodes") => {
             let mut nodes = fake.nodes(seen, fake.leader.load(Ordering::SeqCst));
             if is_demoted.load(Ordering::SeqCst) {
@@ -32,9 +33,17 @@ fn changes(server: &Server) -> Vec<String> {
     let changes = server.seen().into_iter().filter(|seen| !reads(seen));
     let line = |seen: Seen| match String::from_utf8(seen.body) {
         Ok(body) if body.starts_with('{') => format!("{} {body}", seen.line),
-        _ => seen.line,
+        _ if let Some(rest) = seen.line.strip_prefix("POST /db/hold?id=") => {
+            format!("POST /db/hold?id=ID{}", rest.trim_start_matches(char::is_numeric))
+        }
+        _ => seen.line.replace("unless_changed=7", "unless_changed=MARK"),
     };
-    changes.map(line).collect()
+    // A hold is renewed any number of times.
+    let mut is_held = false;
+    changes
+        .map(line)
+        .filter(|line| !line.ends_with("id=ID") || !std::mem::replace(&mut is_held, true))
+        .collect()
 }
 
 #[test]

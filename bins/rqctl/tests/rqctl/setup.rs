@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_security::{CertificateDetails, Credentials, Decision, Pem, Permission, Users};
+use rq_security::{AccessDecision, CertificateDetails, Credentials, Pem, Permission, Users};
 
 use super::*;
 
@@ -54,8 +54,9 @@ fn allowed(home: &TempDir, file: &str, user: &str, password: &str) -> Vec<&'stat
     let users = Users::open(home.path().join(file)).unwrap();
     let credentials = Credentials::new(user, password.trim_end());
     let asked = [Permission::Query, Permission::Execute, Permission::Backup, Permission::Load];
-    let allowed =
-        asked.into_iter().filter(|it| users.check(credentials.as_ref(), *it) == Decision::Allow);
+    let allowed = asked
+        .into_iter()
+        .filter(|it| users.check(credentials.as_ref(), *it) == AccessDecision::Allow);
     allowed.map(Permission::name).collect()
 }
 
@@ -221,7 +222,7 @@ fn user_edits_only_what_it_is_told_to() {
     assert!(added.stderr.contains("new.json is a NEW file"), "{added:?}");
     let (users, bob) =
         (Users::open(home.path().join("new.json")).unwrap(), Credentials::new("bob", "sec:ret "));
-    assert_eq!(users.check(bob.as_ref(), Permission::Query), Decision::Allow);
+    assert_eq!(users.check(bob.as_ref(), Permission::Query), AccessDecision::Allow);
     assert_eq!(mode(&home, "new.json"), 0o600);
 }
 
@@ -318,4 +319,53 @@ fn changes_leave_complete_host_directories_and_say_how_to_distribute_them() {
         "{output}"
     );
     assert_eq!(read("prod/db2/ca.pem"), read("prod/ca.pem"));
+}
+
+#[test]
+fn kubernetes_gets_one_directory_that_renewals_and_users_update() {
+    let home = home();
+    let apply = "kubectl apply -k prod/kubernetes";
+    let created =
+        succeed(&home, "init --kubernetes --image rq:1 --archive s3://bucket/prod --encrypt");
+    assert!(created.stdout.contains(apply) && created.stdout.contains("store.env"), "{created:?}");
+    let kustomization = read(&home, "prod/kubernetes/kustomization.yaml");
+    for name in kustomization.lines().filter_map(|line| line.strip_prefix("  - ")) {
+        assert!(name != "ca.key" && !read(&home, &format!("prod/kubernetes/{name}")).is_empty());
+    }
+    assert_eq!(mode(&home, "prod/kubernetes/store.env"), 0o600);
+    let nodes = read(&home, "prod/kubernetes/nodes.yaml");
+    assert!(
+        nodes.contains("kind: Namespace") && !nodes.contains("rq-archive") && !nodes.contains('<')
+    );
+
+    assert!(succeed(&home, "tls renew --dir prod").stdout.contains(apply));
+    let names = certificate(&home, "prod/kubernetes/node.pem").facts.names;
+    for name in ["rq-http", "localhost", "*.rq.rq-prod.svc"] {
+        assert!(names.contains(&name.to_owned()), "{names:?}");
+    }
+    assert!(
+        succeed(&home, "user passwd backup --generate --file prod/users.json")
+            .stderr
+            .contains(apply)
+    );
+    assert_eq!(read(&home, "prod/backup.password"), read(&home, "prod/kubernetes/backup.password"));
+
+    succeed(
+        &home,
+        "init --kubernetes --image rq:1 --name b --namespace 123 --archive /a\"},<IMAGE>",
+    );
+    let nodes = read(&home, "b/kubernetes/nodes.yaml");
+    assert!(nodes.contains(r#"mountPath: "/a\"},<IMAGE>"}"#) && !nodes.contains("kind: Namespace"));
+    assert!(!read(&home, "b/kubernetes/kustomization.yaml").contains("backup.key"));
+    assert_refused(
+        &home,
+        &[
+            ("init --kubernetes", 2, "--image"),
+            ("init db1 --name c --image rq:1", 2, "cannot be used with"),
+            ("init --kubernetes --image rq\":1", 2, "expected an image"),
+            ("init --kubernetes --image rq:1 --name C_1", 2, "cannot be the namespace"),
+            ("init --kubernetes --image rq:1 --name c --archive here", 2, "neither a URL"),
+            ("init --add db4", 2, "raise replicas"),
+        ],
+    );
 }

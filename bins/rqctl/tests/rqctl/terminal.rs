@@ -79,7 +79,7 @@ fn changes_prompt_for_a_name_or_a_yes() {
     let home = home();
     fs::write(home.path().join("new.db"), database(3)).unwrap();
     for (words, question, keys, code, sent) in [
-        (["load", "new.db"], "Type 2 to continue: ", "2\r", 0, 1),
+        (["load", "new.db"], "Type 2 to continue: ", "2\r", 0, 2),
         (["load", "new.db"], "Type 2 to continue: ", "yes\r", 11, 0),
         (["load", "new.db"], "Type 2 to continue: ", "\x03", 130, 0),
         (["leader", "stepdown"], "Continue? [y/N] ", "y\r", 0, 1),
@@ -90,7 +90,10 @@ fn changes_prompt_for_a_name_or_a_yes() {
         let changes = || {
             let reads =
                 |line: &String| line.starts_with("GET") || line.starts_with("POST /db/query");
-            server.lines().into_iter().filter(|line| !reads(line)).count()
+            // A hold is renewed any number of times, so only its release counts.
+            let renews =
+                |line: &String| line.starts_with("POST /db/hold") && !line.ends_with("release");
+            server.lines().into_iter().filter(|line| !reads(line) && !renews(line)).count()
         };
         let terminal = Terminal::start(&home, &[&words[..], &["--host", &server.address]].concat());
         terminal.expect(question);

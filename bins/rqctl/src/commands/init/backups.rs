@@ -22,11 +22,8 @@ pub(super) fn write(args: &Init, staging: &Path, directory: &Path) -> Result<(),
     let path = |name: &str| command_line(&[directory.join(name).to_string_lossy()]);
     let mut encryption = String::new();
     if args.encrypt {
-        let [private, public] = KEY_FILES;
-        let (identity, recipient) = Identities::generate();
-        files::create(&staging.join(private), &identity, files::SECRET)?;
-        files::create(&staging.join(public), &format!("{recipient}\n"), files::PUBLIC)?;
-        encryption = format!(" --encrypt-to {}", path(public));
+        write_keys(staging)?;
+        encryption = format!(" --encrypt-to {}", path(KEY_FILES[1]));
     }
     fs::create_dir(staging.join("backups"))
         .map_err(|error| files::failed("write to", staging, &error))?;
@@ -53,4 +50,12 @@ pub(super) fn write(args: &Init, staging: &Path, directory: &Path) -> Result<(),
     );
     // In a crontab, % is a line break.
     files::create(&staging.join(CRONTAB), &jobs.replace('%', r"\%"), files::PUBLIC)
+}
+
+/// Generates the key pair for the archive and the backups.
+pub(super) fn write_keys(staging: &Path) -> Result<(), Failure> {
+    let [private, public] = KEY_FILES;
+    let (identity, recipient) = Identities::generate();
+    files::create(&staging.join(private), &identity, files::SECRET)?;
+    files::create(&staging.join(public), &format!("{recipient}\n"), files::PUBLIC)
 }

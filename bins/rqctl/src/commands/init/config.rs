@@ -38,7 +38,7 @@ pub(super) struct ExistingHost {
     pub(super) advertised: [String; 2],
     /// The settings other than its identity and how it joins.
     shared: Table,
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
 }
 
 impl ExistingHost {
@@ -64,6 +64,26 @@ impl ExistingHost {
     /// The service that runs the node.
     pub(super) fn service(&self) -> Service<'_> {
         Service::of(self.shared.get("data-dir").and_then(Value::as_str).unwrap_or_default())
+    }
+
+    /// The directories to which the node writes, but the packaged service may not.
+    pub(super) fn writable_paths(&self) -> Vec<String> {
+        let allowed = self.service().data_directory();
+        let values =
+            ["data-dir", "archive"].into_iter().filter_map(|key| self.shared.get(key)?.as_str());
+        values
+            .map(|value| {
+                value
+                    .strip_prefix("file://")
+                    .map_or(value, |rest| rest.trim_start_matches("localhost"))
+            })
+            .filter(|path| {
+                path.starts_with('/')
+                    && !path.contains("${")
+                    && !Path::new(path).starts_with(&allowed)
+            })
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Copies the files and directories that the settings name to a new host directory, unless it has its own.
@@ -123,6 +143,11 @@ pub(super) fn for_new(
             Value::from(members)
         ));
     }
+    text + &common(archive, encrypts)
+}
+
+/// The settings for security and the archive, which do not depend on where the nodes run.
+pub(super) fn common(archive: Option<&str>, encrypts: bool) -> String {
     let mut archive = match archive {
         Some(url) => format!(
             "archive = {0}\n# A cluster that has lost all its disks restores itself.\nrestore-from = {0}",
@@ -135,7 +160,7 @@ pub(super) fn for_new(
         archive.push_str(&format!("\nencrypt-to = \"{public}\"\nidentity = \"{private}\""));
     }
     format!(
-        "{text}{SECURITY}\n# Point-in-time recovery. Credentials come from the environment.\n{archive}\n"
+        "{SECURITY}\n# Point-in-time recovery. Credentials come from the environment.\n{archive}\n"
     )
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use rq_admin::command_line;
 
-use super::config::ExistingHost;
+use super::{config::ExistingHost, kubernetes};
 use crate::setup::{files, host::NewHost};
 
 /// One indented line for each remote host that has some of these files, each after a line break.
@@ -20,6 +20,9 @@ pub(crate) fn commands(changed: &[PathBuf]) -> String {
 }
 
 fn command(directory: &Path, paths: &[&Path]) -> Option<String> {
+    if kubernetes::has_manifests(directory) {
+        return Some(format!("\n   {}", kubernetes::apply_command(directory)));
+    }
     let existing = ExistingHost::read(directory).ok()?;
     let [address, _] = &existing.advertised;
     // A local node runs from its host directory.

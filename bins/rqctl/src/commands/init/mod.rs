@@ -4,12 +4,15 @@
 
 mod backups;
 mod config;
+mod credentials;
 pub(super) mod distribution;
-mod service;
+mod installation;
+mod kubernetes;
+pub(super) mod service;
 
 use std::{
-    fs::{self, DirBuilder, Permissions},
-    os::unix::fs::{DirBuilderExt as _, PermissionsExt as _},
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt as _,
     path::{self, Path, PathBuf},
 };
 
@@ -27,34 +30,17 @@ use tempfile::TempDir;
 
 use self::{
     config::{ExistingHost, KEY_FILES},
+    credentials::{write_credentials, write_host},
     service::Service,
 };
 use crate::{
     cli::Init,
     setup::{
-        authority::{Authority, CA_CERTIFICATE, CA_DAYS, CERTIFICATE_DAYS, generate_key},
+        authority::{Authority, CA_CERTIFICATE, CA_DAYS},
         files,
         host::NewHost,
-        users_file::{EVERYONE, USERS, UserEntry, UsersFile},
     },
 };
-
-/// The users that get a password, and their permissions.
-const ACCOUNTS: [(&str, &[&str]); 7] = [
-    ("admin", &["all"]),
-    ("app", &["query", "execute"]),
-    ("app-host", &["app", "status"]),
-    ("backup", &["backup", "status"]),
-    ("monitor", &["status"]),
-    ("mount", &["mount", "status"]),
-    ("node", &["join"]),
-];
-
-/// The file name of the cluster secret.
-const SECRET: &str = "cluster.secret";
-
-/// The secret files of which every host gets a copy.
-const SHARED: [&str; 3] = [USERS, SECRET, "node.password"];
 
 /// `init`.
 pub(super) fn run(context: &Context, args: &Init) -> Result<(), Failure> {
@@ -63,6 +49,9 @@ pub(super) fn run(context: &Context, args: &Init) -> Result<(), Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
     let directory = args.dir.clone().unwrap_or_else(|| PathBuf::from(&args.name));
+    if args.kubernetes {
+        return create_for_kubernetes(context, args, &directory);
+    }
     if args.add { add(context, args, &directory) } else { create(context, args, &directory) }
 }
 
@@ -71,17 +60,7 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     let Init { nodes, name, .. } = args;
     check_distinct(nodes, Vec::new())?;
     files::refuse_existing(directory, "use --add for more hosts, or another --name or --dir")?;
-    let existing = Profiles::load()?.profiles;
-    if let Some(name) = new_profiles(args, None, directory)
-        .map(|(name, _)| name)
-        .iter()
-        .find(|name| existing.contains_key(*name))
-    {
-        let message = format!(
-            "profile {name} already exists, and is never overwritten; choose another --name, or: rqctl profile remove {name}"
-        );
-        return Err(Failure::new(Exit::Refused, message));
-    }
+    refuse_existing_profiles(&new_profiles(args, None, directory))?;
     let is_local = nodes.iter().all(NewHost::is_loopback);
     let archive =
         args.archive.as_deref().map(|text| archive_location(text, is_local)).transpose()?;
@@ -93,14 +72,10 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
     )? {
         return Ok(());
     }
-    let staging = staging(files::parent(directory))?;
-    let root = staging.path();
     let whole = absolute(directory)?;
-    write_cluster(args, archive.as_deref(), root, &whole)?;
-    let mut profiles = Profiles::own()?;
-    profiles.profiles.extend(new_profiles(args, archive.as_deref(), &whole));
-    fs::rename(root, directory).map_err(|error| files::failed("create", directory, &error))?;
-    profiles.save().inspect_err(|_| drop(fs::rename(directory, root)))?;
+    publish(directory, new_profiles(args, archive.as_deref(), &whole), |root| {
+        write_cluster(args, archive.as_deref(), root, &whole)
+    })?;
 
     if nodes.len() < 3 {
         terminal::warn(&format!("a cluster of {count} cannot tolerate a failure; that takes 3"));
@@ -110,15 +85,78 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
             "the service rqd uses the ports 4001 and 4002 too; beside it, name the hosts as HOST:4011",
         );
     }
+    let text = summary(args, directory, "a directory for each node", archive.as_deref());
+    print(context, args, &new_service(args), directory, text)
+}
+
+/// Writes a new cluster for Kubernetes.
+fn create_for_kubernetes(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> {
+    let archive = args.archive.as_deref().map(|text| archive_location(text, false)).transpose()?;
+    let deployment = kubernetes::Deployment::new(args, archive)?;
+    let archive = deployment.archive.as_deref();
+    files::refuse_existing(directory, "choose another --name or --dir")?;
+    let [(name, administrator), ..] = new_profiles(args, archive, &absolute(directory)?);
+    let profiles = [(
+        name.clone(),
+        Settings { hosts: vec![kubernetes::FORWARDED_URL.to_owned()], ..administrator },
+    )];
+    refuse_existing_profiles(&profiles)?;
+    let (shown, namespace) = (directory.display(), &deployment.namespace);
+    let plan = format!("This creates {shown} for the namespace {namespace}, and profile {name}");
+    if !context.agree(&plan, None, &[])? {
+        return Ok(());
+    }
+    publish(directory, profiles, |root| deployment.write(root))?;
+    let manifests = directory.join(kubernetes::MANIFESTS);
+    let text = summary(args, directory, "the manifests for three nodes", archive)
+        + &deployment.next_steps(&manifests);
+    let data = json!({
+        "directory": shown.to_string(),
+        "profile": name,
+        "namespace": namespace,
+        "manifests": manifests.display().to_string(),
+    });
+    context.print_change(&Report { data, names: vec![name], text })
+}
+
+fn refuse_existing_profiles(profiles: &[(String, Settings)]) -> Result<(), Failure> {
+    let existing = Profiles::load()?.profiles;
+    if let Some((name, _)) = profiles.iter().find(|(name, _)| existing.contains_key(name)) {
+        let message = format!(
+            "profile {name} already exists, and is never overwritten; choose another --name, or: rqctl profile remove {name}"
+        );
+        return Err(Failure::new(Exit::Refused, message));
+    }
+    Ok(())
+}
+
+/// Creates `directory` with the files of `write`, and saves the profiles. After a failure, neither exists.
+fn publish(
+    directory: &Path,
+    new_profiles: impl IntoIterator<Item = (String, Settings)>,
+    write: impl FnOnce(&Path) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let staging = staging(files::parent(directory))?;
+    let root = staging.path();
+    write(root)?;
+    let mut profiles = Profiles::own()?;
+    profiles.profiles.extend(new_profiles);
+    fs::rename(root, directory).map_err(|error| files::failed("create", directory, &error))?;
+    profiles.save().map(drop).inspect_err(|_| drop(fs::rename(directory, root)))
+}
+
+/// Describes the directory of a new cluster, and warns if the cluster has no archive.
+fn summary(args: &Init, directory: &Path, contents: &str, archive: Option<&str>) -> String {
+    let (shown, name) = (directory.display(), &args.name);
     if archive.is_none() {
         terminal::warn("no --archive: the cluster will have no point-in-time recovery");
     }
     let mut text = format!(
-        "Created {shown}/ with a directory for each node, and the profile {name}.\n\
+        "Created {shown}/ with {contents}, and the profile {name}.\n\
          Passwords are in {shown}/USER.password, for the users admin, app, app-host, backup, monitor and mount.\n\
          Keep {shown}/ safe and off the nodes: its ca.key can issue certificates for the cluster.\n"
     );
-    if let Some(archive) = &archive {
+    if let Some(archive) = archive {
         text.push_str(&format!(
             "The nodes will archive to {}\n",
             rq_text::without_credentials(archive)
@@ -130,7 +168,7 @@ fn create(context: &Context, args: &Init, directory: &Path) -> Result<(), Failur
             KEY_FILES[0]
         ));
     }
-    print(context, args, &new_service(args), directory, text)
+    text
 }
 
 fn new_service(args: &Init) -> Service<'_> {
@@ -151,7 +189,7 @@ fn write_cluster(
 ) -> Result<(), Failure> {
     let Init { nodes, name, encrypt, .. } = args;
     let authority = Authority::create(root, &format!("{name}-ca"), CA_DAYS)?;
-    write_credentials(root)?;
+    write_credentials(root, args.apps)?;
     backups::write(args, root, directory)?;
     let service = new_service(args);
     let packaged = service.data_directory();
@@ -172,6 +210,15 @@ fn write_cluster(
         for key in KEY_FILES.iter().filter(|_| *encrypt) {
             files::copy(&root.join(key), &path.join(key))?;
         }
+        if !runs_in_place(args, &service) {
+            installation::write_drop_in(&path)?;
+        }
+        if args.apps {
+            let [(_, administrator), .., (name, host)] =
+                new_profiles(args, archive, Path::new(&service.config_directory()));
+            let settings = Settings { user: host.user, ..administrator };
+            installation::write_profile(&path, root, &service, (name, settings))?;
+        }
     }
     Ok(())
 }
@@ -179,6 +226,7 @@ fn write_cluster(
 /// Writes more hosts into the directory of an existing cluster.
 fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> {
     let existing = files::host_directories(directory);
+    kubernetes::refuse_more_hosts(&existing)?;
     let existing =
         existing.iter().map(|it| ExistingHost::read(it)).collect::<Result<Vec<_>, _>>()?;
     let Some(first) = existing.first() else {
@@ -204,6 +252,13 @@ fn add(context: &Context, args: &Init, directory: &Path) -> Result<(), Failure> 
         let (staged, path) = (staging.path().join(&host.id), directory.join(&host.id));
         write_host(&staged, host, &first.for_added(host, &members), &authority, directory)?;
         first.copy_named_files(&staged)?;
+        if !runs_in_place(args, &first.service()) {
+            installation::write_drop_in(&staged)?;
+        }
+        let profile = first.directory.join(installation::PROFILE);
+        if profile.exists() {
+            files::copy(&profile, &staged.join(installation::PROFILE))?;
+        }
         files::inherit_owner(&staged, &path)
             .and_then(|()| fs::rename(&staged, &path))
             .map_err(|error| files::failed("create", &path, &error))?;
@@ -294,48 +349,6 @@ fn staging(parent: &Path) -> Result<TempDir, Failure> {
     created.map_err(|error| files::failed("write to", parent, &error.kind().into()))
 }
 
-/// Writes the passwords, the users file and the cluster secret.
-fn write_credentials(root: &Path) -> Result<(), Failure> {
-    let generate = || rq_security::generate_password().map_err(|it| Failure::new(Exit::Failed, it));
-    let mut users = UsersFile::default();
-    for (name, permissions) in ACCOUNTS {
-        let (password, hash) = generate()?;
-        files::create(&root.join(format!("{name}.password")), &(password + "\n"), files::SECRET)?;
-        users.entries.push(UserEntry::new(name, Some(&hash), permissions));
-    }
-    // Load balancers check readiness without a password.
-    users.entries.push(UserEntry::new(EVERYONE, None, &["ready"]));
-    files::create(&root.join(USERS), &users.text(), files::SECRET)?;
-    let secret = format!("{}{}\n", generate()?.0, generate()?.0);
-    files::create(&root.join(SECRET), &secret, files::SECRET)
-}
-
-/// Writes everything that one node needs. `root` has the files that all nodes share.
-fn write_host(
-    directory: &Path,
-    host: &NewHost,
-    config: &str,
-    authority: &Authority,
-    root: &Path,
-) -> Result<(), Failure> {
-    let created = DirBuilder::new().mode(0o700).create(directory);
-    created.map_err(|error| files::failed("create", directory, &error))?;
-    let create = |name: &str, text: &str, mode| files::create(&directory.join(name), text, mode);
-    let key = generate_key()?;
-    let names = std::slice::from_ref(&host.name);
-    create(
-        "node.pem",
-        &authority.sign(&host.id, names, &key, CERTIFICATE_DAYS)?.pem,
-        files::PUBLIC,
-    )?;
-    create("node.key", &key.serialize_pem(), files::SECRET)?;
-    create(CA_CERTIFICATE, &authority.pem, files::PUBLIC)?;
-    for name in SHARED {
-        create(name, &files::read(&root.join(name))?, files::SECRET)?;
-    }
-    create(files::CONFIG, config, files::PUBLIC)
-}
-
 fn url(host: &NewHost) -> String {
     format!("https://{}", host.advertised()[0])
 }
@@ -394,10 +407,8 @@ fn print(
             let (source, name) = (quoted(directory.join(&host.id)), &host.name);
             let target = if name.contains(':') { format!("[{name}]") } else { name.clone() };
             text.push_str(&format!(
-                "   scp -rp {source} {target}:rq-init && ssh -t {name} '{} \
-                 && rm -r rq-init && sudo systemctl enable --now {}'\n",
-                service.install_command("rq-init/*"),
-                service.unit()
+                "   scp -rp {source} {target}:rq-init && ssh -t {name} {}\n",
+                command_line(&[installation::command(&directory.join(&host.id))?])
             ));
         }
     }
@@ -408,6 +419,12 @@ fn print(
             quoted(directory.join("backups/")),
             quoted(directory.join(backups::CRONTAB))
         ));
+    }
+    if args.apps && !args.add {
+        text.push_str(
+            "4. Stop an application, and move it onto the cluster. Repeat the second command on each server:\n   \
+             sudo rqctl app create NAME --from DIR\n   sudo rqctl app enable NAME DIR --address IP -- COMMAND\n",
+        );
     }
     let node = |host: &NewHost| json!({ "id": host.id, "url": url(host), "directory": directory.join(&host.id).display().to_string() });
     let nodes_data: Vec<_> = nodes.iter().map(node).collect();
