@@ -8,6 +8,9 @@ case "$1" in
       systemctl stop 'rq-app@*.service' 'rq-mount@*.service'
       systemctl stop 'rqd@*.service'
       systemctl --quiet disable rq-app@.service rq-mount@.service rqd@.service
+      for unit in /etc/systemd/system/rq-app@?*.service; do
+        [ ! -f "$unit" ] || systemctl --quiet disable "${unit##*/}"
+      done
       systemctl --quiet disable --now rqd
     fi
     ;;

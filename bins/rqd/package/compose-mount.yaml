@@ -1,5 +1,8 @@
 # An application on a mount of the three nodes: APP_IMAGE=my-app docker compose -f compose-mount.yaml up
 # The application's database is /mnt/rq/db/app.db. The host must run Linux.
+#
+# The mount reaches the application through a directory of the host, which Compose cannot create. The default is /var/local,
+# which exists and is usually empty. Both containers see all of it, so set RQ_SHARED_DIR if it holds other files.
 
 name: rq
 
@@ -7,13 +10,13 @@ include: [compose.yaml]
 
 services:
   mount:
-    image: rq:${RQ_VERSION:-0.4.0}
+    image: rq:${RQ_VERSION:-0.5.0}
     command: ["rqctl", "mount", "/mnt/rq/db", "--host", "rq1:4001,rq2:4001,rq3:4001", "--owner", "1000", "--cache-dir", "/rqlite/file/cache"]
     user: "0"
     devices: [/dev/fuse]
     cap_add: [SYS_ADMIN]
     security_opt: ["apparmor:unconfined"]
-    volumes: ["/mnt/rq:/mnt/rq:rshared", "cache:/rqlite/file"]
+    volumes: ["${RQ_SHARED_DIR:-/var/local}:/mnt:rshared", "cache:/rqlite/file"]
     restart: unless-stopped
     depends_on:
       rq1: {condition: service_healthy}
@@ -27,7 +30,7 @@ services:
     image: ${APP_IMAGE:?set it to the image of your application}
     # Unlike root, this user cannot replace the placeholder while nothing is mounted.
     user: "1000"
-    volumes: ["/mnt/rq:/mnt/rq:rslave"]
+    volumes: ["${RQ_SHARED_DIR:-/var/local}:/mnt:rslave"]
     restart: unless-stopped
     depends_on:
       # Compose restarts the application only after its own commands, not after a crash of the mount.

@@ -6,6 +6,11 @@
 #   anything else      is executed as it is
 set -eu
 
+# Up to 0.4.0 the home directory was /, so credentials may be mounted there.
+if [ "${HOME:-}" = /rqlite/file ] && { [ -d /.aws ] || [ -d /.config ]; }; then
+  export HOME=/
+fi
+
 case "${1:-run}" in
   run) [ $# = 0 ] || shift ;;
   -*) ;;
@@ -33,11 +38,34 @@ if [ "${RQLITE_USE_STATIC_PEERS:-}" = false ] && cmp -s /config/peers/peers.json
   rm "$data/raft/peers.json"
 fi
 
+# Only rqd knows whether it needs the directory, so this is advice and not a failure.
+existing=$data
+while [ ! -e "$existing" ] && [ "$existing" != "${existing%/*}" ]; do existing=${existing%/*}; done
+if [ -e "$existing" ] && [ ! -w "$existing" ]; then
+  echo "$existing is not writable for user $(id -u), who runs this container." \
+    "For a bind mount, run this on the host: sudo chown -R $(id -u):$(id -g) DIRECTORY." \
+    "In Kubernetes, set fsGroup: $(id -g)" >&2
+fi
+
+# A new container has a new host name, so the ID in the volume comes first. It is passed as a flag, as it was at the
+# first start, when it may have overridden a configuration file.
+if [ ! -e "$data/node.json" ]; then
+  NODE_ID=${NODE_ID:-$(hostname)}
+elif [ -z "${NODE_ID:-}" ] && [ -r "$data/node.json" ]; then
+  while IFS='"' read -r _ key _ value _; do
+    case $key:$value in
+      # Without the flag, rqd decodes the JSON escapes itself.
+      *\\*) ;;
+      node_id:*) NODE_ID=$value ;;
+    esac
+  done <"$data/node.json"
+fi
+
 sleep "${START_DELAY:-0}"
 name=$(hostname -f 2>/dev/null || hostname)
 # The last occurrence of a flag wins.
 exec rqd \
-  -node-id "${NODE_ID:-$(hostname)}" \
+  ${NODE_ID:+-node-id "$NODE_ID"} \
   -http-addr "${HTTP_ADDR:-0.0.0.0:4001}" \
   -http-adv-addr "${HTTP_ADV_ADDR:-$name:4001}" \
   -raft-addr "${RAFT_ADDR:-0.0.0.0:4002}" \

@@ -1,11 +1,11 @@
 # Values for rqlite's Helm chart (https://rqlite.github.io/helm-charts), which then runs rq:
 #   helm install rqlite rqlite/rqlite --values helm-values.yaml
 # An existing release needs new volumes: rqctl runbook from-rqlite.
-# Recovering from a lost quorum, and building an image with SQLite extensions: rqctl manual kubernetes, rqctl manual install.
+# Recovering from a lost quorum, and building an image with SQLite extensions: rqctl runbook lost-quorum-containers, rqctl manual install.
 
 image:
   repository: registry.example.com/rq # where you have pushed the image
-  tag: 0.4.0
+  tag: 0.5.0
 
 replicaCount: 3
 

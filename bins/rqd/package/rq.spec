@@ -11,6 +11,9 @@ Requires(post): /usr/sbin/groupadd /usr/sbin/useradd
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 
+# The default, level 9, takes several times as long for nearly the same size.
+%global _binary_payload w6.gzdio
+
 %description
 One SQLite database on one or more nodes, replicated by Raft and served over
 HTTP. Includes the node (rqd), the SQL shell (rqsh) and the administration tool

@@ -127,6 +127,7 @@ async fn serve(
     let changes = changes::read(&config)?;
     let restore = restore::read(&config)?;
     let discovery = discovery::read(&config)?;
+    rq_resolver::remember_in(config.data_directory.join("raft/addresses"));
     let internode = cluster::listen(&config).await?;
     log_state(&config);
     let users = users(config.credentials.as_deref())?;
@@ -141,6 +142,7 @@ async fn serve(
             return Ok(());
         }
     };
+    rq_resolver::save();
     restore::expect(&config, &node);
     let archive = archive::start(&config, &node, &slot);
     slot.show_setup(setup::describe(&config, &node));

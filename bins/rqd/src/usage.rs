@@ -24,7 +24,7 @@ Examples:
   {program} -config /etc/rq/rqd.toml
   {program} -node-id 2 -http-addr db2:4001 -raft-addr db2:4002 -join db1:4002 /var/lib/rq
 
-Durations are written like 250ms or 1h30m, sizes like 4096, 10MB or 1GiB.
+Durations are written like 250ms, 1h30m or 7d, sizes like 4096, 10MB or 1GiB.
 To turn a boolean flag off, write -flag=false. 0 disables most limits.
 "
     );

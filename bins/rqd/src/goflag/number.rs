@@ -3,21 +3,10 @@
 //! `0x`, `0o` or a leading `0`, and `0b` choose the base; single underscores may appear between digits and after the
 //! prefix.
 
+use rq_text::size::{self, SizeError};
+
 const SYNTAX: &str = "parse error";
 const RANGE: &str = "value out of range";
-
-/// The units of sizes, and their values in bytes.
-const SIZE_UNITS: [(&str, u64); 9] = [
-    ("B", 1),
-    ("kB", 1_000),
-    ("MB", 1_000_000),
-    ("GB", 1_000_000_000),
-    ("TB", 1_000_000_000_000),
-    ("KiB", 1 << 10),
-    ("MiB", 1 << 20),
-    ("GiB", 1 << 30),
-    ("TiB", 1 << 40),
-];
 
 /// Reads a signed integer; the error is the last part of Go's error message.
 pub(crate) fn parse_int(text: &str) -> Result<i64, &'static str> {
@@ -62,21 +51,15 @@ pub(crate) fn parse_uint(text: &str) -> Result<u64, &'static str> {
 /// Parses a size in bytes: an unsigned integer, or a decimal number with a unit, such as `10MB` or `1.5GiB`.
 pub(crate) fn parse_size(text: &str) -> Result<u64, &'static str> {
     const HINT: &str = "expected a number of bytes, or a size such as 10MB or 1GiB";
+    let has_unit = text.ends_with(char::is_alphabetic);
     match parse_uint(text) {
-        Err(SYNTAX) => {}
-        parsed => return parsed,
+        Err(SYNTAX) if has_unit => size::parse(text).map_err(|error| match error {
+            SizeError::Invalid => HINT,
+            SizeError::OutOfRange => RANGE,
+        }),
+        Err(SYNTAX) => Err(HINT),
+        parsed => parsed,
     }
-    let unit_at = text.find(|it: char| !it.is_ascii_digit() && it != '.').ok_or(HINT)?;
-    let (number, unit) = text.split_at(unit_at);
-    let unit = unit.strip_prefix(' ').unwrap_or(unit);
-    let (_, scale) =
-        SIZE_UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).ok_or(HINT)?;
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let digits: u128 = format!("{whole}{fraction}").parse().map_err(|_| HINT)?;
-    let divisor = u32::try_from(fraction.len()).ok().and_then(|places| 10_u128.checked_pow(places));
-    let scaled = digits.checked_mul(u128::from(*scale)).ok_or(RANGE)?;
-    // Round up: zero would disable a limit.
-    u64::try_from(scaled.div_ceil(divisor.ok_or(RANGE)?)).map_err(|_| RANGE)
 }
 
 /// Returns the base, the digits, and whether they had a prefix.
@@ -131,19 +114,11 @@ mod tests {
     }
 
     #[test]
-    fn sizes_take_decimal_and_binary_units() {
-        for (text, bytes) in [
-            ("4096", 4096),
-            ("0x1B", 27),
-            ("0B", 0),
-            ("10MB", 10_000_000),
-            ("10 mb", 10_000_000),
-            ("1.5GiB", 3 << 29),
-            ("0.1B", 1),
-        ] {
+    fn a_size_is_a_go_integer_or_has_a_unit() {
+        for (text, bytes) in [("4096", 4096), ("0x1B", 27), ("0B", 0), ("10M", 10_000_000)] {
             assert_eq!(parse_size(text), Ok(bytes), "{text:?}");
         }
-        for text in ["", "MB", ".MB", "1.5", "10M", "-1MB", "1.2.3MB", "1MBs", "1é"] {
+        for text in ["", "1.5", "08", "1MBs"] {
             assert!(parse_size(text).unwrap_err().contains("such as 10MB"), "{text:?}");
         }
         for text in ["20000000TB", "18446744073709551616"] {

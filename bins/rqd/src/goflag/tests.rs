@@ -85,7 +85,7 @@ fn durations_use_go_syntax() {
     assert_eq!(parse("1.5h"), "1h30m0s");
     assert_eq!(parse("0"), "0s");
     assert_eq!(parse("-5s"), "-5s");
-    for text in ["1d", "5", "x"] {
+    for text in ["1w", "5", "x"] {
         assert_eq!(
             misuse(&["-raft-snap-int", text]),
             format!(

@@ -179,6 +179,12 @@ impl Database for ArchiveSource {
         Ok(Box::new(move || Ok(moments()?)))
     }
 
+    fn admit_copy(&self, bytes: u64) -> Result<(), Error> {
+        self.node.admit_temporary_file(bytes).map_err(|shortage| {
+            Error::Database(format!("not enough free disk space for a temporary file: {shortage}"))
+        })
+    }
+
     fn has_space_for(&self, bytes: u64) -> bool {
         self.node.has_space_for(bytes)
     }

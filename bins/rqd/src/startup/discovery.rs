@@ -119,7 +119,7 @@ impl PeerFinder {
             if let Some(cluster) = node.cluster_id() {
                 key.register(&seen, own, &cluster).await;
             }
-        } else if self.expect > 0 && seen.may_be_claimed(own) {
+        } else if self.expect > 0 && seen.may_be_claimed(own) && !node.knows_of_survivor() {
             let probes = others.iter().map(|address| node.is_cluster_at(address, RESPONSE_TIMEOUT));
             let is_dead = !join_all(probes).await.contains(&true);
             if is_dead && key.claim(&seen, own).await {

@@ -1,0 +1,35 @@
+# Builds rq's image from source. In the root of the repository:
+#
+#   docker build -f bins/rqd/package/Dockerfile -t rq:0.5.0 .
+
+# Needs Rust, a C compiler and CA certificates.
+ARG BUILD_IMAGE=rust:1.95-bookworm
+# Needs a shell with the usual commands, libgcc, and a glibc that is no older than that of BUILD_IMAGE.
+ARG BASE_IMAGE=debian:bookworm-slim
+
+FROM ${BUILD_IMAGE} AS build
+WORKDIR /source
+COPY Cargo.toml Cargo.lock LICENSE README.md ./
+COPY bins bins
+COPY crates crates
+COPY man man
+# Cargo reads the manifest of every member of the workspace.
+COPY tests tests
+# The commit that rqd -version reports.
+ARG RQ_COMMIT=unknown
+RUN cargo build --locked --release --package rqd --package rqctl --package rqsh
+
+FROM ${BASE_IMAGE}
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /source/LICENSE /usr/share/doc/rq/copyright
+COPY --from=build /source/target/release/rqd /source/target/release/rqctl /source/target/release/rqsh \
+    /source/bins/rqd/package/docker-entrypoint.sh /bin/
+RUN chmod 755 /bin/docker-entrypoint.sh && ln -s rqd /bin/rqlited && ln -s rqsh /bin/rqlite \
+    && mkdir -p /rqlite/file && chown -R 1000:1000 /rqlite
+USER 1000:1000
+# Profiles and the backups that undo a restore must outlast the container.
+ENV HOME=/rqlite/file
+VOLUME /rqlite/file /tmp
+EXPOSE 4001 4002
+ENTRYPOINT ["/bin/docker-entrypoint.sh"]
+CMD ["run"]
