@@ -95,9 +95,12 @@ pub(crate) struct BenchArguments {
     /// For `mount`, also times commits to a new database at this path, such as on another replicated file system.
     #[arg(long, value_name = "PATH")]
     pub(crate) peer_database: Option<PathBuf>,
-    /// For `app`, what to measure, separated by commas. Default: all but `large`.
+    /// For `app`, what to measure, separated by commas. Default: all but `import` and `large`.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub(crate) rows: Vec<AppRow>,
+    /// For the rows `bulk` and `import`, the round-trip times between the machines, in milliseconds.
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "0,1")]
+    pub(crate) round_trips: Vec<u64>,
     /// How long `endurance` and `requests` last.
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) minutes: u64,
@@ -114,7 +117,7 @@ pub(crate) struct BenchArguments {
     /// The size of the database for `data`, `pauses`, `mount`, `app` and `archive`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
-    /// For `writes`, puts the results into man/performance.md and draws their plot.
+    /// For `writes` and `postgres`, puts the results into man/performance.md.
     #[arg(long)]
     pub(crate) update_page: bool,
     /// Skips the startup measurement with a large database.
@@ -137,14 +140,18 @@ pub(crate) enum Benchmark {
     Cluster,
     /// Writes at several round-trip times, with fast and slow syncs, and during failovers; needs strace and taskset.
     ///
-    /// Takes about three minutes with --rounds 1 --seconds 2.
+    /// Takes about three minutes, and twice as long with a peer.
     Writes,
+    /// Inserts beside a Postgres server, and their CPU time.
+    Postgres,
     /// Hrana compared with /db/*, TPC-B compared with Postgres if it is installed, long transactions, idle sessions.
     Transactions,
     /// A mount beside a plain file, an HTTP client and Postgres if it is installed; needs FUSE and sqlite3.
     Mount,
     /// Replicated directories beside plain files and an HTTP client; needs FUSE and python3.
     App,
+    /// The failover and the idle load of a Compose project; needs root, and Docker as for the external tests.
+    Compose,
     /// Write latency during snapshots, backups, long reads and a join, with one node and with three.
     Pauses,
     /// Ordered inserts into a table of 100 million rows, compared with one of a million.
@@ -182,6 +189,10 @@ pub(crate) enum AppRow {
     Cold,
     /// A takeover with 100,000 files.
     Takeover,
+    /// Large, random and small writes, and the bytes written to disk; beside --peer, if its rqctl is next to it.
+    Bulk,
+    /// `app create --from` and `app restore` of 5 times --megabytes, by default 1 GB; also beside --peer.
+    Import,
     /// Commits and memory with 50 times --megabytes; by default 10 GB on each of three nodes.
     Large,
 }

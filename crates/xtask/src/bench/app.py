@@ -3,6 +3,7 @@
 Prints an empty line when it is prepared, waits for the end of its input, and prints the seconds of each operation.
 """
 
+import itertools
 import os
 import random
 import sqlite3
@@ -14,13 +15,20 @@ TASK, FILE, AMOUNT = sys.argv[1], sys.argv[2], int(sys.argv[3])
 ROWS_PER_MEGABYTE = 1000
 
 
-def measure(operation: Callable[[], object], seconds: int = 0) -> None:
+def measure(operation: Callable[[], object], seconds: float = 0, sync: int | None = None) -> None:
+    """Repeats an operation until the time is up or it raises StopIteration. The last one includes syncing `sync`."""
     print(flush=True)
     sys.stdin.read()
     times = [time.perf_counter()]
     while len(times) == 1 or times[-1] < times[0] + seconds:
-        operation()
+        try:
+            operation()
+        except StopIteration:
+            break
         times.append(time.perf_counter())
+    if sync is not None:
+        os.fsync(sync)
+        times[-1] = time.perf_counter()
     print(*(end - start for start, end in zip(times, times[1:], strict=False)))
 
 
@@ -35,6 +43,36 @@ def write(megabytes: int, seconds: int) -> None:
 
         measure(append, seconds)
     os.unlink(FILE)
+
+
+def write_sequentially() -> None:
+    block = os.urandom(1_000_000)
+    file = os.open(FILE, os.O_WRONLY | os.O_CREAT)
+    measure(lambda: os.write(file, block), AMOUNT, sync=file)
+
+
+def write_randomly() -> None:
+    pages = os.path.getsize(FILE) // 8192
+    file = os.open(FILE, os.O_RDWR)
+    generator = random.Random(1)
+    measure(lambda: os.pwrite(file, os.urandom(8192), 8192 * generator.randrange(pages)), AMOUNT, sync=file)
+
+
+def write_and_rename() -> None:
+    os.mkdir(FILE)
+    numbers = itertools.count()
+
+    def upload() -> None:
+        with open(f"{FILE}/partial", "wb") as file:
+            file.write(os.urandom(4096))
+        os.rename(f"{FILE}/partial", f"{FILE}/{next(numbers)}")
+
+    measure(upload, AMOUNT)
+
+
+def remove() -> None:
+    names = iter(os.listdir(FILE))
+    measure(lambda: os.unlink(f"{FILE}/{next(names)}"), AMOUNT)
 
 
 def fill(database: sqlite3.Connection) -> None:
@@ -59,6 +97,9 @@ def commit(database: sqlite3.Connection) -> None:
 
 
 def main() -> None:
+    tasks = {"sequential": write_sequentially, "random": write_randomly, "rename": write_and_rename, "remove": remove}
+    if TASK in tasks:
+        return tasks[TASK]()
     if TASK in ("write", "bulk"):
         return write(AMOUNT, 0) if TASK == "write" else write(1, AMOUNT)
     if TASK in ("scan", "queries"):
@@ -70,7 +111,7 @@ def main() -> None:
     elif TASK == "scan":
         measure(lambda: database.execute("SELECT sum(number) FROM rows").fetchone())
     elif TASK in ("queries", "cached"):
-        query(database, seconds=int(TASK == "cached"))
+        query(database, seconds=3 if TASK == "cached" else 0)
     else:
         commit(database)
     database.close()

@@ -13,7 +13,7 @@ use std::{
 
 use rq_tests::{
     Node, Request,
-    cluster::{Caller, Cluster, RequestOutcome},
+    cluster::{Caller, Cluster, ClusterBuilder, DelayProxy, RequestOutcome},
 };
 
 use super::{
@@ -214,4 +214,20 @@ fn measure_join(bench: &mut Bench, cluster: &mut Cluster) -> Result<(), Failure>
 
 fn note_memory(bench: &mut Bench, node: &Node) {
     bench.figures.note(Figure::JoinMemory, node.peak_resident_bytes() as f64);
+}
+
+/// Starts three nodes whose leader is this far from its clients. Returns the leader's proxy and address too.
+pub(super) fn start_at_distance(
+    builder: ClusterBuilder,
+    round_trip: Duration,
+) -> (Cluster, Option<DelayProxy>, String) {
+    let mut cluster = builder.prepare();
+    let proxy =
+        (!round_trip.is_zero()).then(|| DelayProxy::start(cluster.http_addr(0), round_trip));
+    let address = proxy.as_ref().map_or(cluster.http_addr(0), DelayProxy::address).to_owned();
+    cluster.launch_with(0, &[cluster.flags(0), vec![format!("-http-adv-addr={address}")]].concat());
+    cluster.wait_ready(0);
+    (1..3).for_each(|member| cluster.launch(member));
+    cluster.wait_all_ready();
+    (cluster, proxy, address)
 }

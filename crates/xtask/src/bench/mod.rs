@@ -12,6 +12,7 @@ mod app;
 mod archive;
 mod awake;
 mod cluster;
+mod compose;
 mod data;
 mod disk;
 mod encryption;
@@ -103,6 +104,9 @@ struct Bench {
 
 /// Measures everything and prints the table.
 pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
+    if compose::measure_if_isolated() {
+        return Ok(());
+    }
     // Sample the load before the build, which would otherwise count as background load.
     let busy = busy_processors();
     let parent = data_parent(arguments)?;
@@ -130,9 +134,11 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         }
         Benchmark::Cluster => cluster::measure(&mut bench)?,
         Benchmark::Writes => writes::measure(&mut bench, arguments.update_page)?,
+        Benchmark::Postgres => writes::measure_beside_postgres(&mut bench, arguments.update_page)?,
         Benchmark::Transactions => transactions::measure(&mut bench, arguments.quick)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
         Benchmark::App => app::measure(&bench, arguments)?,
+        Benchmark::Compose => compose::measure(&bench)?,
         Benchmark::Pauses => pauses::measure(&bench, arguments.megabytes)?,
         Benchmark::Growth => growth::measure(&mut bench, if arguments.quick { 3 } else { 100 })?,
         Benchmark::Endurance => endurance::measure(&bench, arguments.minutes)?,
@@ -172,6 +178,7 @@ impl Bench {
             | Benchmark::Encryption
             | Benchmark::Mount
             | Benchmark::App
+            | Benchmark::Compose
             | Benchmark::Shell
             | Benchmark::Data
             | Benchmark::Pauses => {
@@ -180,6 +187,7 @@ impl Bench {
             Benchmark::Node
             | Benchmark::Cluster
             | Benchmark::Writes
+            | Benchmark::Postgres
             | Benchmark::Growth
             | Benchmark::Transactions => {
                 format!("each rate {rounds} × {seconds} s")

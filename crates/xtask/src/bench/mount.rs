@@ -13,7 +13,10 @@ use rq_tests::{
     peak_resident_bytes,
 };
 
-use super::{Bench, data, postgres::Postgres, programs::run, samples::median, table::Table};
+use super::{
+    Bench, cluster::start_at_distance, data, postgres::Postgres, programs::run, samples::median,
+    table::Table,
+};
 use crate::{cli::BenchArguments, failure::Failure, output};
 
 /// The tables of pgbench at scale 1, and one for single inserts.
@@ -31,7 +34,7 @@ const SCHEMA: &str = "PRAGMA journal_mode = WAL;
 const INSERT: &str = "INSERT INTO notes (text) VALUES ('fiona');";
 
 /// How many commits each round times.
-const COMMITS: u32 = 1000;
+const COMMITS: u32 = 3000;
 
 /// Returns the SQL of the operation with this number.
 type Statements = fn(u32) -> String;
@@ -63,10 +66,10 @@ impl Run<'_> {
         let plain = bench.directory.join("plain.db");
         shell(bench, &plain, SCHEMA)?;
         let reads: [(_, _, Statements); 2] = [
-            ("point read", 30_000, |n| {
+            ("point read", 100_000, |n| {
                 format!("SELECT balance FROM accounts WHERE id = {};", account(n))
             }),
-            ("cached scan", 100, |_| "SELECT sum(balance) FROM accounts;".to_owned()),
+            ("cached scan", 400, |_| "SELECT sum(balance) FROM accounts;".to_owned()),
         ];
         for (operation, count, sql) in reads {
             self.compare(operation, "plain file", || {
@@ -105,7 +108,7 @@ impl Run<'_> {
         let round_trip = Duration::from_millis(20);
         let setup = self.start(round_trip)?;
         for (operation, pause, count) in
-            [("distant commit", "", 20), ("… after 1.5 s idle", ".shell sleep 1.5\n", 1)]
+            [("distant commit", "", 150), ("… after 1.5 s idle", ".shell sleep 1.5\n", 1)]
         {
             let script = format!(".timer on\n{}", format!("{pause}{INSERT}\n").repeat(count));
             self.compare(operation, "round trip", || {
@@ -142,7 +145,7 @@ impl Run<'_> {
             )
         };
         self.compare("TPC-B, 2 ms away", "PostgreSQL", || {
-            let on_mount = time(bench, &setup.mount.database(), COMMITS / 2, transaction)?;
+            let on_mount = time(bench, &setup.mount.database(), COMMITS / 4, transaction)?;
             Ok([on_mount, postgres.tpcb("1", bench.scale.seconds)?.recip()])
         })
     }
@@ -205,17 +208,8 @@ impl Run<'_> {
 
     /// Starts three nodes with the tables, and a mount at this distance from the leader.
     fn start(&self, round_trip: Duration) -> Result<Setup, Failure> {
-        let mut cluster = self.cluster(&format!("mount-{}", round_trip.as_millis())).prepare();
-        let proxy =
-            (!round_trip.is_zero()).then(|| DelayProxy::start(cluster.http_addr(0), round_trip));
-        let address = proxy.as_ref().map_or(cluster.http_addr(0), DelayProxy::address).to_owned();
-        cluster.launch_with(
-            0,
-            &[cluster.flags(0), vec![format!("-http-adv-addr={address}")]].concat(),
-        );
-        cluster.wait_ready(0);
-        (1..3).for_each(|member| cluster.launch(member));
-        cluster.wait_all_ready();
+        let builder = self.cluster(&format!("mount-{}", round_trip.as_millis()));
+        let (cluster, proxy, address) = start_at_distance(builder, round_trip);
         let mut mount = Mount::with_program(&self.rqctl, &[address], &[]);
         mount.launch().wait_for("Mounted ");
         shell(self.bench, &mount.database(), SCHEMA)?;

@@ -20,6 +20,11 @@ impl Samples {
         self.ascending.len()
     }
 
+    /// The sum of the values.
+    pub(crate) fn sum(&self) -> f64 {
+        self.ascending.iter().sum()
+    }
+
     /// The smallest value.
     pub(crate) fn smallest(&self) -> Option<f64> {
         self.ascending.first().copied()

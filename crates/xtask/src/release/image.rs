@@ -20,8 +20,10 @@ use crate::{cli::Processor, failure::Failure};
 const FROM_DEBIAN: [&str; 2] = ["busybox-static", "ca-certificates"];
 
 /// The commands that the entry point, the Helm chart and people in a container use.
-const COMMANDS: [&str; 13] =
-    ["cat", "cmp", "cp", "hostname", "ls", "mkdir", "mv", "ps", "rm", "sh", "sleep", "tar", "wget"];
+const COMMANDS: [&str; 14] = [
+    "cat", "cmp", "cp", "hostname", "id", "ls", "mkdir", "mv", "ps", "rm", "sh", "sleep", "tar",
+    "wget",
+];
 
 /// Makes the archive that `docker load`, `podman load` and `skopeo copy oci-archive:…` read.
 pub(crate) fn make(
@@ -110,7 +112,8 @@ fn config(processor: Processor, layer: &str) -> Value {
         "os": "linux",
         "config": {
             "User": "1000:1000",
-            "Env": ["PATH=/bin"],
+            // Profiles and the backups that undo a restore must outlast the container.
+            "Env": ["PATH=/bin", "HOME=/rqlite/file"],
             "Entrypoint": ["/bin/docker-entrypoint.sh"],
             "Cmd": ["run"],
             "ExposedPorts": {"4001/tcp": {}, "4002/tcp": {}},

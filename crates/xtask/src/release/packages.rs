@@ -157,14 +157,14 @@ fn instance_unit() -> Result<String, Failure> {
         .replace("StateDirectory=rq", "StateDirectory=rq-instances/%i"))
 }
 
-/// The topic and text of each guide in `man/`. Runbooks are not installed as man pages.
+/// The topic and text of each guide in `man/`. The index and the runbooks are not installed as man pages.
 fn manual_pages() -> Result<Vec<(String, String)>, Failure> {
     let failed = || Failure::system("listing man/");
     let mut pages = Vec::new();
     for entry in fs::read_dir(workspace_root().join("man")).map_err(failed())? {
         let entry = entry.map_err(failed())?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if let Some(topic) = name.strip_suffix(".md") {
+        if let Some(topic) = name.strip_suffix(".md").filter(|topic| *topic != "README") {
             let text = String::from_utf8_lossy(&read(&entry.path())?).into_owned();
             pages.push((topic.to_owned(), text));
         }

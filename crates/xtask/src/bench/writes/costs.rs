@@ -21,13 +21,14 @@ use crate::{failure::Failure, output};
 /// Measures each program and Postgres in alternating rounds, and returns the table with its explanation.
 pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Result<String, Failure> {
     let Some(postgres) = Postgres::start(&bench.directory.join("postgres"))? else {
-        return Ok("PostgreSQL was not installed.".to_owned());
+        return Err(Failure::program("PostgreSQL", "it is not installed"));
     };
     postgres.execute("CREATE TABLE foo (id bigserial PRIMARY KEY, name text)")?;
     let script = bench.directory.join("insert.sql");
     fs::write(&script, "INSERT INTO foo(name) VALUES('fiona');")
         .map_err(Failure::system("writing a script"))?;
     let mut table = Table::new(&[
+        "Server",
         "Nodes",
         "Connections",
         "PostgreSQL, inserts/s",
@@ -44,7 +45,7 @@ pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Result<String,
             setup.start(bench, program.clone(), &format!("costs{number}"))
         };
         let mut clusters: Vec<Cluster> = programs.iter().enumerate().map(start).collect();
-        for connections in [1, 16, 64] {
+        for connections in [1, 64] {
             let flags = ["-n", "-c", &connections.to_string(), "-f", &script.to_string_lossy()];
             let (mut baselines, mut rounds) = (Vec::new(), vec![Vec::new(); clusters.len()]);
             for _ in 0..bench.scale.rounds {
@@ -55,29 +56,29 @@ pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Result<String,
                     rounds.push([rate / baseline, cpu, wake_ups]);
                 }
             }
-            let mut cells = vec![
-                setup.nodes.to_string(),
-                connections.to_string(),
-                thousands(median(baselines)),
-            ];
-            for (column, decimals) in [2, 0, 1].into_iter().enumerate() {
-                let medians =
-                    rounds.iter().map(|rounds| median(rounds.iter().map(|it| it[column])));
-                cells.push(
-                    medians.map(|it| format!("{it:.decimals$}")).collect::<Vec<_>>().join("; "),
-                );
+            let names =
+                ["rqd".to_owned()].into_iter().chain(programs.get(1).map(|peer| peer_name(peer)));
+            for (name, rounds) in names.zip(rounds) {
+                let [ratio, cpu, wake_ups] =
+                    [0, 1, 2].map(|column| median(rounds.iter().map(|round| round[column])));
+                table.push(vec![
+                    name,
+                    setup.nodes.to_string(),
+                    connections.to_string(),
+                    thousands(median(baselines.clone())),
+                    format!("{ratio:.2}"),
+                    thousands(cpu),
+                    format!("{wake_ups:.1}"),
+                ]);
             }
-            table.push(cells);
         }
     }
     let version = postgres.execute("SELECT current_setting('server_version_num')::int / 10000")?;
-    let peer =
-        programs.get(1).map(|it| format!(" The second figures are those of {}.", peer_name(it)));
     Ok(format!(
-        "{}\n\nThe ratio is rqd's throughput over that of PostgreSQL {version} (`pgbench`; two standbys with `ANY 1`).\n\
-         CPU time and wake-ups are per insert, of all nodes.{}",
-        table.render(),
-        peer.unwrap_or_default()
+        "{}\n\nThe ratio is the server's throughput divided by that of PostgreSQL {version} under `pgbench`. With three\n\
+         nodes, PostgreSQL waits for one of two standbys. CPU time and thread wake-ups are per insert, summed\n\
+         over all nodes.",
+        table.render()
     ))
 }
 

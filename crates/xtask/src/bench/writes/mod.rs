@@ -33,9 +33,9 @@ use crate::{failure::Failure, output};
 /// How much longer a slow sync takes.
 const SYNC_DELAY_MS: u32 = 2;
 /// The round-trip times between the three nodes.
-const ROUND_TRIPS_MS: [u32; 5] = [0, 1, 20, 80, 160];
+const ROUND_TRIPS_MS: [u32; 3] = [0, 20, 80];
 /// The number of connections that is measured at every round-trip time.
-const PLOTTED_CONNECTIONS: u32 = 32;
+const PLOTTED_CONNECTIONS: u32 = 64;
 
 /// A kind of cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,11 +57,7 @@ impl Setup {
     }
 
     fn connections(self) -> &'static [u32] {
-        match (self.nodes, self.round_trip_ms) {
-            (1, _) => &[1, 16, 64],
-            (_, 0) => &[1, 16, PLOTTED_CONNECTIONS, 64],
-            _ => &[PLOTTED_CONNECTIONS],
-        }
+        if self.round_trip_ms == 0 { &[1, PLOTTED_CONNECTIONS] } else { &[PLOTTED_CONNECTIONS] }
     }
 
     /// Starts a cluster with the table for inserts, in directories that begin with `name`.
@@ -83,8 +79,7 @@ impl Setup {
 
 /// Measures everything and prints the tables. With `updates_page`, also writes them and their plot into the manual.
 pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failure> {
-    let programs: Vec<_> =
-        [&bench.programs.rqd].into_iter().chain(&bench.programs.peer).cloned().collect();
+    let programs = servers(bench);
     let strace = format!(
         "strace -D -f --seccomp-bpf -qq -o /dev/null -e signal=none -e trace=fsync,fdatasync \
          -e inject=fsync,fdatasync:delay_exit={}",
@@ -105,7 +100,6 @@ pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failu
         peer: bench.programs.peer.as_deref().map(peer_name),
         sync_ms: sync.median_us / 1000.0,
         rows,
-        costs: costs::measure(bench, &programs)?,
         tails: measure_tails(bench, &programs)?,
         failovers: failovers::measure(bench, &programs),
         rounds: bench.scale.rounds,
@@ -113,6 +107,22 @@ pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failu
     };
     output::line(&results.tables());
     if updates_page { results.update_page() } else { Ok(()) }
+}
+
+/// Compares inserts with those of Postgres, and prints the table. With `updates_page`, also writes it into the manual.
+pub(super) fn measure_beside_postgres(
+    bench: &mut Bench,
+    updates_page: bool,
+) -> Result<(), Failure> {
+    let programs = servers(bench);
+    let table = costs::measure(bench, &programs)?;
+    output::line(&table);
+    if updates_page { report::update_section("postgres", &table) } else { Ok(()) }
+}
+
+/// `rqd`, and the peer if there is one.
+fn servers(bench: &Bench) -> Vec<PathBuf> {
+    [&bench.programs.rqd].into_iter().chain(&bench.programs.peer).cloned().collect()
 }
 
 fn peer_name(program: &Path) -> String {
@@ -174,7 +184,7 @@ fn measure_tails(bench: &Bench, programs: &[PathBuf]) -> Result<Vec<Samples>, Fa
     let core = first_core()
         .ok_or_else(|| Failure::program("taskset", "no CPU is listed in /proc/self/status"))?;
     let pinned = wrap(bench, programs, "pinned", &format!("taskset -c {core}"))?;
-    let duration = Duration::from_secs(bench.scale.seconds * u64::from(bench.scale.rounds) * 2);
+    let duration = Duration::from_secs(bench.scale.seconds * u64::from(bench.scale.rounds));
     let tails = pinned.into_iter().enumerate().map(|(number, program)| {
         let cluster = Setup::ONE_NODE.start(bench, program, &format!("tail{number}"));
         let mut connection = cluster.node(0).connect();

@@ -15,9 +15,6 @@ use crate::failure::Failure;
 /// The page, and its plot in the same directory.
 const PAGE: &str = "man/performance.md";
 const PLOT: &str = "write-latency.svg";
-/// The lines of the page between which the results are written.
-const BEGIN: &str = "<!-- writes: written by cargo xtask bench writes -->\n";
-const END: &str = "<!-- end of writes -->\n";
 
 /// All results. Each list of figures has that of `rqd`, then that of the peer if there is one.
 pub(super) struct Results {
@@ -26,8 +23,6 @@ pub(super) struct Results {
     /// How long a sync of the disk takes.
     pub(super) sync_ms: f64,
     pub(super) rows: Vec<Row>,
-    /// The comparison with Postgres, as Markdown.
-    pub(super) costs: String,
     /// The latencies of one client, in milliseconds.
     pub(super) tails: Vec<Samples>,
     pub(super) failovers: Vec<Outage>,
@@ -53,33 +48,22 @@ impl Results {
     pub(super) fn tables(&self) -> String {
         let cores = thread::available_parallelism().map_or(0, usize::from);
         format!(
-            "{}\n\nMedians of {} × {} s on {cores} cores. A sync takes {} ms, and a slow one {SYNC_DELAY_MS} ms more.\n\n{}\n\n{}",
+            "{}\n\nMedians of {} × {} s on {cores} cores. A sync takes {} ms, and a slow one {SYNC_DELAY_MS} ms more.\n\n{}",
             self.rates(),
             self.rounds,
             self.seconds,
             milliseconds(self.sync_ms),
-            self.costs,
             self.tails_and_failovers()
         )
     }
 
     /// Replaces the results on the performance page, and draws their plot.
     pub(super) fn update_page(&self) -> Result<(), Failure> {
-        let path = workspace_root().join(PAGE);
-        let page = fs::read_to_string(&path).map_err(Failure::system(PAGE))?;
-        let page = self.insert_into(&page);
-        let page =
-            page.ok_or_else(|| Failure::program(PAGE, format!("{} is missing", BEGIN.trim())))?;
-        fs::write(path.with_file_name(PLOT), self.plot()).map_err(Failure::system(PLOT))?;
-        fs::write(&path, page).map_err(Failure::system(PAGE))
-    }
-
-    fn insert_into(&self, page: &str) -> Option<String> {
-        let (before, rest) = page.split_once(BEGIN)?;
-        let (_, after) = rest.split_once(END)?;
         let image =
             format!("![Median write latency by round-trip time, from the table below]({PLOT})");
-        Some(format!("{before}{BEGIN}\n{image}\n\n{}\n\n{END}{after}", self.tables()))
+        update_section("writes", &format!("{image}\n\n{}", self.tables()))?;
+        fs::write(workspace_root().join(PAGE).with_file_name(PLOT), self.plot())
+            .map_err(Failure::system(PLOT))
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
@@ -140,7 +124,9 @@ impl Results {
     fn plot(&self) -> String {
         let panels = [(false, "fast"), (true, "slow")].map(|(slow_syncs, speed)| {
             let is_plotted = |row: &&Row| {
-                row.connections == PLOTTED_CONNECTIONS && row.setup.slow_syncs == slow_syncs
+                row.setup.nodes > 1
+                    && row.connections == PLOTTED_CONNECTIONS
+                    && row.setup.slow_syncs == slow_syncs
             };
             let line = |name: &str, latency: &dyn Fn(&Row) -> f64| {
                 let points = self
@@ -164,6 +150,23 @@ impl Results {
         });
         plot::draw(&panels)
     }
+}
+
+/// Replaces the results of a benchmark on the performance page.
+pub(super) fn update_section(benchmark: &str, text: &str) -> Result<(), Failure> {
+    let path = workspace_root().join(PAGE);
+    let page = fs::read_to_string(&path).map_err(Failure::system(PAGE))?;
+    let missing = || Failure::program(PAGE, format!("the markers for {benchmark} are missing"));
+    let page = replace_section(&page, benchmark, text).ok_or_else(missing)?;
+    fs::write(&path, page).map_err(Failure::system(PAGE))
+}
+
+fn replace_section(page: &str, benchmark: &str, text: &str) -> Option<String> {
+    let begin = format!("<!-- {benchmark}: written by cargo xtask bench {benchmark} -->\n");
+    let end = format!("<!-- end of {benchmark} -->\n");
+    let (before, rest) = page.split_once(&begin)?;
+    let (_, after) = rest.split_once(&end)?;
+    Some(format!("{before}{begin}\n{text}\n\n{end}{after}"))
 }
 
 fn describe(setup: Setup) -> String {
@@ -191,7 +194,6 @@ mod tests {
         Results {
             peer: None,
             sync_ms: 0.5,
-            costs: String::new(),
             rows: vec![row(0, 0.456), row(160, 170.2)],
             tails: vec![[1.0, 2.0].into_iter().collect()],
             failovers: vec![Outage::default()],
@@ -203,15 +205,18 @@ mod tests {
     #[test]
     fn the_results_replace_only_their_part_of_the_page() {
         let page = fs::read_to_string(workspace_root().join(PAGE)).unwrap();
-        let updated = results().insert_into(&page).unwrap();
-        assert_eq!(results().insert_into(&updated).as_ref(), Some(&updated));
-        assert_eq!(updated.split(BEGIN).next(), page.split(BEGIN).next());
-        assert_eq!(updated.split_once(END).unwrap().1, page.split_once(END).unwrap().1);
+        let insert_into = |page: &str| replace_section(page, "writes", &results().tables());
+        let updated = insert_into(&page).unwrap();
+        assert_eq!(insert_into(&updated).as_ref(), Some(&updated));
+        let (begin, end) = ("<!-- writes:", "<!-- end of writes");
+        assert_eq!(updated.split(begin).next(), page.split(begin).next());
+        assert_eq!(updated.split_once(end).unwrap().1, page.split_once(end).unwrap().1);
+        assert!(replace_section(&page, "postgres", "").is_some());
         let words = updated.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
-            words.contains("| Three nodes, slow syncs | 32 | 1,234 | 0.46 | 2.5 |"),
+            words.contains("| Three nodes, slow syncs | 64 | 1,234 | 0.46 | 2.5 |"),
             "{updated}"
         );
-        assert_eq!(results().insert_into("no markers"), None);
+        assert_eq!(insert_into("no markers"), None);
     }
 }

@@ -1,16 +1,19 @@
 //! Replicated directories on three nodes, each figure beside its baseline. The application is `app.py`.
 
+mod application;
+mod bulk;
+
 use std::{
     fs,
-    io::{self, Read as _},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
-    time::Instant,
+    process::Command,
+    time::{Duration, Instant},
 };
 
 use rq_tests::{Mount, Request, cluster::Cluster, peak_resident_bytes};
 use rustix::process::Signal;
 
+use self::application::{Task, together};
 use super::{
     Bench,
     programs::run,
@@ -23,7 +26,7 @@ use crate::{
     output,
 };
 
-const DEFAULT_ROWS: [AppRow; 7] = [
+const DEFAULT_ROWS: [AppRow; 8] = [
     AppRow::Read,
     AppRow::Commit,
     AppRow::Ten,
@@ -31,6 +34,7 @@ const DEFAULT_ROWS: [AppRow; 7] = [
     AppRow::Neighbor,
     AppRow::Cold,
     AppRow::Takeover,
+    AppRow::Bulk,
 ];
 /// The lease of the hosts whose takeover is timed, in seconds.
 const SHORT_LEASE: u32 = 2;
@@ -39,8 +43,6 @@ const LONG_LEASE: u32 = 12;
 
 /// What is measured, its unit, its baseline, and the target for the ratio of the two.
 type Label<'a> = [&'a str; 4];
-/// The arguments of `app.py`.
-type Task<'a> = (&'a str, &'a Path, u64);
 
 /// A run in progress.
 struct Run<'a> {
@@ -69,13 +71,14 @@ pub(super) fn measure(bench: &Bench, arguments: &BenchArguments) -> Result<(), F
             "range",
             "target",
         ]),
-        seconds: bench.scale.seconds.div_ceil(3),
+        seconds: bench.scale.seconds,
     };
     let mut rows =
         if arguments.rows.is_empty() { DEFAULT_ROWS.to_vec() } else { arguments.rows.clone() };
     rows.sort_unstable();
     rows.dedup();
     for row in rows {
+        let mut round_trips = arguments.round_trips.iter().copied().map(Duration::from_millis);
         match row {
             AppRow::Read => run.read()?,
             AppRow::Commit => run.commit()?,
@@ -85,6 +88,9 @@ pub(super) fn measure(bench: &Bench, arguments: &BenchArguments) -> Result<(), F
             AppRow::Cold => run.cold()?,
             AppRow::Takeover => run.takeover()?,
             AppRow::Large => run.large()?,
+            AppRow::Bulk => round_trips.try_for_each(|time| bulk::measure_writes(bench, time))?,
+            AppRow::Import => round_trips
+                .try_for_each(|time| bulk::measure_imports(bench, time, 5 * arguments.megabytes))?,
         }
     }
     output::line(&run.table.render());
@@ -136,8 +142,7 @@ impl Run<'_> {
 
     fn write(&mut self) -> Result<(), Failure> {
         let host = self.mount(&self.cluster, "write")?;
-        let (plain, megabytes) =
-            (self.bench.directory.join("file"), self.arguments.megabytes.div_ceil(4));
+        let (plain, megabytes) = (self.bench.directory.join("file"), self.arguments.megabytes);
         let rate =
             |path: &Path| time(("write", path, megabytes)).map(|it| megabytes as f64 / it * 1e3);
         self.compare([["synced sequential writing", "MB/s", "disk", "≥ 0.08"]], || {
@@ -153,7 +158,7 @@ impl Run<'_> {
         let tasks = [("wal", &*database, seconds), ("bulk", &other.path("mnt/file"), seconds)];
         self.compare([["commit p99 beside a bulk write", "ms", "idle", "≤ 3"]], || {
             // The first run outlasts the deletion of the previous round's file.
-            together(&tasks[..1])?;
+            together(&[("wal", &database, 1)])?;
             let idle = percentiles(&together(&tasks[..1])?[0]).1;
             Ok([[percentiles(&together(&tasks)?[0]).1, idle]])
         })
@@ -310,30 +315,4 @@ fn percentiles(seconds: &Samples) -> (f64, f64) {
 /// The median time of a task's operations, in milliseconds.
 fn time(task: Task<'_>) -> Result<f64, Failure> {
     Ok(percentiles(&together(&[task])?[0]).0)
-}
-
-/// Starts tasks at the same moment, and returns the seconds of their operations.
-fn together(tasks: &[Task<'_>]) -> Result<Vec<Samples>, Failure> {
-    let run = || {
-        let mut children = Vec::new();
-        for (task, file, amount) in tasks {
-            let mut python = Command::new("python3");
-            python.args(["-c", include_str!("app.py"), task]).arg(file).arg(amount.to_string());
-            let mut child = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-            child.stdout.iter_mut().try_for_each(|it| it.read_exact(&mut [0]))?;
-            children.push(child);
-        }
-        children.iter_mut().for_each(|child| child.stdin = None);
-        let mut results = Vec::new();
-        for child in children {
-            let output = child.wait_with_output()?;
-            if !output.status.success() {
-                return Err(io::Error::other(output.status.to_string()));
-            }
-            let text = String::from_utf8_lossy(&output.stdout);
-            results.push(text.split_whitespace().filter_map(|it| it.parse().ok()).collect());
-        }
-        Ok(results)
-    };
-    run().map_err(Failure::system("running the application with python3"))
 }
