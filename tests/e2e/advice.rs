@@ -254,7 +254,7 @@ fn every_restore_can_be_undone() {
         }
         desk.expect("rqctl restore run old.db", 11, "the cluster is ahead of the source");
         if !has_archive {
-            desk.expect("HOME= rqctl restore run old.db", 11, "CANNOT BE UNDONE");
+            desk.expect("HOME= TMPDIR=old.db rqctl restore run old.db", 11, "CANNOT BE UNDONE");
             desk.expect(
                 "XDG_STATE_HOME=old.db rqctl restore run old.db --confirm 1",
                 0,
@@ -330,4 +330,32 @@ fn the_rescue_backup_is_of_the_node_with_the_data() {
         )),
         "old"
     );
+}
+
+#[test]
+fn a_node_with_an_old_disk_is_not_told_to_restart() {
+    let mut desk = Desk::new();
+    let mut nodes = voters(&mut desk, &[]);
+    let directory = nodes[2].directory().display().to_string();
+    nodes[2].stop();
+    desk.ok(&format!("cp -a {directory} old"));
+    nodes[2].restart();
+    insert(&nodes[0], "new", "");
+    // With node 2 stopped, the write proves that the leader has the acknowledgement of node 3.
+    nodes[1].stop();
+    insert(&nodes[0], "newer", "");
+    nodes[1].restart();
+    nodes[2].kill();
+    desk.ok(&format!("rm -r {directory} && cp -a old {directory}"));
+    nodes[2].launch_again();
+    wait("the loss is not noticed", || nodes[0].log().contains("lost entries"));
+    nodes[2].process().wait(std::time::Duration::from_secs(60));
+    // A follower learns the cause from the leader.
+    desk.connect(&nodes[1]);
+    let status = desk.expect("rqctl status", 0, "Move that directory aside");
+    assert!(status.contains("lost entries") && !status.contains("restart it"), "{status}");
+
+    desk.ok(&format!("mv {directory} aside"));
+    nodes[2].restart();
+    wait("the node does not rejoin", || desk.run("rqctl status").1.contains("All is well"));
 }

@@ -25,7 +25,7 @@ fn start(desk: &mut Desk, flags: &[&str]) -> Node {
 #[track_caller]
 fn assert_expected(desk: &Desk, directory: &str) {
     let list = |it| {
-        desk.ok(&format!(r"cd {it}; find . -printf '%p %y %m %U %G %n %Ts %l\n' | sort; find . -type f -exec cksum {{}} + | sort"))
+        desk.ok(&format!(r"cd {it}; find . -printf '%p %y %m %U %G %n %T@ %l\n' | sort; find . -type f -exec cksum {{}} + | sort"))
     };
     assert_eq!(list(directory), list("expected"));
 }
@@ -65,6 +65,21 @@ fn files_survive_create_and_export_and_the_replicas_are_identical() {
         (node.get("/debug/vars").json()["store"]["num_checks"] != 0).then_some(())
     });
     cluster.assert_equal_images();
+}
+
+#[test]
+fn a_tar_file_keeps_odd_names_links_times_and_holes() {
+    let mut desk = Desk::new();
+    let _node = start(&mut desk, &[]);
+    desk.ok(r#"mkdir data; cd data; odd=$(printf '\334%0150d' 1); echo x > "$odd"; ln "$odd" "$odd.hard"
+        ln -s ".//$odd/./" link; ln -P link link.hard; touch -d '1960-01-01 00:00:00.25' $(printf %0100d 1)
+        for index in $(seq 30); do truncate -s +400000 "$odd"; echo $index >> "$odd"; done
+        truncate -s 3000001 hole; echo x > tail; truncate -s 3M tail; cd ..; cp -a data expected"#);
+    desk.ok("rqctl app create x --from data; rqctl app export x --to out; rqctl app export x --to x.tar; mkdir tar; tar -xpf x.tar -C tar");
+    ["out", "tar"].into_iter().for_each(|directory| assert_expected(&desk, directory));
+    desk.ok(
+        "for path in out tar x.tar; do test $(du -sk $path | cut -f 1) -lt 5000 || exit 1; done",
+    );
 }
 
 #[test]
@@ -287,5 +302,16 @@ fn the_key_of_one_application_opens_no_other_and_claims_no_space() {
         ("one", "export xy --to out", 4),
     ] {
         desk.expect(&format!("RQ_PASSWORD=p rqctl --user {user} app {command}"), code, "");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_command_without_a_name_lists_the_applications() {
+    let mut desk = Desk::new();
+    let _node = start(&mut desk, &[]);
+    desk.ok("rqctl app create shop --size 2M; rqctl app create wiki --size 2M");
+    for command in ["stop", "start", "restart", "handover", "forget"] {
+        desk.expect(&format!("rqctl app {command}"), 11, "this cluster has: shop, wiki");
     }
 }

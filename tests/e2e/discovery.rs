@@ -150,6 +150,46 @@ fn one_node_bootstraps_through_dns_and_shutdown_does_not_wait_for_dns() {
 }
 
 #[test]
+fn discovered_empty_voters_wait_beside_a_surviving_replica() {
+    let (dns, store) = (Dns::start(), Store::start());
+    dns.set_host(HOSTS[0], &["127.0.0.1"]);
+    let names = json!({ "name": "db.test", "service": "raft", "resolver": dns.address() });
+    let key = json!({ "address": store.address().to_string(), "token": "${TOKEN}" });
+    for (mode, config, voters) in
+        [("dns-srv", names, &["-bootstrap-expect=3"][..]), ("consul-kv", key, &[])]
+    {
+        let mut nodes = four(&["-disco-mode", mode, "-disco-config", &config.to_string()], voters);
+        let services: Vec<_> =
+            nodes.iter().map(|node| (HOSTS[0], port(node.raft_addr()))).collect();
+        dns.set_service("_raft._tcp.db.test.", &services);
+        wait_all_ready(&mut nodes);
+        // A voter is ready before the replica and the key have learned of the last join.
+        wait("the replica does not know all members", || {
+            nodes[3].get("/status?key=store.nodes").json().as_array().map(Vec::len) == Some(4)
+        });
+        wait("the key does not name the replica", || {
+            mode == "dns-srv" || store.value("rqlite/leader")["nodes"]["4"].is_string()
+        });
+        nodes[..3].iter_mut().for_each(Node::kill);
+        for node in &mut nodes[..3] {
+            std::fs::remove_dir_all(node.directory()).unwrap();
+            node.launch_again();
+        }
+        for node in &nodes[..3] {
+            wait("the survivor is not named", || {
+                node.try_connect().is_ok()
+                    && node.get("/status?key=store.impairments").text().contains("node 4 at")
+            });
+        }
+        // Several attempts to bootstrap would fit into this time.
+        thread::sleep(Duration::from_secs(2));
+        for node in &nodes[..3] {
+            assert_eq!(node.get("/status?key=store.nodes").json(), json!([]), "{mode}");
+        }
+    }
+}
+
+#[test]
 fn a_key_forms_one_cluster_and_tracks_its_leader() {
     let store = Store::start();
     let address = store.address().to_string();

@@ -69,6 +69,9 @@ mod cluster;
 /// Membership changes and request forwarding through the HTTP API.
 mod members;
 
+/// Requests that one node relays to another.
+mod relay;
+
 /// Sessions of libSQL's remote protocol on several nodes.
 mod hrana;
 

@@ -62,6 +62,7 @@ executed! {
     runbook_lost_key "runbooks/lost-key",
     runbook_roll_back "runbooks/roll-back",
     runbook_full_disk "runbooks/full-disk",
+    runbook_two_clusters "runbooks/two-clusters",
     runbook_split_network "runbooks/split-network",
     runbook_nightly_backup "runbooks/nightly-backup",
     runbook_upgrade "runbooks/upgrade",
@@ -85,7 +86,7 @@ fn tutorial() {
 
 #[test]
 fn readme() {
-    PageRun::new().run_document("README.md", |_, _| {});
+    PageRun::new().tolerating_elections().run_document("README.md", |_, _| {});
 }
 
 /// Runs the guide's three machines on loopback ports, with a directory as the bucket.
@@ -97,10 +98,10 @@ fn production() {
         session.substitute(&format!("{host}:4001"), &session.address(http));
         hosts.push(format!("{host}={}", session.address(http)));
     }
-    session.substitute("s3://my-bucket/prod", &format!("{}/bucket", session.directory()));
     // The guide's own `init` runs as shown, and is then repeated for addresses that exist here.
     session.run_document("man/production.md", |session, command| {
         if command.starts_with("export RQ_PROFILE") {
+    session.substitute("s3://my-bucket/prod", &format!("{}/bucket", session.directory()));
             session.run("rm -r prod; for p in prod prod-app-host prod-backup prod-mount; do rqctl profile remove $p; done");
             session.run(&format!(
                 "rqctl init {} --archive s3://my-bucket/prod --encrypt",

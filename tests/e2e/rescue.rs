@@ -79,7 +79,10 @@ fn a_lost_quorum_is_recovered_from_the_best_directory() {
         stdout.contains("now belongs to another cluster")
     });
     let (code, stdout, _) = said.expect("it says why it has no leader");
-    let join = format!("EMPTY data directory and -join {}", nodes[1].raft_addr());
+    let join = format!(
+        "aside, and start each with an empty data directory and -join {}",
+        nodes[1].raft_addr()
+    );
     assert!(code == 6 && stdout.contains(&join), "{code}: {stdout}");
     // When both are queried, the recovered cluster is reported.
     assert_eq!(data(&nodes[..2], &["status"])["leader"], "2");

@@ -222,7 +222,7 @@ fn the_flags_of_rqlite_reach_the_node() {
         (vec!["-h"], 0, "--alternatives"),
         (vec![port, "-u", "bob:wrong"], 4, "bob"),
         (vec!["--nosuch"], 2, "--nosuch"),
-        (vec!["-t", "abc"], 2, "30s"),
+        (vec!["-t", "abc"], 2, "expected a duration such as"),
         (vec![port, "-d", "cert.pem"], 2, "--key"),
     ] {
         let (ended, stdout, stderr) = run("", &words);

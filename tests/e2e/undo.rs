@@ -10,7 +10,7 @@ use std::{
 
 use rq_tests::{Node, wait_until};
 
-use crate::desk::Desk;
+use crate::desk::{Desk, after};
 
 /// Starts a relay to the node, and returns its address. The relay creates the file `pause` at each request that keeps the
 /// current data, and forwards the request when that file is gone.
@@ -41,7 +41,9 @@ fn forward_requests(
     let mut buffer = [0; 8192];
     while let length @ 1.. = client.read(&mut buffer)? {
         let bytes = &buffer[..length];
-        if bytes.starts_with(b"GET /db/backup") || bytes.starts_with(b"POST /db/execute?archived") {
+        let awaits_archive =
+            bytes.starts_with(b"POST /db/") && bytes.windows(8).any(|word| word == b"archived");
+        if bytes.starts_with(b"GET /db/backup") || awaits_archive {
             fs::write(pause, "")?;
             wait_until("the test ends the pause", || !pause.exists());
         }
@@ -108,4 +110,181 @@ fn an_application_is_restored_only_with_a_way_back_and_despite_a_hangup() {
     let script = paused(&relay, restore, "kill -HUP $!; rm pause; wait $!");
     desk.expect(&format!("{admin}; {script}"), 0, "To undo: ");
     assert_ne!(identity(), before);
+}
+
+/// Starts node 1 with the table `t`, whose backup `old.db` lacks the row that permits [`INSERT`].
+fn start_with_backup(desk: &mut Desk, has_archive: bool) -> Node {
+    let archive = if has_archive { desk.name("archive") } else { String::new() };
+    let node = Node::builder().flags(["-node-id", "1", "-archive", &archive]).start();
+    desk.connect(&node);
+    desk.ok("rqsh -c 'CREATE TABLE t (a)'; rqctl backup create old.db; rqsh -c 'INSERT INTO t VALUES (1)'");
+    if has_archive {
+        let response = node.post("/db/execute?archived=60s", r#"["SELECT 1"]"#);
+        assert!(!response.text().contains("error"), "{}", response.text());
+    }
+    node
+}
+
+const INSERT: &str = r#"["INSERT INTO t SELECT a FROM t LIMIT 1"]"#;
+const COUNT: &str = "SELECT count(*) FROM t";
+
+#[test]
+fn an_undo_returns_every_acknowledged_write() {
+    for has_archive in [false, true] {
+        let mut desk = Desk::new();
+        let node = start_with_backup(&mut desk, has_archive);
+        let (mut acknowledged, mut replica) = (1, None);
+        for command in ["boot", "restore run", "load", "restore run --table t"] {
+            let output = thread::scope(|scope| {
+                let restore =
+                    scope.spawn(|| desk.ok(&format!("rqctl {command} old.db --confirm 1")));
+                while !restore.is_finished() {
+                    let response = node.post("/db/execute", INSERT);
+                    acknowledged += u64::from(response.text().contains(r#""rows_affected":1"#));
+                }
+                restore.join().unwrap()
+            });
+            assert_eq!(node.value(COUNT), 0);
+            desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+            assert_eq!(node.value(COUNT), acknowledged, "{command}");
+            // The other commands are forwarded to the leader.
+            let archive = if has_archive { desk.name("archive") } else { String::new() };
+            let flags = [
+                "-node-id",
+                "2",
+                "-raft-non-voter",
+                "-join",
+                node.raft_addr(),
+                "-archive",
+                &archive,
+            ];
+            desk.connect(replica.get_or_insert_with(|| Node::builder().flags(flags).start()));
+        }
+    }
+}
+
+#[test]
+fn writes_resume_after_a_killed_restore() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    let relay = start_relay(&node, desk.path("pause"));
+    let action = r#"curl -s "$RQ_HOST/db/execute?db_timeout=100ms" -d '["DELETE FROM t"]'; kill -KILL $!; rm pause"#;
+    desk.expect(
+        &paused(&relay, "restore run old.db --confirm 1", action),
+        0,
+        "blocked during a restore",
+    );
+    wait_until("writes resume", || {
+        node.post("/db/execute", INSERT).text().contains("rows_affected")
+    });
+    assert_eq!(node.value(COUNT), 2);
+}
+
+#[test]
+fn a_load_with_a_stale_mark_changes_nothing() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    assert!(node.post("/db/hold?id=0", "").text().contains("id must be"));
+    let mark = node.post("/db/hold?id=7", "").json()["mark"].as_str().unwrap().to_owned();
+    node.post("/db/hold?id=7&release", "");
+    node.execute(INSERT);
+    let file = fs::read(desk.path("old.db")).unwrap();
+    for (path, body) in [
+        ("/boot", &file[..]),
+        ("/db/load", &file),
+        ("/db/load", b"DELETE FROM t"),
+        ("/db/load", b"VACUUM; DELETE FROM t"),
+    ] {
+        for (mark, expected) in [(mark.as_str(), "was interrupted"), ("x", "must be the mark")] {
+            let response = node.post(&format!("{path}?unless_changed={mark}"), body);
+            assert!(response.text().contains(expected), "{}", response.text());
+        }
+    }
+    assert_eq!(node.value(COUNT), 2);
+}
+
+#[test]
+fn the_question_names_a_writable_place_and_a_broken_promise_stops_the_restore() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    desk.expect("XDG_STATE_HOME=old.db rqctl restore run old.db", 11, "CANNOT BE UNDONE");
+    desk.expect(
+        "touch .local; rqctl restore run old.db",
+        11,
+        &format!("first backed up to {}", desk.name("rq-undo-")),
+    );
+    let output = desk.ok("rqctl restore run old.db --confirm 1");
+    desk.ok(&format!("{} --confirm 1", after(&output, "To undo: ")));
+
+    let relay = start_relay(&node, desk.path("pause"));
+    let failing = |flag: &str| {
+        paused(&relay, &format!("restore run old.db {flag}"), "rm -r rq-undo-* pause; wait $!")
+    };
+    let output = desk.expect(&failing("--confirm 1"), 11, "nothing was restored");
+    assert_eq!(node.value(COUNT), 1);
+    desk.expect(&failing(after(&output, "discard the data with ")), 0, "CANNOT BE UNDONE");
+    assert_eq!(node.value(COUNT), 0);
+}
+
+#[test]
+fn a_time_that_the_archive_has_not_reached_needs_confirmation() {
+    let mut desk = Desk::new();
+    let mut node = start_with_backup(&mut desk, true);
+    let restore = "rqctl restore run archive --at $(date -u +%FT%T.%NZ) --confirm 1";
+    assert!(!desk.ok(&format!("{restore} --to new.db")).contains("warning"));
+    node.stop();
+    node.reconfigure(None, &["-node-id=1".to_owned()]);
+    node.restart();
+    node.execute(INSERT);
+    for flags in ["", "--table t", "--to other.db"] {
+        desk.expect(&format!("{restore} {flags}"), 11, "the archive has not reached");
+    }
+    assert_eq!(node.value(COUNT), 2);
+    desk.expect(&format!("{restore} --yes"), 0, "the archive has not reached");
+    assert_eq!(node.value(COUNT), 1);
+
+    let mut second =
+        Node::builder().flags(["-node-id=2", "-join", node.raft_addr()]).errors_expected().start();
+    desk.ok("rqctl node wait 2 --for voter; rqctl node wait 2 --for caught-up");
+    node.kill();
+    desk.connect(&second);
+    crate::members::wait("there is still a leader", || desk.run("rqctl status").0 == 6);
+    desk.expect(&format!("{restore} --to other.db"), 11, "the archive has not reached");
+    second.kill();
+}
+
+#[test]
+fn every_command_takes_the_name_of_a_hold() {
+    let mut desk = Desk::new();
+    let node = Node::builder().flags(["-node-id=1"]).start();
+    desk.connect(&node);
+    let database = rusqlite::Connection::open(desk.path("app.db")).unwrap();
+    database.execute_batch("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 1 AS x").unwrap();
+    desk.ok(
+        "rqctl archive watch app.db archive --once; rqctl archive hold archive good --at latest",
+    );
+    database.execute_batch("UPDATE t SET x = 2").unwrap();
+    desk.ok("rqctl archive watch app.db archive --once");
+
+    for command in ["boot archive", "restore run archive", "restore run archive --table t"] {
+        desk.ok(&format!("rqctl {command} --at good --confirm 1"));
+        assert_eq!(node.value("SELECT x FROM t"), 1, "{command}");
+        desk.ok("rqsh -c 'UPDATE t SET x = 3'");
+    }
+    for command in [
+        "restore plan archive",
+        "restore run archive --to copy.db",
+        "backup drill archive",
+        "archive points archive --limit 1",
+        "archive find archive --until 'SELECT 1'",
+        "archive hold archive second",
+        "archive serve archive --listen 127.0.0.1:0 --dry-run",
+    ] {
+        desk.expect(&format!("rqctl {command} --at good"), 0, "tx1");
+        desk.expect(&format!("rqctl {command} --at god"), 2, "The holds are: ");
+    }
+    desk.expect("rqctl restore run archive --at 2026-11-20", 2, "time zone");
+    desk.expect("rqctl restore run copy.db --at good", 2, "neither a hold");
+    desk.expect("rqctl restore run missing --at good", 2, "no archive at missing");
+    desk.expect("rqctl archive hold archive 20261120", 0, "will not select this hold");
 }

@@ -108,6 +108,8 @@ tests:
       - { series: 'rq_app_up{job="rq",instance="a",application="up"}', values: 1+0x20 }
       - { series: 'rq_app_standbys{job="rq",instance="a",application="up"}', values: 0+0x20 }
       - { series: 'rq_app_standbys{job="rq",instance="a",application="disabled"}', values: 0+0x20 }
+      - { series: 'rq_app_failover_timestamp_seconds{job="rq",instance="a",application="up"}', values: _x18 1080+0x2 }
+      - { series: 'rq_app_failover_timestamp_seconds{job="rq",instance="a",application="down"}', values: 0+0x20 }
       - { series: 'rq_app_used_bytes{job="rq",instance="a",application="up"}', values: 95+0x20 }
       - { series: 'rq_app_limit_bytes{job="rq",instance="a",application="up"}', values: 100+0x20 }
     promql_expr_test:
@@ -116,4 +118,23 @@ tests:
         exp_samples:
           - { labels: '{alertname="RqApplicationDown",application="down"}', value: 1 }
           - { labels: '{alertname="RqApplicationNoStandby",application="up"}', value: 1 }
+          - { labels: '{alertname="RqApplicationFailedOver",application="up"}', value: 1 }
           - { labels: '{alertname="RqApplicationNearlyFull",application="up"}', value: 1 }
+  - name: one node has no space for a snapshot and lags, and another is taking a backup
+    interval: 1m
+    input_series:
+      - { series: 'rq_members{job="rq",instance="a"}', values: 3+0x20 }
+      - { series: 'rq_lagging_voters{job="rq",instance="a"}', values: 1+0x20 }
+      - { series: 'rq_database_bytes{job="rq",instance="a"}', values: 500+0x20 }
+      - { series: 'rq_disk_free_bytes{job="rq",instance="a"}', values: 100+0x20 }
+      - { series: 'rq_disk_temporary_bytes{job="rq",instance="a"}', values: 500+0x20 }
+      - { series: 'rq_members{job="rq",instance="b"}', values: 3+0x20 }
+      - { series: 'rq_database_bytes{job="rq",instance="b"}', values: 200+0x20 }
+      - { series: 'rq_disk_free_bytes{job="rq",instance="b"}', values: 300+0x20 }
+      - { series: 'rq_disk_temporary_bytes{job="rq",instance="b"}', values: 0+0x20 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertname=~"RqVoterLags|RqNoSpaceForSnapshot",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="RqVoterLags"}', value: 1 }
+          - { labels: '{alertname="RqNoSpaceForSnapshot",instance="b"}', value: 1 }

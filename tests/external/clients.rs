@@ -14,7 +14,7 @@ use std::{
 
 use rq_tests::{Node, binaries::tests_root, cluster::Cluster};
 
-use crate::Suite;
+use crate::{Suite, skipping};
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
@@ -85,6 +85,7 @@ pub(crate) fn need_python(name: &str) -> Result<(), String> {
 }
 
 fn need_rqlite_js() -> Result<(), String> {
+    skipping::need_npm_registry()?;
     install("rqlite_js", "package-lock.json", |place| {
         tool(Command::new("node").arg("--version"))?;
         for file in ["package.json", "package-lock.json"] {
@@ -100,6 +101,7 @@ fn need_gorqlite() -> Result<(), String> {
 }
 
 pub(crate) fn need_go(name: &str) -> Result<(), String> {
+    skipping::need_go_proxy()?;
     install(name, "main.go", |place| {
         let mut go = Command::new("go");
         go.args(["build", "-o"]).arg(place.join("scenario")).current_dir(source(name));

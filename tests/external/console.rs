@@ -30,6 +30,7 @@ fn run_undisturbed() {
 
 /// Installs the npm packages if necessary, and checks that the browser starts.
 fn need() -> Result<(), String> {
+    crate::skipping::need_npm_registry()?;
     let folder = tests_root().join("external/console");
     let wanted = fs::read(folder.join("package-lock.json")).unwrap();
     let mark = folder.join("node_modules/installed");

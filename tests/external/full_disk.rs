@@ -62,12 +62,12 @@ fn need_mount() -> Result<(), String> {
 }
 
 /// A small file system in memory, unmounted when dropped.
-struct Disk {
+pub(crate) struct Disk {
     place: TempDir,
 }
 
 impl Disk {
-    fn mount() -> Result<Self, String> {
+    pub(crate) fn mount() -> Result<Self, String> {
         let place = TempDir::with_prefix("rq-disk-").map_err(|error| error.to_string())?;
         let output = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={SIZE}"), "tmpfs"])
@@ -81,7 +81,7 @@ impl Disk {
         Err(format!("a file system cannot be mounted (root is needed): {message}"))
     }
 
-    fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.place.path()
     }
 
@@ -95,7 +95,7 @@ impl Disk {
     }
 
     /// Fills the disk until only `left` bytes are free.
-    fn fill(&self, left: u64) {
+    pub(crate) fn fill(&self, left: u64) {
         let mut file = File::options().create(true).append(true).open(self.filler()).unwrap();
         let chunk = vec![0; 64 << 10];
         while self.free() > left {
@@ -117,7 +117,7 @@ impl Disk {
         node
     }
 
-    fn builder(&self, flags: &[&str]) -> NodeBuilder {
+    pub(crate) fn builder(&self, flags: &[&str]) -> NodeBuilder {
         Node::builder()
             .directory(&self.path().join("data"))
             .flags(flags.iter().copied())

@@ -51,6 +51,15 @@ pub(crate) fn on_own_machine(name: &str, test: fn()) {
     run_in(child, name, test);
 }
 
+/// Like [`on_own_machine`], for a test that needs downloads. `prepare` runs outside the namespaces, and may set variables
+/// for the test. Its result is kept until the test ends.
+pub(crate) fn on_prepared_machine<T>(name: &str, prepare: fn(&mut Command) -> T, test: fn()) {
+    let mut child = in_new_machine();
+    child.env("RQ_TEST_RQCTL", binaries::rqctl());
+    let _prepared = env::var_os(ISOLATED).is_none().then(|| prepare(&mut child));
+    run_in(child, name, test);
+}
+
 fn run_in(mut child: Command, name: &str, test: fn()) {
     if env::var_os(ISOLATED).is_some() {
         return test();

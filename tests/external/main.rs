@@ -1,7 +1,7 @@
 //! The external tier, `cargo xtask external`: tests that need root, third-party software or package registries.
 //!
 //! A test whose prerequisites are missing is reported as *ignored*, with the reason. `RQ_TEST_REQUIRE_ALL=1` makes it
-//! fail instead. `RQ_TEST_OFFLINE=1` treats the registries as unavailable.
+//! fail instead, with the exceptions of [`skipping`]. `RQ_TEST_OFFLINE=1` treats the registries as unavailable.
 
 #![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
 #![expect(clippy::print_stdout, reason = "a test prints its seed and what it observed")]
@@ -67,6 +67,9 @@ mod tls_matrix;
 /// Network namespaces for tests that others would disturb.
 mod isolation;
 
+/// Tests that a machine cannot run, or runs only on request.
+mod skipping;
+
 /// The data and binaries of earlier releases.
 mod releases;
 
@@ -78,6 +81,9 @@ mod litestream;
 
 /// Packages and the image, installed and used.
 mod packages;
+
+/// Clusters behind one address, on Docker and on Kubernetes: `deployments/*`.
+mod deployments;
 
 /// Checks a test's prerequisites. The error says what is missing.
 type Need = fn() -> Result<(), String>;
@@ -112,13 +118,15 @@ fn main() -> ExitCode {
         small_memory::suites(),
         https::suites(),
         tls_matrix::suites(),
+        deployments::suites(),
         nemesis::suites(),
         mount::suites(),
         mount::rule_suites(),
         app::suites(),
+        // These long tests use the CPU while the hosts' tests wait for leases. At the end, they would run alone.
+        packages::suites(),
         mount::host_suites(),
         upgrade::suites(),
-        packages::suites(),
     ];
     let trials = suites.into_iter().flatten().map(trial).collect();
     libtest_mimic::run(&arguments, trials).exit_code()
@@ -131,6 +139,7 @@ fn trial(suite: Suite) -> Trial {
             (suite.run)();
             Ok(Completion::Completed)
         }
+        Err(reason) if skipping::is_intended(&reason) => Ok(Completion::ignored_with(reason)),
         Err(reason) if env::var_os("RQ_TEST_REQUIRE_ALL").is_some() => {
             Err(Failed::from(format!("RQ_TEST_REQUIRE_ALL is set, but: {reason}")))
         }

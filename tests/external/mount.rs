@@ -82,6 +82,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(supervision::run_as_keeps_ambient_capabilities_and_changes_the_group),
         suite!(supervision::no_local_database_appears_between_mounts),
         suite!(supervision::unmounting_does_not_wait_for_the_agent),
+        suite!(supervision::a_leftover_wal_index_does_not_prevent_the_next_mount),
         suite!(supervision::the_guide_moves_an_application_off_the_cluster),
         suite!(versions::the_stored_cache_catches_up),
         suite!(versions::both_versions_work_throughout_a_rolling_upgrade, versions::need),
@@ -95,16 +96,24 @@ pub(crate) fn suites() -> Vec<Suite> {
         ),
         suite!(applications::the_documented_shell_commands_survive_a_failover),
         suite!(nemesis::bank_transfers, nemesis::need),
+        suite!(nemesis::bank_transfers_from_python),
     ]
 }
 
 /// The tests of supervision and status, for exclusive mounts and directories.
 pub(crate) fn host_suites() -> Vec<Suite> {
-    use hosts::{app_run, older_data, rotation, stops, verdicts};
+    use hosts::{addresses, app_run, commands, mishaps, older_data, rotation, stops, verdicts};
     vec![
         suite!(app_run::the_mount_point_never_holds_files),
-        suite!(app_run::a_host_needs_no_root),
+        suite!(app_run::a_host_needs_no_root, || need_fuse()
+            .and_then(|()| crate::skipping::need_user_mounts())),
         suite!(app_run::mappings_are_synced_and_a_load_restarts_the_command),
+        suite!(addresses::clients_follow_the_application_through_every_fault),
+        suite!(addresses::wrong_addresses_are_rejected_or_reported),
+        suite!(commands::restarts_stay_in_place_and_handovers_are_verified),
+        suite!(commands::exec_has_the_directory_of_a_stopped_application),
+        suite!(commands::a_grant_outlasts_the_removal_of_its_application),
+        suite!(mishaps::each_ends_with_its_cause_named),
         suite!(older_data::after_a_lost_quorum),
         suite!(older_data::after_old_disks_are_put_back),
         suite!(older_data::after_a_total_loss),

@@ -3,10 +3,13 @@
 //! The packages contain the debug builds that the other tests use. `RQ_TEST_PROGRAMS` names a directory with other
 //! binaries.
 
+mod guide;
+
 use std::{
     env, fs,
     path::{Path, PathBuf},
     process::Command,
+    sync::atomic::{AtomicUsize, Ordering},
     thread,
     time::{Duration, Instant},
 };
@@ -53,7 +56,7 @@ fn need(programs: &[&str]) -> Result<(), String> {
     if output.status.success() { Ok(()) } else { Err("namespaces need root".to_owned()) }
 }
 
-fn need_image() -> Result<(), String> {
+pub(crate) fn need_image() -> Result<(), String> {
     if env::var_os("RQ_TEST_OFFLINE").is_some() {
         return Err("files of Debian are not here, and RQ_TEST_OFFLINE is set".to_owned());
     }
@@ -61,7 +64,7 @@ fn need_image() -> Result<(), String> {
 }
 
 /// Builds one package format, and returns the temporary directory and the package's path.
-fn release(form: &str, ending: &str) -> (TempDir, PathBuf) {
+pub(crate) fn release(form: &str, ending: &str) -> (TempDir, PathBuf) {
     let place = TempDir::new().unwrap();
     let programs = env::var_os("RQ_TEST_PROGRAMS").map_or_else(
         || {
@@ -153,7 +156,9 @@ impl SystemContainer {
 
     /// Starts systemd, with the packages of `place` in `/mnt`.
     fn boot(place: &TempDir) -> Self {
-        let group = format!("rq-test{}", place.path().file_name().unwrap().display());
+        static BOOTS: AtomicUsize = AtomicUsize::new(0);
+        let number = BOOTS.fetch_add(1, Ordering::Relaxed);
+        let group = format!("rq-test{}-{number}", place.path().file_name().unwrap().display());
         let mut machine = Self::start("machine.sh", &[&place.path().join("packages")], &[&group]);
         machine.group = Some(ControlGroup(group));
         // Until the script has executed systemd, a command could reach the host's systemd.
@@ -219,6 +224,8 @@ fn deb() {
         block("[Service]")
     ));
     assert_eq!(machine.run(&format!("export RQ_HOST=localhost:80; {READ}")), "kept");
+    drop(machine);
+    guide::follow(&place);
 }
 
 fn rpm() {
@@ -349,6 +356,12 @@ fn run_application_in_directory(machine: &SystemContainer) {
         machine.run(&format!("systemctl {action} rq-app@kuma"));
         machine.wait_for(&format!("paste -sd- /tmp/events | grep -x {events}"));
     }
+    // When rqctl dies, systemd kills the watchdog before the stop command has finished.
+    machine.run(r"printf '#!/bin/sh\nsleep 1; touch /tmp/stopped\n' > /usr/bin/down && chmod 755 /usr/bin/down");
+    machine.run("sed -i 's/^APP_FLAGS=/&--stop-command down /' /etc/rq/app-kuma.env && systemctl restart rq-app@kuma");
+    machine.wait_for("test $(grep -c kuma /tmp/events) = 4");
+    machine.run("kill -9 $(systemctl show --property=MainPID --value rq-app@kuma)");
+    machine.wait_for("test -e /tmp/stopped");
     assert_eq!(machine.run(READ), "kept");
 }
 
@@ -401,8 +414,6 @@ impl Image {
 
 fn image() {
     let image = Image::unpack();
-    compose(&image);
-    fs::remove_dir_all(image.place.path().join("rq1")).unwrap();
     let words: Vec<_> = image.words.iter().map(String::as_str).collect();
     for _ in 0..2 {
         let mut machine = image.start("rq1", &words);
@@ -449,55 +460,4 @@ fn image() {
     assert_eq!(names, r#"["idle.so"]"#);
     let said = machine.run("! SQLITE_EXTENSIONS=idle,icu docker-entrypoint.sh 2>&1");
     assert!(said.starts_with("SQLite extension icu does not exist"), "{said}");
-}
-
-/// Starts the services of the Compose file, with its host names, command and health check, in a network of their own.
-fn compose(image: &Image) {
-    let file = fs::read_to_string(tests_root().join("../bins/rqd/package/compose.yaml")).unwrap();
-    let values = |key| file.lines().filter_map(move |line| line.trim().strip_prefix(key));
-    let list = |key| serde_json::from_str::<Vec<&str>>(values(key).next().unwrap()).unwrap();
-    let words = [vec![image.words[0].as_str()], list("command: ")].concat();
-    let mut services: Vec<_> = values("hostname: ").map(|host| image.start(host, &words)).collect();
-    let ip = |service: &SystemContainer, line: &str| {
-        let mut nsenter = Command::new("nsenter");
-        nsenter.args(["--target", &service.first().unwrap(), "--net", "ip"]);
-        output(nsenter.args(line.split(' ')));
-    };
-    for (number, service) in services.iter().enumerate() {
-        service.wait_for("test -d /rqlite/file/data");
-        if number == 0 {
-            ip(service, "link add eth0 type bridge");
-        } else {
-            let peer = format!("peer name eth0 netns {}", service.first().unwrap());
-            ip(&services[0], &format!("link add to{number} up master eth0 type veth {peer}"));
-        }
-        ip(service, "link set eth0 up");
-        ip(service, "route add 10.0.0.0/24 dev eth0");
-    }
-    for service in &services {
-        service.wait_for(&list("test: ")[1..].join(" "));
-    }
-    services[2].run(WRITE);
-    drop(services.pop());
-    services[0].wait_for(&format!("test \"$({READ})\" = kept"));
-    compose_mount(image, &services[0]);
-}
-
-/// Runs the command and the health check of the Compose file's mount as root in a node's container, and writes through it.
-fn compose_mount(image: &Image, container: &SystemContainer) {
-    let file = rq_tests::manual::read("bins/rqd/package/compose-mount.yaml");
-    let list = |key: &str| {
-        let value = file.lines().find_map(|line| line.trim().strip_prefix(key)).unwrap();
-        serde_json::from_str::<Vec<String>>(value).unwrap()
-    };
-    let line = format!("exec {} {}", image.words[0], list("command: ").join(" "));
-    container.run(&format!("{line} > /tmp/mount.log 2>&1 &"));
-    container.wait_for(&list("test: ")[1..].join(" "));
-    // The image has no SQLite shell, so this one runs outside its root directory.
-    let mut shell = Command::new("nsenter");
-    shell.args(["--target", &container.first().unwrap(), "--mount"]);
-    shell.args(["sqlite3", "-cmd", ".timeout 30000"]);
-    shell.arg(image.place.path().join("root/mnt/rq/db/app.db"));
-    output(shell.arg("UPDATE t SET x = x || '-mounted'"));
-    assert_eq!(container.run(READ), "kept-mounted");
 }

@@ -55,6 +55,13 @@ pub(crate) const FORMAT_4: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_5: Release = Release {
+    format: 5,
+    commit: "5ab883fc909e2adfaa0f970198e2c608694dd37f",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

@@ -21,7 +21,7 @@ use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
-    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, Release},
+    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, Release},
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
@@ -41,6 +41,7 @@ pub(super) fn suites() -> Vec<Suite> {
     let need_rqd_2 = || need_tools().and_then(|()| FORMAT_2.rqd().map(drop));
     let need_rqd_3 = || need_tools().and_then(|()| FORMAT_3.rqd().map(drop));
     let need_rqd_4 = || need_tools().and_then(|()| FORMAT_4.rqd().map(drop));
+    let need_rqd_5 = || need_tools().and_then(|()| FORMAT_5.rqd().map(drop));
     vec![
         suite!("format_1", FORMAT_1, a_single_node_opens, need_tools),
         suite!("format_1", FORMAT_1, a_stopped_cluster_opens, need_tools),
@@ -87,6 +88,11 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_4", FORMAT_4, a_stopped_cluster_opens, need_tools),
         suite!("format_4", FORMAT_4, backups_and_archives_restore, need_tools),
         suite!("format_4", FORMAT_4, rolling_upgrade_under_load, need_rqd_4),
+        suite!("format_5", FORMAT_5, a_single_node_opens, need_tools),
+        suite!("format_5", FORMAT_5, a_stopped_cluster_opens, need_tools),
+        suite!("format_5", FORMAT_5, backups_and_archives_restore, need_tools),
+        suite!("format_5", FORMAT_5, mixed_versions_interoperate, need_rqd_5),
+        suite!("format_5", FORMAT_5, rolling_upgrade_under_load, need_rqd_5),
     ]
 }
 
@@ -195,7 +201,12 @@ fn a_single_node_opens(release: &Release) {
 
 /// Starts the cluster stored in `data` with the given `rqd`.
 fn start(release: &Release, data: &Path, program: &Path) -> Cluster {
-    let ports = [10, 12, 14].map(|offset| release.port + offset);
+    start_at(release.port + 10, data, program)
+}
+
+/// Like [`start`], for a cluster whose first node has this HTTP port.
+pub(crate) fn start_at(first_port: u16, data: &Path, program: &Path) -> Cluster {
+    let ports = [0, 2, 4].map(|offset| first_port + offset);
     let mut cluster = Cluster::builder(3)
         .addresses(ports.map(|port| (address(port), address(port + 1))).to_vec())
         .directories((1..=3).map(|member| data.join(format!("node-{member}"))).collect())

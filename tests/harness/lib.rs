@@ -11,6 +11,8 @@
 pub mod app;
 pub mod binaries;
 pub mod cluster;
+pub mod compose;
+pub mod lan;
 pub mod linearizability;
 pub mod manual;
 pub mod metadata;

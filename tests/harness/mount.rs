@@ -46,7 +46,7 @@ pub fn signal_process(process: u32, signal: Signal) {
     kill_process(process, signal).ok();
 }
 
-fn children_of(process: u32) -> Vec<u32> {
+pub(crate) fn children_of(process: u32) -> Vec<u32> {
     let parent = format!("\nPPid:\t{process}\n");
     let entries = fs::read_dir("/proc").expect("/proc is mounted").flatten();
     let children = entries.filter(|it| {
@@ -83,8 +83,9 @@ impl Mount {
     /// Starts the process in the temporary directory, and returns immediately. A running process is killed first.
     pub fn launch(&mut self) -> &mut Self {
         self.process = None;
-        let mut command = Command::new(&self.launcher[0]);
-        command.args(&self.launcher[1..]).args(&self.subcommand).args([
+        let mut command = Command::new("env");
+        // The tests themselves may run under `nohup`.
+        command.arg("--default-signal").args(&self.launcher).args(&self.subcommand).args([
             "mnt",
             "--cache-dir",
             "cache",

@@ -274,20 +274,38 @@ fn tool_page(command: &Command) -> String {
 fn tool_commands(page: &mut Vec<u8>, parent: &Command, path: &str) {
     for command in parent.get_subcommands() {
         let path = format!("{path} {}", command.get_name());
-        if command.has_subcommands() {
-            tool_commands(page, command, &path);
-            continue;
+        tool_command(page, command, &path);
+        tool_commands(page, command, &path);
+    }
+}
+
+/// Renders the usage, description and arguments of one command.
+fn tool_command(page: &mut Vec<u8>, command: &Command, path: &str) {
+    let mut command = command.clone().bin_name(path).disable_help_flag(true);
+    let usage = command.render_usage().to_string();
+    // A heading has one line. Any further line is the usage with a subcommand, which gets its own heading.
+    let usage = usage.lines().next().unwrap().trim_start_matches("Usage: ").replace('-', r"\-");
+    let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
+    let mut arguments = Vec::new();
+    clap_mangen::Man::new(command).render_options_section(&mut arguments).unwrap();
+    let arguments = String::from_utf8(arguments).unwrap();
+    // Flag headings are one level below the heading of their command.
+    let arguments = arguments.replace(".SH OPTIONS\n", "").replace(".SH ", ".PP\n.B ");
+    write!(page, ".SS \"{usage}\"\n{}\n{arguments}", about.replace('-', r"\-")).unwrap();
+}
+
+#[test]
+fn the_man_page_of_a_tool_has_the_flags_of_every_command() {
+    for tool in tools() {
+        let page = tool_page(&tool).replace(r"\-", "-");
+        let mut commands = vec![&tool];
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands());
+            let visible = command.get_arguments().filter(|flag| !flag.is_hide_set());
+            for flag in visible.filter_map(Arg::get_long) {
+                assert!(page.contains(&format!(r"\fB--{flag}\fR")), "{command} --{flag}");
+            }
         }
-        let mut command = command.clone().bin_name(&path).disable_help_flag(true);
-        let usage = command.render_usage().to_string();
-        let usage = usage.trim_start_matches("Usage: ").replace('-', r"\-");
-        let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
-        let mut arguments = Vec::new();
-        clap_mangen::Man::new(command).render_options_section(&mut arguments).unwrap();
-        let arguments = String::from_utf8(arguments).unwrap();
-        // Flag headings are one level below the heading of their command.
-        let arguments = arguments.replace(".SH OPTIONS\n", "").replace(".SH ", ".PP\n.B ");
-        write!(page, ".SS \"{usage}\"\n{}\n{arguments}", about.replace('-', r"\-")).unwrap();
     }
 }
 

@@ -23,10 +23,10 @@ const TOOLS: &[&str] = &["bins/rqctl", "bins/rqsh", "crates/rq-admin", "crates/r
 
 /// For each workspace package, the workspace packages that it may depend on.
 const EDGES: &[(&str, &[&str])] = &[
-    ("base2histogram", &[]),
     ("xtask", &["rq-tests"]),
     ("rq-sql", &[]),
     ("rq-sync", &[]),
+    ("rq-resolver", &[]),
     ("rq-text", &[]),
     ("rq-storage", &["rq-text"]),
     ("rq-security", &["rq-text"]),
@@ -42,7 +42,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-rows", &["rq-sql"]),
     ("rq-sqlite", &["rq-sql", "rq-text", "rq-sqlite-source"]),
     ("rq-sqlite-source", &[]),
-    ("rq-transport", &["rq-security"]),
+    ("rq-transport", &["rq-resolver", "rq-security"]),
     (
         "rq-node",
         &[
@@ -59,6 +59,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-http",
         &[
+            "rq-resolver",
             "rq-mount-protocol",
             "rq-api",
             "rq-health",
@@ -69,10 +70,11 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-text",
         ],
     ),
-    ("rq-client", &["rq-api", "rq-security", "rq-sql"]),
+    ("rq-client", &["rq-resolver", "rq-api", "rq-security", "rq-sql"]),
     (
         "rqd",
         &[
+            "rq-resolver",
             "rq-blob",
             "rq-archive",
             "rq-backup",
@@ -87,11 +89,25 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("rq-mount-protocol", &[]),
     ("rq-directory", &["rq-client", "rq-mount-protocol"]),
-    ("rq-mount", &["rq-client", "rq-directory", "rq-mount-protocol", "rq-sqlite"]),
+    ("rq-supervisor", &["rq-resolver", "rq-client", "rq-mount-protocol"]),
     ("rq-terminal", &["rq-client", "rq-api", "rq-text"]),
+    ("rq-compose", &["rq-supervisor", "rq-terminal", "rq-text"]),
+    (
+        "rq-directory-host",
+        &[
+            "rq-client",
+            "rq-compose",
+            "rq-terminal",
+            "rq-directory",
+            "rq-mount-protocol",
+            "rq-supervisor",
+        ],
+    ),
+    ("rq-mount", &["rq-client", "rq-mount-protocol", "rq-sqlite", "rq-supervisor"]),
     (
         "rq-admin",
         &[
+            "rq-compose",
             "rq-mount-protocol",
             "rq-health",
             "rq-terminal",
@@ -110,7 +126,10 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rqctl",
         &[
+            "rq-compose",
+            "rq-directory-host",
             "rq-mount",
+            "rq-supervisor",
             "rq-mount-protocol",
             "rq-admin",
             "rq-blob",
@@ -472,7 +491,7 @@ fn each_invariant_names_code_that_enforces_it() {
 #[test]
 fn crates_are_named_after_their_directories() {
     let mut folders = BTreeSet::new();
-    for parent in ["crates", "crates/patches", "bins"] {
+    for parent in ["crates", "bins"] {
         for entry in fs::read_dir(workspace_root().join(parent)).unwrap() {
             let path = entry.unwrap().path();
             if path.join("Cargo.toml").exists() {

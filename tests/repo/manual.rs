@@ -27,9 +27,9 @@ fn run(arguments: &[&str]) -> (i32, String) {
 
 #[test]
 fn every_document_is_built_in_and_listed() {
-    let mut built_in = BTreeSet::from(["README.md".to_owned()]);
+    let mut built_in = BTreeSet::from(["README.md", "man/README.md"].map(str::to_owned));
     for (name, _) in PAGES {
-        assert!(read("README.md").contains(&format!("(man/{name}.md) |")), "{name}");
+        assert!(read("man/README.md").contains(&format!("({name}.md) |")), "{name}");
         built_in.insert(format!("man/{name}.md"));
     }
     for (name, _) in RUNBOOKS {

@@ -1,8 +1,9 @@
 //! Compares the output that a document shows with the output that a command printed.
 //!
 //! Data must match exactly, except for timestamps. A report for people must match word for word, except for times,
-//! durations, hashes, IDs, restore points and free space. A document marks anything else that varies with `…`, which
-//! stands for any text within a line or, on a line of its own, for any number of lines.
+//! durations, hashes, IDs, restore points, free space and the measurements in the table of nodes. A document marks anything
+//! else that varies with `…`, which stands for any text within a line or, on a line of its own, for any number of
+//! lines.
 
 const PLACEHOLDER: &str = "…";
 
@@ -21,7 +22,18 @@ pub(super) fn matches(command: &str, shown: &str, printed: &str) -> bool {
         return without_timestamps(shown) == without_timestamps(printed);
     }
     let lines = |text: &str| text.lines().map(normalize).collect::<Vec<_>>();
-    lines_match(&lines(shown), &lines(printed))
+    let shown: Vec<_> = lines(shown).iter().map(|line| without_measurements(line)).collect();
+    lines_match(&shown, &lines(printed))
+}
+
+/// Replaces the measurements in a node's row of `rqctl status` with the placeholder.
+fn without_measurements(line: &str) -> String {
+    match line.split(' ').collect::<Vec<_>>()[..] {
+        [node, role, "rq", version, _, .., address] if address.starts_with("http") => {
+            format!("{node} {role} rq {version} {PLACEHOLDER} {address}")
+        }
+        _ => line.to_owned(),
+    }
 }
 
 /// Whether the command prints text for people: an error, or the default output of `rqctl`.
@@ -94,6 +106,8 @@ fn a_report_differs_only_in_varying_values_and_placeholders() {
         ("node … leads", "node 2 leads", true),
         ("a\n…\nd\n…", "a\nb\nc\nd", true),
         ("a … d", "a b\nc d", false),
+        ("1 leader rq 0.5.0 7 0 http://a", "1 leader rq 0.5.0 9 1 http://a", true),
+        ("1 leader rq 0.5.0 7 0 http://a", "1 follower rq 0.5.0 7 0 http://a", false),
         ("8.2 kB", "37 kB", false),
         ("exit code 6", "exit code 8", false),
         ("ready", "ready\nwarning", false),

@@ -3,15 +3,16 @@
 use std::{
     fs::{self, File},
     io::{ErrorKind, Write as _},
+    mem::MaybeUninit,
     os::unix::net::UnixListener,
     path::Path,
-    process::Command,
+    process::{Command, Stdio},
     thread,
     time::Duration,
 };
 
 use rq_tests::{Mount, Node, app, cluster::Cluster, wait_until};
-use rustix::process::Signal;
+use rustix::{fs::RawDir, process::Signal};
 
 use super::recorder::Recorder;
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
     mount::{STEADY, assert_fails, connect, hosts, number, rqctl, shell, text_of},
 };
 
-const IDLE: [&str; 4] = ["--lease=8s", "--", "sleep", "1000"];
+pub(super) const IDLE: [&str; 4] = ["--lease=8s", "--", "sleep", "1000"];
 
 /// Runs a shell script in a directory, and returns its output.
 #[track_caller]
@@ -42,6 +43,11 @@ pub(super) fn start(flags: &[&str]) -> (Node, Mount) {
 pub(super) fn remount(host: &mut Mount) {
     host.stop();
     host.launch().wait_for("Mounted");
+}
+
+/// Exports the directory of [`start`].
+pub(super) fn export(node: &Node, to: &Path) {
+    rqctl(&hosts(node), &["app", "export", "files", "--to", to.to_str().unwrap()]).unwrap();
 }
 
 pub(super) fn every_kind_of_file_reaches_the_successor() {
@@ -171,6 +177,54 @@ pub(super) fn unsynced_and_mapped_writes_arrive() {
         stored.as_deref() == Some("written mapped")
     });
     recorder.host.wait_for("shared mapping");
+}
+
+pub(super) fn a_listing_returns_each_lasting_name_once() {
+    let (_node, host) = start(&[]);
+    let directory = host.path("mnt");
+    // These names need several requests.
+    let names: Vec<_> = (0..130).map(|number| directory.join(format!("{number:0250}"))).collect();
+    names.iter().for_each(|path| fs::write(path, "").unwrap());
+    let mut listed = Vec::new();
+    for entry in fs::read_dir(&directory).unwrap().take(2 * names.len()) {
+        let path = entry.unwrap().path();
+        for replaced in [&path, &names[listed.len() % names.len()]] {
+            fs::write(directory.join("new"), "converted").unwrap();
+            fs::rename(directory.join("new"), replaced).unwrap();
+        }
+        fs::hard_link(&path, directory.join(format!("copy-{}", listed.len()))).unwrap();
+        listed.push(path);
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), names.len() + listed.len());
+    }
+    listed.sort();
+    assert!(listed == names, "{} names", listed.len());
+
+    // If the kernel cached listings, this one would end early: its position is gone, and the rest fills exactly a page.
+    sh(&directory, "mkdir page; cd page; seq 127 | xargs touch");
+    let (page, mut buffer) = (directory.join("page"), [MaybeUninit::uninit(); 40]);
+    let mut listing = RawDir::new(File::open(&page).unwrap(), &mut buffer);
+    let mut next = || Some(listing.next()?.unwrap().file_name().to_str().unwrap().to_owned());
+    let [_, _, first] = [next(), next(), next()];
+    fs::remove_file(page.join(first.unwrap())).unwrap();
+    assert_eq!(fs::read_dir(&page).unwrap().count(), 126);
+    assert_eq!(std::iter::from_fn(next).count(), 126);
+}
+
+/// Old kernels write mapped pages back after the exit. Here, a process outside the application delays them instead.
+pub(super) fn a_clean_stop_waits_for_mapped_pages() {
+    let (node, mut host) = start(&[]);
+    let script = "import mmap, os, sys; file = os.open('mnt/file', os.O_RDWR | os.O_CREAT); os.write(file, b'....'); \
+                  mapping = mmap.mmap(file, 0); os.close(file); os.mkdir('mapped'); sys.stdin.read(); mapping[:] = b'late'";
+    let mut python = Command::new("python3");
+    python.args(["-c", script]).current_dir(host.path(".")).stdin(Stdio::piped());
+    let mut writer = python.spawn().unwrap();
+    wait_until("the file is mapped", || host.path("mapped").exists());
+    host.process().signal(Signal::TERM);
+    host.wait_for("still open for writing");
+    assert!(writer.wait().unwrap().success());
+    host.wait();
+    export(&node, &host.path("export"));
+    assert_eq!(fs::read_to_string(host.path("export/file")).unwrap(), "late");
 }
 
 pub(super) fn a_leader_failover_is_a_pause() {

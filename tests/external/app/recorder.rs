@@ -15,15 +15,19 @@ use std::{
 use bytes::Bytes;
 use rq_mount_protocol::{
     Message as _,
-    directory::{Batch, DirectoryCall, Inode, Operation, ROOT},
+    directory::{Batch, DirectoryCall, DirectoryOutcome, DirectoryReply, Inode, Operation, ROOT},
 };
 use rq_tests::{Connection, Mount, Node, Request, app};
 use rustix::fs::FileType;
 
 use crate::mount::{STEADY, hosts};
 
-/// The batches to which the node has responded, by serial number.
+/// The batches that the node has committed, by serial number.
 type Batches = Arc<Mutex<BTreeMap<u64, Batch>>>;
+
+/// Gets the serial number of each batch, and a function that passes the batch to the node and returns whether the node
+/// reports a commit. Returns whether the host gets the response.
+pub(super) type Interceptor = Arc<dyn Fn(u64, &mut dyn FnMut() -> bool) -> bool + Send + Sync>;
 
 /// A mounted directory whose batches are recorded.
 pub(super) struct Recorder {
@@ -35,15 +39,22 @@ pub(super) struct Recorder {
 
 impl Recorder {
     pub(super) fn start() -> Self {
+        Self::with_interceptor(Arc::new(|_, deliver| {
+            deliver();
+            true
+        }))
+    }
+
+    pub(super) fn with_interceptor(interceptor: Interceptor) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let node = Node::builder().flags([STEADY, &format!("-http-adv-addr={address}")]).start();
         let batches = Batches::default();
-        let shared = (node.http_addr().to_owned(), Arc::clone(&batches));
+        let shared = (node.http_addr().to_owned(), Arc::clone(&batches), interceptor);
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let (node, batches) = shared.clone();
-                thread::spawn(move || relay(&client, &node, &batches));
+                let (node, batches, interceptor) = shared.clone();
+                thread::spawn(move || relay(&client, &node, &batches, &interceptor));
             }
         });
         app::create(&hosts(&node), "recorded", &[]);
@@ -55,7 +66,10 @@ impl Recorder {
 
     /// The number of batches that the host can know to be committed.
     pub(super) fn count(&self) -> usize {
-        self.batches.lock().unwrap().len()
+        // The response to a batch can overtake that to its predecessor.
+        let batches = self.batches.lock().unwrap();
+        let first = batches.keys().next().copied().unwrap_or(0);
+        (first..).take_while(|serial| batches.contains_key(serial)).count()
     }
 
     /// Calls `check` with the length and the files of each prefix that has not been checked yet.
@@ -70,7 +84,12 @@ impl Recorder {
     }
 }
 
-fn relay(mut client: &TcpStream, node: &str, batches: &Batches) -> io::Result<()> {
+fn relay(
+    mut client: &TcpStream,
+    node: &str,
+    batches: &Batches,
+    interceptor: &Interceptor,
+) -> io::Result<()> {
     client.set_nodelay(true)?;
     let (mut input, mut node) = (BufReader::new(client), Connection::open(node)?);
     loop {
@@ -81,12 +100,35 @@ fn relay(mut client: &TcpStream, node: &str, batches: &Batches) -> io::Result<()
         let mut body = vec![0; length.unwrap_or(0)];
         input.read_exact(&mut body)?;
         let words: Vec<_> = start.split(' ').collect();
-        let response = node.request(&Request::new(words[0], words[1], &body))?;
+        let request = Request::new(words[0], words[1], &body);
         let call = DirectoryCall::decode(&body[..]).unwrap_or_default();
-        if let (Some(Operation::Write(batch)), 200) = (call.operation, response.status) {
-            let earlier = batches.lock().unwrap().insert(batch.base.serial, batch.clone());
-            assert!(earlier.is_none_or(|it| it == batch), "a resent batch has changed");
+        let mut response = None;
+        if let Some(Operation::Write(batch)) = call.operation {
+            let mut deliver = || {
+                response = node.request(&request).ok();
+                let reply = response
+                    .as_ref()
+                    .and_then(|response| DirectoryReply::decode(&response.body[..]).ok());
+                let is_committed = matches!(
+                    reply.and_then(|reply| reply.outcome),
+                    Some(DirectoryOutcome::Committed(_))
+                );
+                if is_committed {
+                    let earlier = batches.lock().unwrap().insert(batch.base.serial, batch.clone());
+                    assert!(
+                        earlier.is_none_or(|earlier| earlier == batch),
+                        "a resent batch has changed"
+                    );
+                }
+                is_committed
+            };
+            if !interceptor(batch.base.serial, &mut deliver) {
+                return Ok(());
+            }
+        } else {
+            response = Some(node.request(&request)?);
         }
+        let Some(response) = response else { return Ok(()) };
         let mut head = vec![format!("HTTP/1.1 {} -", response.status)];
         head.extend(response.headers.iter().map(|(name, value)| format!("{name}: {value}")));
         let head = head.join("\r\n") + "\r\n\r\n";

@@ -126,6 +126,13 @@ pub(super) fn create_handles_mount_points_and_processes_in_containers() {
     assert_fails(run("touch data/mistake"), "not permitted");
     assert_eq!(run("LC_ALL=C ls -A data").unwrap(), ".before-rq\nlost+found");
     run("rqctl app run x data -- cmp data/sh /bin/dash; rqctl app export x --to data; cmp data/sh data/.before-rq/sh; umount data").unwrap();
+    // Overlayfs cannot rename the directories of a lower layer.
+    run(r#"mkdir layers; mount -t tmpfs none layers; cd layers; mkdir -p lower/data/a/b upper work merged
+        echo x > lower/data/a/b/file; ln -s a lower/data/link; chown 12 lower/data/a; chmod 750 lower/data/a
+        mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work,redirect_dir=off none merged
+        rqctl app create layered --from merged/data; test -z "$(ls -A merged/data)"
+        diff -r lower/data merged/data.before-rq; test $(stat -c %u:%a merged/data.before-rq/a) = 12:750
+        rqctl app export layered --to merged/data; diff -r lower/data merged/data; cd ..; umount -R layers"#).unwrap();
     // A user who cannot write to the target's parent exports in place.
     run(r#"mkdir -p source/sealed out; chmod 555 source/sealed; rqctl app create y --from source; chattr -i source
         chmod 755 .; chown 12 out; install -d -o 12 home; cp "$0" home/rqctl

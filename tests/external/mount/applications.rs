@@ -25,6 +25,7 @@ pub(super) fn need_django() -> Result<(), String> {
 
 pub(crate) fn need_pocketbase() -> Result<(), String> {
     need_fuse()?;
+    crate::skipping::need_go_proxy()?;
     install("mount_pocketbase", "main.go", |directory| {
         let mut go = Command::new("go");
         go.args(["build", "-o"]).arg(directory.join("pocketbase")).env("CGO_ENABLED", "0");

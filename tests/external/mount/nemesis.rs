@@ -60,6 +60,8 @@ enum Fault {
 /// What the clients share.
 #[derive(Default)]
 struct Bank {
+    /// How many of the applications are written in Python. The others are written in Go.
+    python_applications: usize,
     last_id: AtomicU64,
     /// The IDs of the acknowledged transfers, in that order.
     acknowledged: Mutex<Vec<u64>>,
@@ -71,6 +73,7 @@ struct Bank {
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
+    crate::skipping::need_go_proxy()?;
     install("mount_go", "main.go", |place| {
         let mut go = Command::new("go");
         go.args(["build", "-o"]).arg(place.join("worker")).env("CGO_ENABLED", "0");
@@ -94,12 +97,13 @@ impl Bank {
 
     /// Runs one process of an application until it dies.
     fn run_application(&self, number: usize, database: &Path, random: &mut Random) -> Option<()> {
-        let mut command = Command::new(if number < 2 {
+        let is_python = number < self.python_applications;
+        let mut command = Command::new(if is_python {
             PathBuf::from("python3")
         } else {
             place("mount_go").join("worker")
         });
-        command.args((number < 2).then(|| source("mount_python").join("worker.py"))).arg(database);
+        command.args(is_python.then(|| source("mount_python").join("worker.py"))).arg(database);
         let mut child = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -164,6 +168,15 @@ impl Bank {
 }
 
 pub(super) fn bank_transfers() {
+    run_bank(&Bank { python_applications: 2, ..Bank::default() });
+}
+
+/// Also runs on machines that cannot build the Go program.
+pub(super) fn bank_transfers_from_python() {
+    run_bank(&Bank { python_applications: 4, ..Bank::default() });
+}
+
+fn run_bank(bank: &Bank) {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
     let disks = [(); 5].map(|()| Disk::create(400 << 20).unwrap());
@@ -182,7 +195,6 @@ pub(super) fn bank_transfers() {
         mount.launch().wait_for("Mounted");
         mount
     });
-    let bank = &Bank::default();
     thread::scope(|scope| {
         let _stop = StopClientsOnDrop(&bank.has_ended);
         for number in 0..5 {

@@ -156,6 +156,22 @@ pub(super) fn unmounting_does_not_wait_for_the_agent() {
     assert_eq!(mount.wait(), Some(0));
 }
 
+/// A connection that opens during the unmount creates its WAL and its WAL index on the local disk.
+pub(super) fn a_leftover_wal_index_does_not_prevent_the_next_mount() {
+    let node = Node::start();
+    let mut mount = Mount::start(&hosts(&node), &["--bind=app.db"]);
+    mount.stop();
+    for database in ["mnt/app.db", "app.db"] {
+        fs::write(mount.path(&format!("{database}-shm")), [1; 32_768]).unwrap();
+        let wal = mount.path(&format!("{database}-wal"));
+        fs::write(&wal, "commits").unwrap();
+        assert_ne!(mount.launch().wait(), Some(0), "a WAL with data must not be hidden");
+        fs::write(&wal, "").unwrap();
+    }
+    mount.launch().wait_for("Mounted");
+    shell(&mount.path("app.db"), "CREATE TABLE t (x)").unwrap();
+}
+
 pub(super) fn the_guide_moves_an_application_off_the_cluster() {
     let node = Node::start();
     node.execute(r#"["CREATE TABLE t (x)"]"#);

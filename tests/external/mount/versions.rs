@@ -1,11 +1,11 @@
-//! Mounts and nodes of this version work with those of 0.3.0, and with its cache.
+//! Mounts and nodes of this version work with those of 0.3.0, and with the caches of 0.3.0 and 0.4.0.
 
 use std::fs;
 
 use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{STEADY, connect, hosts, need_fuse, number, rqctl, shell};
-use crate::releases::FORMAT_4;
+use crate::releases::{FORMAT_4, FORMAT_5, Release};
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
@@ -14,9 +14,13 @@ pub(super) fn need() -> Result<(), String> {
 }
 
 pub(super) fn the_stored_cache_catches_up() {
-    let directory = FORMAT_4.data();
+    [FORMAT_4, FORMAT_5].iter().for_each(assert_cache_catches_up);
+}
+
+fn assert_cache_catches_up(release: &Release) {
+    let directory = release.data();
     let data = directory.path().join("single");
-    let [http, raft] = [0, 1].map(|offset| format!("127.0.0.1:{}", FORMAT_4.port + offset));
+    let [http, raft] = [0, 1].map(|offset| format!("127.0.0.1:{}", release.port + offset));
     let node = Node::builder()
         .addresses(&http, &raft)
         .flags(["-node-id=1", &format!("-archive={}", data.join("archive").display())])

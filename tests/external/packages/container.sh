@@ -1,6 +1,6 @@
 #!/bin/bash
 # Starts a command on the files of an image as a container does: as its first process, as user 1000, on files that
-# nobody can write to but for those in the image's volumes: DATA and /tmp. /mnt/rq and /dev/fuse are for a mount.
+# nobody can write to but for those in the image's volumes: DATA and /tmp.
 set -euo pipefail
 root=$1 data=$2 host=$3
 shift 3
@@ -9,12 +9,10 @@ mount --make-rprivate /
 mount --bind "$root" "$root"
 mount --bind "$data" "$root/rqlite/file"
 mount --bind "$root/tmp" "$root/tmp"
-mkdir -p "$root/mnt/rq"
-mount -t tmpfs -o mode=755 tmpfs "$root/mnt/rq"
 # The mounts that a container engine adds to every image.
 mkdir -p "$root/proc" "$root/dev"
 mount -t proc proc "$root/proc"
-for device in null zero full random urandom fuse; do
+for device in null zero full random urandom; do
   touch "$root/dev/$device"
   mount --bind "/dev/$device" "$root/dev/$device"
 done

@@ -1,6 +1,9 @@
 //! What holds for the hosts of both kinds of application: exclusive mounts, and directories.
 
+pub(super) mod addresses;
 pub(super) mod app_run;
+pub(super) mod commands;
+pub(super) mod mishaps;
 pub(super) mod older_data;
 pub(super) mod rotation;
 pub(super) mod stops;

@@ -3,6 +3,7 @@
 use std::{fs, thread};
 
 use rq_tests::{Mount, wait_until};
+use rustix::process::Signal;
 
 use super::{IDLE, Kind, Site, for_both, insert, sh, starts, wait_for_start};
 use crate::mount::{assert_fails, rqctl};
@@ -61,7 +62,9 @@ pub(crate) fn after_a_lost_quorum() {
 }
 
 pub(crate) fn after_old_disks_are_put_back() {
-    concurrently(&[the_log_has_passed_the_host, |kind| the_archive_is_ahead(kind, |_| {})]);
+    concurrently(&[the_log_has_passed_the_host, the_running_host_is_ahead, |kind| {
+        the_archive_is_ahead(kind, |_| {});
+    }]);
 }
 
 pub(crate) fn after_a_total_loss() {
@@ -123,6 +126,33 @@ fn the_log_has_passed_the_host(kind: Kind) {
     host.wait_for("Mounted");
     assert_eq!(insert(&host), 2);
     assert_eq!(host.path("cache/rq-set-aside-1").exists(), kind == Kind::Mount);
+}
+
+/// The host keeps running, and sees the cluster again only when the log has reused its terms and indexes.
+fn the_running_host_is_ahead(kind: Kind) {
+    let (mut site, mut host) = Site::with_old_copy(kind, false);
+    let applied = |site: &Site| {
+        site.node.get("/status?key=store.raft.applied_index").json().as_u64().unwrap()
+    };
+    let end = applied(&site);
+    site.replace_files(PUT_BACK);
+    host.wait_for("no contact");
+    host.process().signal(Signal::STOP);
+    site.node.restart();
+    wait_until("the log is longer", || {
+        site.node.get("/db/query?level=strong&q=SELECT%201");
+        applied(&site) > end
+    });
+    host.process().signal(Signal::CONT);
+    let verdict = site.wait_for("waits, because");
+    if kind == Kind::Mount {
+        assert_eq!(host.wait(), Some(11));
+        host.launch();
+    }
+    let count = starts(&host);
+    site.follow(&verdict, "rqctl app start");
+    wait_for_start(&host, count + 1);
+    assert_eq!(insert(&host), 2);
 }
 
 /// An empty node is restored from the cache of a mount.

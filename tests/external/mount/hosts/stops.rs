@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use rq_tests::{Mount, Process, wait_until};
+use rq_tests::{Mount, Process, signal_process, wait_until};
 use rustix::process::Signal;
 
 use super::{IDLE, Kind, Site, for_both, wait_for_start};
@@ -35,6 +35,14 @@ pub(crate) fn the_stop_command_runs_at_every_end() {
         assert_eq!(host.launch().wait(), Some(0));
         wait_for_events(&host, "start stop");
         fs::remove_file(host.path("quit")).unwrap();
+        wait_for_events(host.launch(), "start");
+        let is_watchdog = |child: &u32| {
+            fs::read_to_string(format!("/proc/{child}/comm"))
+                .is_ok_and(|name| name == "rq-watchdog\n")
+        };
+        signal_process(host.children().into_iter().find(is_watchdog).unwrap(), Signal::KILL);
+        wait_for_events(&host, "stop");
+        assert_eq!(host.wait(), Some(137));
         wait_for_events(host.launch(), "start");
         host.process().signal(Signal::KILL);
         wait_for_events(&host, "stop");

@@ -25,7 +25,10 @@ const OUTAGES: [Outage; 6] = [
     Outage {
         cause: |_, host| cut_power(host),
         findings: ["runs nowhere: the host web1"; 2],
-        remedy: start_host,
+        remedy: |site, host, verdict| {
+            site.app(&["handover", "--to=web1"]).expect_err("an unreachable host is not active");
+            start_host(site, host, verdict);
+        },
     },
     Outage {
         cause: |_, host| assert_eq!(host.stop(), Some(143)),

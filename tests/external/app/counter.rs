@@ -1,14 +1,20 @@
-//! The failover that `README.md` shows.
+//! A failover with default settings, between two hosts that one shell script starts.
 
 use std::{env, process::Command};
 
-use rq_tests::{Node, Process, binaries, manual, wait_until};
+use rq_tests::{Node, Process, binaries, wait_until};
+
+/// The directories `a` and `b` represent two hosts. The application prints lines such as "1 a/ticks".
+const FAILOVER: &str = r#"
+    rqctl app create counter
+    count='while sleep 1; do echo >> $0/ticks; wc -l $0/ticks; done'
+    rqctl app run counter a -- sh -c "$count" a &
+    until test -s a/ticks; do sleep 1; done; sleep 1; kill -9 $!
+    rqctl app run counter b -- sh -c "$count" b"#;
 
 pub(super) fn the_second_host_continues_the_count() {
     let (node, home) = (Node::start(), tempfile::tempdir().unwrap());
-    let blocks = manual::blocks(&manual::read("README.md"), "sh");
-    let block = blocks.iter().find(|lines| lines[0].starts_with("rqctl app")).unwrap();
-    let script = format!("mount -t tmpfs home $HOME; cd; {}", block.join("\n"));
+    let script = format!("mount -t tmpfs home $HOME; cd; {FAILOVER}");
     let path =
         format!("{}:{}", binaries::rqctl().parent().unwrap().display(), env::var("PATH").unwrap());
     let mut command = Command::new("unshare");

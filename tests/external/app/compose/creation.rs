@@ -1,0 +1,104 @@
+//! `app create --compose`: refusals, failures, interruptions, and what is left of the original.
+
+use rq_tests::compose::{ComposeLab, IMAGE};
+use rustix::process::Signal;
+
+use super::{CREATE, LEASE};
+use crate::releases::FORMAT_5;
+
+const STATE: &str =
+    "docker inspect wiki-web --format '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}'";
+const EXTRA: &str = "services:
+  web: {volumes: ['${FILMS:-/srv/none}:/films']}
+  worker: {image: 192.0.2.3:5000/wiki, command: idle, network_mode: none, restart: always, profiles: [extra]}
+";
+
+pub(crate) fn a_failed_creation_leaves_the_project_as_it_was() {
+    let mut lab = ComposeLab::start(LEASE * 2);
+    lab.write(0, "wiki/extra.yaml", EXTRA);
+    lab.write(0, "wiki/compose.override.yaml", "services: {web: {command: development}}");
+    lab.run(0, "cd wiki; docker compose -f compose.yaml create");
+    lab.expect(
+        0,
+        &format!("{CREATE} --dry-run; cd wiki; docker compose down"),
+        &["Compose files: compose.yaml\n"],
+    );
+    lab.run(0, "cd wiki; FILMS=/srv/films docker compose -p notes -f compose.yaml -f extra.yaml --profile extra up -d");
+    lab.run(0, &format!("head -c 2000000 /dev/urandom >uploads/large; docker create --name player -v /srv/films:/films {IMAGE}"));
+    let create = format!("{CREATE} --keep-on-host /srv/films");
+    let start_time = "docker inspect wiki-web --format '{{.State.StartedAt}}'";
+    let started = lab.run(0, start_time);
+    lab.fail(0, CREATE, "uses /srv/films, but the Compose files name /srv/none");
+    lab.run(0, "echo FILMS=/srv/films >>wiki/.env");
+    lab.fail(0, CREATE, "or use --keep-on-host /srv/films");
+    lab.fail(
+        0,
+        &format!("sed -i.old s,/wiki$,/wiki:2, wiki/compose.yaml; {create}"),
+        "revert that edit",
+    );
+    lab.run(0, "mv wiki/compose.yaml.old wiki/compose.yaml");
+    lab.fail(0, &create, "not done without --yes");
+    lab.fail(0, &format!("DOCKER_HOST=tcp://127.0.0.1:1 {create} --yes"), "remote engine");
+    lab.fail(0, &format!("RQ_USER=only-host {create} --yes"), "permission app");
+    lab.expect(
+        0,
+        &format!("{create} --dry-run"),
+        &["notes_data", "2.0 MB", "write to /srv/films", "stays on each host (--keep-on-host)"],
+    );
+    assert_eq!(lab.run(0, start_time), started, "the project was restarted");
+
+    lab.fail(0, &format!("{create} --yes --size 1MB"), "The project is running again");
+    assert_eq!(lab.run(0, STATE), "running always");
+
+    repeat_after_kills(&mut lab, &create);
+
+    lab.fail(0, "rqctl app run wiki plain -- true", "run it with --compose");
+    lab.fail(
+        0,
+        "rqctl app create empty; rqctl app run empty plain --compose",
+        "not a Compose project",
+    );
+    if let Ok(old) = FORMAT_5.rqctl() {
+        lab.run(0, "rqctl backup create backup.db");
+        lab.fail(
+            0,
+            &format!("{} app run wiki plain -- true", old.display()),
+            "rqctl 0.5.0 or later",
+        );
+        lab.fail(
+            0,
+            &format!("{} app restore wiki --from backup.db --confirm wiki", old.display()),
+            "together with their images",
+        );
+    }
+    lab.start_host(0);
+    lab.wait_for_active(0);
+    lab.expect(0, "cd wiki; docker compose ps", &["notes-worker-1"]);
+    lab.run(0, "docker exec wiki-web cp /uploads/large /films; cmp films/large uploads/large; test -s .engine/volumes/notes_data/_data/notes.db");
+    lab.expect(0, "rqctl app deploy wiki", &["already runs"]);
+
+    // A planned stop is orderly, and leaves nothing that would collide with an export.
+    lab.machines[0].stop("host");
+    lab.run(0, "rqctl app export wiki --to /srv/wiki; cd wiki; docker compose up -d");
+    assert_eq!(lab.run(0, "docker exec wiki-web cat /data/stops").lines().count(), 3);
+    assert_eq!(lab.run(0, STATE), "running always");
+}
+
+fn repeat_after_kills(lab: &mut ComposeLab, create: &str) {
+    // A long upload keeps the command from publishing before it is killed.
+    lab.run(0, "head -c 400M /dev/urandom >wiki/ballast");
+    lab.start_rqctl(0, "create", &format!("{} --yes", create.trim_start_matches("rqctl ")));
+    lab.wait(0, "echo [$(docker ps --quiet)]", "[]");
+    lab.machines[0].signal("create", Signal::KILL);
+    assert_eq!(lab.run(0, STATE), "exited always");
+    lab.run(0, &format!("rm wiki/ballast; {create} --yes"));
+    assert_eq!(lab.run(0, STATE), "exited no");
+    // The command was killed before its last step.
+    lab.run(
+        0,
+        &format!(
+            "mv wiki.before-rq/compose.yaml.retired wiki.before-rq/compose.yaml; {create} --yes"
+        ),
+    );
+    lab.fail(0, "cd wiki.before-rq; docker compose up -d", "no configuration file");
+}

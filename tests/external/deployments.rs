@@ -1,0 +1,163 @@
+//! Operates clusters where they are usually deployed. Each scenario is an operator's shell session in `deployments/`.
+
+use std::{env, fs, path::PathBuf, process::Command};
+
+use rq_tests::{binaries, lan};
+use tempfile::TempDir;
+
+use crate::{
+    Suite, clients::tool, isolation, mount::need_fuse, packages, releases::FORMAT_5, skipping,
+};
+
+/// The commands that `one-address.sh` leaves out. They contact no existing cluster, or need Docker, systemd or a keyring.
+const NOT_THROUGH_ONE_ADDRESS: &[&str] = &[
+    "app deploy",
+    "app disable",
+    "app enable",
+    "archive serve",
+    "archive watch",
+    "auth login",
+    "auth logout",
+    "backup keygen",
+    "completion",
+    "demo",
+    "help",
+    "manual",
+    "profile",
+    "recover inspect",
+    "recover run",
+    "recover void",
+    "runbook",
+    "store",
+    "tls create-ca",
+    "tls issue",
+    "tls renew",
+    "user",
+];
+
+const DOCKER: &str = "deployments::docker";
+
+pub(crate) fn suites() -> Vec<Suite> {
+    vec![
+        Suite {
+            name: "deployments::one_address::database",
+            need: need_balancer,
+            run: || one_address("database"),
+        },
+        Suite {
+            name: "deployments::one_address::applications",
+            need: need_balancer,
+            run: || one_address("applications"),
+        },
+        Suite {
+            name: "deployments::one_address::covers_every_command",
+            need: || Ok(()),
+            run: covers_every_command,
+        },
+        Suite {
+            name: "deployments::older_member",
+            need: || need_fuse().and(FORMAT_5.rqd().map(drop)),
+            run: older_member,
+        },
+        Suite {
+            name: DOCKER,
+            need: need_engine,
+            run: || isolation::on_prepared_machine(DOCKER, provide_image, docker),
+        },
+        Suite { name: "deployments::kubernetes", need: skipping::need_kubernetes, run: kubernetes },
+    ]
+}
+
+fn need_balancer() -> Result<(), String> {
+    need_fuse()?;
+    tool(Command::new("haproxy").arg("-v"))
+}
+
+fn need_engine() -> Result<(), String> {
+    skipping::need_docker()?;
+    packages::need_image()?;
+    FORMAT_5.rqd().map(drop)
+}
+
+fn script(name: &str) -> PathBuf {
+    binaries::tests_root().join("external/deployments").join(name)
+}
+
+/// Puts the programs under test into a command's `PATH`.
+fn provide_programs(command: &mut Command) {
+    let programs = [binaries::rqd(), binaries::rqctl(), binaries::rqsh()];
+    let directories = programs.map(|program| program.parent().unwrap().to_owned());
+    let inherited = env::var_os("PATH").unwrap();
+    command.env(
+        "PATH",
+        env::join_paths(directories.into_iter().chain(env::split_paths(&inherited))).unwrap(),
+    );
+}
+
+/// Builds the image for a command, and returns the directory that holds it.
+fn provide_image(command: &mut Command) -> TempDir {
+    let (directory, image) = packages::release("image", ".oci.tar");
+    provide_programs(command.env("IMAGE_FILE", image));
+    directory
+}
+
+/// Runs a scenario in an empty directory.
+fn run(command: &mut Command) {
+    let directory = TempDir::new().unwrap();
+    provide_programs(command);
+    let output = command.current_dir(&directory).output().unwrap();
+    rq_tests::app::unprotect(directory.path());
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
+}
+
+fn one_address(kind: &str) {
+    run(isolation::in_new_machine().arg(script("one-address.sh")).arg(kind));
+}
+
+fn older_member() {
+    run(isolation::in_new_machine().arg(script("older-member.sh")).arg(FORMAT_5.rqd().unwrap()));
+}
+
+fn covers_every_command() {
+    let scenario = fs::read_to_string(script("one-address.sh")).unwrap();
+    let root = rqctl::cli::command();
+    let mut pending: Vec<_> =
+        root.get_subcommands().map(|command| (command.get_name().to_owned(), command)).collect();
+    let mut missing = Vec::new();
+    while let Some((name, command)) = pending.pop() {
+        if NOT_THROUGH_ONE_ADDRESS.contains(&name.as_str())
+            || command.is_hide_set()
+            || name.ends_with(" help")
+        {
+            continue;
+        }
+        pending.extend(
+            command.get_subcommands().map(|child| (format!("{name} {}", child.get_name()), child)),
+        );
+        if !scenario.contains(&format!("rqctl {name}")) {
+            missing.push(name);
+        }
+    }
+    assert!(missing.is_empty(), "one-address.sh does not run {missing:?}");
+}
+
+fn docker() {
+    let [mut machine, ..] = lan::boot_three();
+    machine.start_docker();
+    lan::copy_with_libraries(&machine.path("application/root"), &["/usr/bin/sqlite3"]);
+    fs::create_dir(machine.path("older")).unwrap();
+    fs::copy(FORMAT_5.rqd().unwrap(), machine.path("older/rqd")).unwrap();
+    if let Err(output) = machine.run(&format!("'{}'", script("docker.sh").display())) {
+        panic!("{output}");
+    }
+}
+
+fn kubernetes() {
+    let mut command = Command::new(script("with-kubernetes.sh"));
+    let _image = provide_image(&mut command);
+    run(command.args(["timeout", "1800"]).arg(script("kubernetes.sh")));
+}
