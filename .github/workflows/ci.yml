@@ -43,7 +43,7 @@ jobs:
       - name: Run .ci/run as root
         run: |
           git config --global --add safe.directory '*'
-          sudo env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" .ci/run
+          sudo env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" RQ_TEST_REQUIRE_ALL=1 .ci/run
       - uses: actions/upload-artifact@v6
         if: failure()
         with:
