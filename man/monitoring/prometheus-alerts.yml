@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
-          description: "Restart the node. If it is permanently lost, see rqctl runbook lost-node."
+          description: "rqctl status names the cause and the remedy. If the node is permanently lost, see rqctl runbook lost-node."
       - alert: RqNodeMissing
         # With service discovery, a deleted pod is no longer a target, so it is never "down".
         expr: max by (job) (rq_members) - count by (job) (up and on (job, instance) last_over_time(rq_members[7d])) > 0
@@ -60,6 +60,20 @@ groups:
         annotations:
           summary: "Replication lag on {{ $labels.instance }} is {{ $value }} log entries"
           description: "Its reads at level none are stale, and it cannot become the leader until it catches up."
+      - alert: RqVoterLags
+        expr: max by (job) (rq_lagging_voters) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "A voter of {{ $labels.job }} does not catch up with the leader"
+          description: "The cluster tolerates one failure fewer. Run rqctl status for the node and the cause."
+      - alert: RqNoSpaceForSnapshot
+        expr: max by (job) (rq_database_bytes) - on (job) group_right () (rq_disk_free_bytes + rq_disk_temporary_bytes) > 0 and rq_members > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value | humanize }}B of disk space for a snapshot"
+          description: "It could not catch up after an outage. Free space or enlarge its disk; see rqctl runbook full-disk."
       - alert: RqSlowWrites
         expr: histogram_quantile(0.99, sum by (job, instance, phase, le) (rate(rq_write_duration_seconds_bucket[5m]))) > 1
         for: 10m
@@ -162,6 +176,12 @@ groups:
         annotations:
           summary: "No healthy host can take over the application {{ $labels.application }}"
           description: "Start another host, or correct the fault that rqctl status names."
+      - alert: RqApplicationFailedOver
+        expr: time() - max by (job, application) (rq_app_failover_timestamp_seconds) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: "The application {{ $labels.application }} had an unplanned takeover"
+          description: "rqctl app list NAME says why the last run ended. Check the former host."
       - alert: RqApplicationNearlyFull
         expr: max by (job, application) (rq_app_used_bytes / rq_app_limit_bytes) > 0.9
         for: 5m
