@@ -192,7 +192,23 @@ fn newest(first: Option<MissingWrites>, second: Option<MissingWrites>) -> Option
 mod tests {
     use rq_mount_protocol::{Position, Renewal};
 
-    use super::*;
+    use super::{super::status::ApplicationState, *};
+
+    #[test]
+    fn an_inherited_application_is_down_before_its_record_is_applied() {
+        for was_registered_by_a_host in [false, true] {
+            let mut table = LeaseTable::new(1);
+            if was_registered_by_a_host {
+                table.application(MOUNTED);
+                table.registry = table.desired.clone();
+            }
+            table.inherit(MOUNTED);
+            assert!(table.remembers(MOUNTED));
+            let status = table.application_status(MOUNTED, false, 0);
+            assert_eq!(status.state, ApplicationState::Down);
+            assert_eq!(status.cause, "the cluster was replaced");
+        }
+    }
 
     #[test]
     fn a_longer_log_of_an_earlier_cluster_is_not_the_newest_copy() {

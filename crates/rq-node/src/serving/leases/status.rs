@@ -137,7 +137,14 @@ impl LeaseTable {
         has_run: bool,
         now_ms: i64,
     ) -> ApplicationStatus {
-        let application = self.registry.applications.get(name).cloned().unwrap_or_default();
+        let mut application = self.registry.applications.get(name).cloned().unwrap_or_default();
+        // An inherited application is listed before its record is applied, and must not appear to have stopped normally.
+        if application.grant.is_none()
+            && application.last_end.is_empty()
+            && let Some(next) = self.desired.applications.get(name)
+        {
+            application.last_end.clone_from(&next.last_end);
+        }
         let no_hosts = Hosts::new(self.start);
         let hosts = self.hosts.get(name).unwrap_or(&no_hosts);
         let holder = application.grant.map(|grant| grant.holder);
