@@ -5,7 +5,7 @@ use std::{fs, thread};
 use rq_tests::{Mount, wait_until};
 use rustix::process::Signal;
 
-use super::{IDLE, Kind, Site, for_both, insert, sh, starts, wait_for_start};
+use super::{IDLE, Kind, Site, cut_power, for_both, insert, sh, starts, wait_for_start};
 use crate::mount::{assert_fails, rqctl};
 
 impl Site {
@@ -91,9 +91,10 @@ fn the_host_is_ahead(kind: Kind) {
 
 /// The host is lost too, so only the archive knows.
 fn the_archive_is_ahead(kind: Kind, prepare: fn(&Site)) {
-    let (mut site, host) = Site::with_old_copy(kind, true);
+    let (mut site, mut host) = Site::with_old_copy(kind, true);
     // The restarted node adds entries before it reads the archive.
     let last_row = (0..5).map(|_| insert(&host)).max().unwrap();
+    cut_power(&mut host);
     drop(host);
     site.replace_files(PUT_BACK);
     prepare(&site);
@@ -192,9 +193,10 @@ fn nothing_is_lost(kind: Kind) {
 
 fn the_host_is_lost_too(kind: Kind) {
     let mut site = Site::start(kind, true);
-    let host = site.host("web1", &[], IDLE);
+    let mut host = site.host("web1", &[], IDLE);
     host.wait_for("Mounted");
     assert_eq!(insert(&host), 1);
+    cut_power(&mut host);
     drop(host);
     site.replace_files("rm -r node");
     site.node.restart();
