@@ -33,8 +33,8 @@ const SCHEMA: &str = "PRAGMA journal_mode = WAL;
 
 const INSERT: &str = "INSERT INTO notes (text) VALUES ('fiona');";
 
-/// How many commits each round times.
-const COMMITS: u32 = 3000;
+/// How many commits one shell makes, which is enough to make its startup time negligible.
+const COMMITS: u32 = 1000;
 
 /// Returns the SQL of the operation with this number.
 type Statements = fn(u32) -> String;
@@ -83,15 +83,14 @@ impl Run<'_> {
         cluster.node(0).execute(r#"["CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)"]"#);
         self.compare("one-row commit", "one HTTP client", || {
             let mut connection = cluster.node(0).connect();
-            let start = Instant::now();
-            for _ in 0..COMMITS {
+            let over_http = mean_seconds(bench, || {
                 let response =
                     connection.request(&request).map_err(Failure::system("an insert"))?;
                 if !response.text().contains("rows_affected") {
                     return Err(Failure::program("rqd", response.text()));
                 }
-            }
-            let over_http = (start.elapsed() / COMMITS).as_secs_f64();
+                Ok(())
+            })?;
             Ok([commit(&database)?, over_http])
         })?;
         if let Some(peer) = peer {
@@ -108,7 +107,7 @@ impl Run<'_> {
         let round_trip = Duration::from_millis(20);
         let setup = self.start(round_trip)?;
         for (operation, pause, count) in
-            [("distant commit", "", 150), ("… after 1.5 s idle", ".shell sleep 1.5\n", 1)]
+            [("distant commit", "", 150), ("… after 1.5 s idle", ".shell sleep 1.5\n", 2)]
         {
             let script = format!(".timer on\n{}", format!("{pause}{INSERT}\n").repeat(count));
             self.compare(operation, "round trip", || {
@@ -145,7 +144,7 @@ impl Run<'_> {
             )
         };
         self.compare("TPC-B, 2 ms away", "PostgreSQL", || {
-            let on_mount = time(bench, &setup.mount.database(), COMMITS / 4, transaction)?;
+            let on_mount = time(bench, &setup.mount.database(), COMMITS / 2, transaction)?;
             Ok([on_mount, postgres.tpcb("1", bench.scale.seconds)?.recip()])
         })
     }
@@ -229,7 +228,7 @@ fn account(number: u32) -> u32 {
     number * 7919 % 100_000 + 1
 }
 
-/// Runs `count` operations in one shell, and returns the seconds per operation.
+/// Runs shells with `count` operations each for one round, and returns the seconds per operation.
 fn time(
     bench: &Bench,
     database: &Path,
@@ -238,8 +237,20 @@ fn time(
 ) -> Result<f64, Failure> {
     let script =
         format!(".output /dev/null\n{}", (0..count).map(sql).collect::<Vec<_>>().join("\n"));
+    Ok(mean_seconds(bench, || shell(bench, database, &script).map(drop))? / f64::from(count))
+}
+
+/// Repeats an action for at least the duration of a round, and returns its mean duration.
+fn mean_seconds(
+    bench: &Bench,
+    mut action: impl FnMut() -> Result<(), Failure>,
+) -> Result<f64, Failure> {
     let start = Instant::now();
-    shell(bench, database, &script)?;
+    let mut count = 0_u32;
+    while start.elapsed().as_secs() < bench.scale.seconds {
+        action()?;
+        count += 1;
+    }
     Ok(start.elapsed().as_secs_f64() / f64::from(count))
 }
 
