@@ -19,6 +19,11 @@ impl Table {
         self.rows.push(row);
     }
 
+    /// Whether the table has nothing but its heading.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.len() == 1
+    }
+
     /// Renders the table without a trailing newline.
     pub(crate) fn render(&self) -> String {
         let widths: Vec<usize> = (0..self.rows[0].len())

@@ -93,7 +93,9 @@ pub(super) fn measure(bench: &Bench, arguments: &BenchArguments) -> Result<(), F
                 .try_for_each(|time| bulk::measure_imports(bench, time, 5 * arguments.megabytes))?,
         }
     }
-    output::line(&run.table.render());
+    if !run.table.is_empty() {
+        output::line(&run.table.render());
+    }
     Ok(())
 }
 
