@@ -127,7 +127,7 @@ pub(super) async fn await_host(
     record: &DeploymentRecord,
     hosts: Hosts,
 ) -> Result<(), Failure> {
-    let (start, mut last_seen, mut shown) = (Instant::now(), Instant::now(), BTreeSet::new());
+    let (start, mut absent_since, mut shown) = (Instant::now(), None, BTreeSet::new());
     let (subject, advice) = match hosts {
         Hosts::Active => ("the active host is not", ""),
         Hosts::Standbys => ("no standby is", ". To deploy nevertheless, add --without-standby"),
@@ -144,14 +144,16 @@ pub(super) async fn await_host(
             .retain(|host| hosts == Hosts::All || host.is_active == (hosts == Hosts::Active));
         let mut obstacles = String::new();
         for HostPreparation { host, fault, .. } in &preparation.hosts {
-            last_seen = Instant::now();
+            absent_since = None;
             match fault.as_deref() {
                 Some("") => return Ok(()),
                 Some(fault) => obstacles.push_str(&format!("; on {host}, {fault}")),
                 None => {}
             }
         }
-        let is_absent = last_seen.elapsed() > RECONNECT_TIME;
+        // The request may have waited for an election, during which no host could reconnect.
+        let is_absent = preparation.hosts.is_empty()
+            && absent_since.get_or_insert_with(Instant::now).elapsed() > RECONNECT_TIME;
         if is_absent && hosts == Hosts::All {
             return Ok(());
         }
