@@ -15,7 +15,10 @@ use rq_tests::{
 use rustix::process::Signal;
 
 use super::{LEASE, sh};
-use crate::{clients::source, mount::assert_fails};
+use crate::{
+    clients::source,
+    mount::{STEADY, assert_fails},
+};
 
 const ADDRESSES: [&str; 2] = ["192.0.2.50", "2001:db8::50"];
 
@@ -68,9 +71,11 @@ fn observe(observations: Weak<Mutex<Observations>>, index: usize) {
     });
 }
 
-fn start_cluster() -> [Machine; 3] {
+fn start_cluster(node_flags: &str) -> [Machine; 3] {
     let mut machines = lan::boot_three();
-    machines.iter_mut().for_each(Machine::start_node);
+    for machine in &mut machines {
+        machine.start_node_with(node_flags);
+    }
     wait_until("the cluster has formed", || {
         thread::sleep(Duration::from_millis(200));
         machines[2].run("rqctl health").is_ok()
@@ -133,7 +138,7 @@ fn wait_for_notes(
 }
 
 pub(crate) fn clients_follow_the_application_through_every_fault() {
-    let [mut first, mut second, mut third] = start_cluster();
+    let [mut first, mut second, mut third] = start_cluster("");
     // The clients' neighbor caches never expire, so only an announcement moves them.
     sh("/proc/sys/net".as_ref(), "echo 3600 | tee ipv?/neigh/lan/delay_first_probe_time").unwrap();
     let networks = vec![first.network(), second.network()];
@@ -190,7 +195,7 @@ pub(crate) fn clients_follow_the_application_through_every_fault() {
 }
 
 pub(crate) fn wrong_addresses_are_rejected_or_reported() {
-    let [mut first, mut second, mut third] = start_cluster();
+    let [mut first, mut second, mut third] = start_cluster(STEADY);
     start_host(&mut first, &ADDRESSES[..1]);
     wait_for(&first, "rqctl app list", ADDRESSES[0]);
     first.run("rqctl app create other --size 1MB").unwrap();

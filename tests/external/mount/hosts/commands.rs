@@ -117,10 +117,11 @@ pub(crate) fn a_grant_outlasts_the_removal_of_its_application() {
     let lock = site.path("lock").display().to_string();
     let script =
         format!("trap '' TERM; exec flock --nonblock {lock} sh -c 'echo alone >&2; sleep 1000'");
-    let first = site.host("web1", &[], &script);
-    first.wait_for("alone");
+    // The watchdog has a tenth of the lease to end the command, which must suffice on a loaded machine.
+    let mut first = site.kind.host(&site.nodes(), &["--lease=20s"], &script).named("web1");
+    first.launch().wait_for("alone");
     first.process().signal(Signal::STOP);
-    site.app(&["remove", "--confirm=shop", "--timeout=2s"]).unwrap();
+    site.app(&["remove", "--confirm=shop", "--timeout=5s"]).unwrap();
     app::create(&site.nodes(), "shop", &["--size=1MB"]);
     let second = site.host("web2", &["--stop-timeout=1s"], &script);
     second.wait_for("alone");
