@@ -19,6 +19,7 @@ use rq_tests::{
 };
 
 use super::{RESPONSE_TIMEOUT, caller, forming::assert_one_cluster, seed};
+use crate::members::STEADY;
 
 /// Writes a row through a member, which must succeed.
 fn insert(cluster: &Cluster, member: usize, text: &str) {
@@ -89,6 +90,34 @@ fn clients_of_the_followers_see_no_error_when_the_leader_is_killed() {
 }
 
 #[test]
+fn writes_that_arrive_during_an_election_wait_for_its_result() {
+    let mut cluster = Cluster::builder(3).flags([STEADY]).start();
+    let follower = cluster.a_follower();
+    cluster.node(follower).execute(r#"["CREATE TABLE t(x TEXT)"]"#);
+    let others: Vec<_> = (0..3).filter(|member| *member != follower).collect();
+    others.iter().for_each(|member| cluster.pause(*member));
+    cluster.wait("the leader is not missed", || {
+        cluster.status(follower).filter(|status| status.leader.is_empty())
+    });
+    let targets = ["/db/execute", "/db/execute?queue", "/db/execute?queue&wait", "/db/request"];
+    let clients = targets.map(|target| {
+        let mut client = caller(&cluster, follower);
+        let insert = Request::post(target, format!(r#"["INSERT INTO t VALUES('{target}')"]"#));
+        thread::spawn(move || client.call(&insert))
+    });
+    // The requests must arrive while there is no leader.
+    thread::sleep(Duration::from_millis(300));
+    others.iter().for_each(|member| cluster.resume(*member));
+    for (target, client) in targets.iter().zip(clients) {
+        let outcome = client.join().unwrap();
+        assert!(matches!(outcome, RequestOutcome::Done(_)), "{target}: {outcome:?}");
+    }
+    cluster.wait("a write is missing", || {
+        (texts(&cluster, follower, "linearizable") == targets).then_some(())
+    });
+}
+
+#[test]
 fn without_a_majority_writes_fail_and_stale_reads_work() {
     let mut cluster = Cluster::builder(3).errors_expected().start();
     let left = cluster.a_follower();
@@ -103,7 +132,11 @@ fn without_a_majority_writes_fail_and_stale_reads_work() {
         cluster.status(left).filter(|status| status.leader.is_empty())
     });
     assert_eq!(texts(&cluster, left, "none"), ["a"]);
-    for target in ["/db/execute?timeout=2s", "/db/query?level=linearizable&timeout=2s"] {
+    for target in [
+        "/db/execute?timeout=2s",
+        "/db/execute?queue&timeout=2s",
+        "/db/query?level=linearizable&timeout=2s",
+    ] {
         let mut connection = Connection::open(cluster.http_addr(left)).unwrap();
         let body = r#"["INSERT INTO t VALUES('never')"]"#;
         let body = if target.contains("query") { r#"["SELECT x FROM t"]"# } else { body };

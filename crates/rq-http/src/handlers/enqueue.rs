@@ -14,8 +14,7 @@ use crate::{
 /// Puts the statements of the body into the queue, and waits for them if asked to.
 pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
     let service = call.service;
-    let has_leader = service.slot.get().is_some_and(|node| node.leader().is_some());
-    if !has_leader && !call.params.noleader {
+    if !call.params.noleader && !finds_leader(call).await {
         return error::text_reply(call, &Error::LeaderNotFound, "");
     }
     if let Some(Err(error)) = service.slot.get().map(rq_node::Node::check_accepts_sql) {
@@ -42,6 +41,12 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
         }
     }
     sequence_reply(call, sequence)
+}
+
+/// Whether there is a leader. During a failover, this waits for the election.
+async fn finds_leader(call: &HttpCall<'_>) -> bool {
+    let Some(node) = call.service.slot.get() else { return false };
+    node.finds_leader(call.timeout()).await
 }
 
 /// Waits until a queued write has been processed.

@@ -8,7 +8,7 @@ use std::{
 use futures_util::future::join_all;
 
 use crate::{
-    Error, Latency, LatencyWarning, Member, Node,
+    Error, Latency, LatencyWarning, Member, Node, Route,
     api::node::Inner,
     control::cluster::settings::difference,
     replication::rpc::{client::is_from_a_node, message::Metadata},
@@ -102,6 +102,14 @@ impl Node {
     /// Waits until a leader is known; forever on a node that has stopped.
     pub async fn leader_known(&self) {
         self.inner().control.membership.leader_known().await;
+    }
+
+    /// Waits for a leader as a write does: for as long as an election takes, but at most for `timeout`. Returns whether
+    /// there is one.
+    pub async fn finds_leader(&self, timeout: Duration) -> bool {
+        let router = &self.inner().replication.router;
+        let route = Route { credentials: None, forward: true, timeout, retries: 0 };
+        router.find_leader(&mut router.attempt(&route)).await.is_ok()
     }
 
     /// Waits until this node is the leader, or Raft has stopped. Returns whether it is the leader.
