@@ -400,7 +400,7 @@ module completions {
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
     --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
-    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -889,7 +889,7 @@ module completions {
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
     --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
-    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -948,7 +948,7 @@ module completions {
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
     --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
-    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input

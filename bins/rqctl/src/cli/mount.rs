@@ -77,7 +77,7 @@ pub struct Supervision {
     /// Shell command that stops the application, such as a container. SIGTERM follows
     #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
     pub stop_command: Option<String>,
-    /// How long a stop may take before SIGKILL, while the lease is renewed [default: 30s]
+    /// How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub stop_timeout: Option<Duration>,
 }
