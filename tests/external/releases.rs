@@ -5,10 +5,10 @@
 //! it is cached in the target directory.
 
 use std::{
-    env, fs,
+    env,
+    fs::{self, File},
     path::{Path, PathBuf},
     process::Command,
-    sync::{Mutex, PoisonError},
 };
 
 use rq_tests::binaries::{self, tests_root, workspace_root};
@@ -84,12 +84,13 @@ impl Release {
     }
 
     fn program(&self, name: &str) -> Result<PathBuf, String> {
-        static OBTAINING: Mutex<()> = Mutex::new(());
-        let _obtaining = OBTAINING.lock().unwrap_or_else(PoisonError::into_inner);
         let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases").join(self.commit);
+        fs::create_dir_all(&cache).unwrap();
+        // Isolated tests are processes of their own, so a mutex would not exclude them.
+        let lock = File::create(cache.join("lock")).unwrap();
+        lock.lock().unwrap();
         let (program, partial) = (cache.join(name), cache.join(format!("{name}.partial")));
         if !program.exists() {
-            fs::create_dir_all(&cache).unwrap();
             self.decompress(name, &partial).or_else(|_| self.build(name, &partial)).map_err(
                 |error| format!("cannot build {name} at commit {}: {error}", self.commit),
             )?;
