@@ -150,10 +150,10 @@ impl Machine {
         }
     }
 
-    /// Sends SIGTERM to a service, and waits until it exits.
+    /// Sends SIGTERM to a service, and waits until it exits. Its log is kept, and printed if the test fails.
     pub fn stop(&mut self, service: &str) {
         self.signal(service, Signal::TERM);
-        self.services.remove(service).expect("the service was started").wait(TIMEOUT);
+        self.services.get_mut(service).expect("the service was started").wait(TIMEOUT);
     }
 
     /// What a service has written to its standard error since its last start.
