@@ -37,6 +37,9 @@ const NOT_THROUGH_ONE_ADDRESS: &[&str] = &[
 
 const DOCKER: &str = "deployments::docker";
 
+/// How many lines of a failed assertion the summary of `.ci/run` repeats.
+const REPEATED_LINES: usize = 12;
+
 pub(crate) fn suites() -> Vec<Suite> {
     vec![
         Suite {
@@ -107,11 +110,16 @@ fn run(command: &mut Command) {
     provide_programs(command);
     let output = command.current_dir(&directory).output().unwrap();
     rq_tests::app::unprotect(directory.path());
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
-    );
+    if !output.status.success() {
+        fail_with_transcript(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+    }
+}
+
+/// Prints the transcript of a failed scenario, and panics with its last lines, which name the failed command.
+fn fail_with_transcript(transcript: &str) -> ! {
+    println!("--- transcript ---\n{transcript}");
+    let lines: Vec<_> = transcript.lines().collect();
+    panic!("{}", lines[lines.len().saturating_sub(REPEATED_LINES)..].join("\n"));
 }
 
 fn one_address(kind: &str) {
@@ -151,8 +159,13 @@ fn docker() {
     lan::copy_with_libraries(&machine.path("application/root"), &["/usr/bin/sqlite3"]);
     fs::create_dir(machine.path("older")).unwrap();
     fs::copy(FORMAT_5.rqd().unwrap(), machine.path("older/rqd")).unwrap();
-    if let Err(output) = machine.run(&format!("'{}'", script("docker.sh").display())) {
-        panic!("{output}");
+    if let Err(transcript) = machine.run(&format!("'{}'", script("docker.sh").display())) {
+        let print_logs = "for name in $(docker ps --all --format '{{.Names}}'); do
+            echo \"--- container $name ---\"; docker logs --tail 40 $name 2>&1
+        done";
+        let (Ok(logs) | Err(logs)) = machine.run(print_logs);
+        println!("{logs}");
+        fail_with_transcript(&transcript);
     }
 }
 

@@ -69,7 +69,11 @@ fn run_in(mut child: Command, name: &str, test: fn()) {
     let output = child.output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     let passed = output.status.success() && printed.contains(" 1 passed");
-    assert!(passed, "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    if !passed {
+        // CI's summary repeats the child's own assertion from this output.
+        println!("{printed}{}", String::from_utf8_lossy(&output.stderr));
+        panic!("{name} failed in its namespaces, with {}", output.status);
+    }
     if env::args().any(|argument| argument == "--nocapture") {
         println!("{printed}");
     }
