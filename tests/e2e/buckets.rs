@@ -7,17 +7,18 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-#[path = "../../crates/rq-backup/tests/backup/s3_server.rs"]
+#[path = "../../crates/backup/rq-backup/tests/backup/s3_server.rs"]
 #[expect(dead_code, reason = "another suite uses more of it")]
 pub(crate) mod s3_server;
 
-#[path = "../../crates/rq-backup/tests/backup/azure_server.rs"]
+#[path = "../../crates/backup/rq-backup/tests/backup/azure_server.rs"]
 mod azure_server;
 
 use s3_server::{Dialect, Fault, KEY_ID, SECRET, Server};
 
 /// A private key that was generated for the tests and grants access to nothing.
-const PRIVATE_KEY: &str = include_str!("../../crates/rq-backup/tests/backup/private_key.pem");
+const PRIVATE_KEY: &str =
+    include_str!("../../crates/backup/rq-backup/tests/backup/private_key.pem");
 
 /// Runs `rqctl` with the server's credentials, and returns its exit code and its output on both streams.
 pub(crate) fn rqctl(node: &Node, server: &Server, secret: &str, words: &[&str]) -> (i32, String) {

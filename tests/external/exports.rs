@@ -38,7 +38,7 @@ fn run() {
         let output = command.current_dir(directory.path()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     };
-    let values = workspace_root().join("crates/rq-http/src/console/values.js");
+    let values = workspace_root().join("crates/server/rq-http/src/console/values.js");
     fs::copy(values, path("values.mjs")).unwrap();
     for round in 0..12 {
         let table = RandomTable::create(&node, &format!("t{round}"), false, &mut random);

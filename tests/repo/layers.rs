@@ -19,7 +19,11 @@ use serde_json::Value;
 use crate::imports;
 
 /// The directories of the command-line tools and their libraries.
-const TOOLS: &[&str] = &["bins/rqctl", "bins/rqsh", "crates/rq-admin", "crates/rq-terminal"];
+const TOOLS: &[&str] =
+    &["bins/rqctl", "bins/rqsh", "crates/tools/rq-admin", "crates/tools/rq-terminal"];
+
+/// The folders of `crates/`. A crate uses only the crates of its own folder and of earlier ones.
+const FOLDERS: [&str; 6] = ["base", "engine", "backup", "server", "tools", "hosting"];
 
 /// For each workspace package, the workspace packages that it may depend on.
 const EDGES: &[(&str, &[&str])] = &[
@@ -215,6 +219,10 @@ const LICENCES: &[&str] = &[
     "Zlib",
 ];
 
+fn crate_folders() -> impl Iterator<Item = PathBuf> {
+    FOLDERS.iter().map(|folder| workspace_root().join("crates").join(folder))
+}
+
 /// The packages of this workspace.
 fn workspace_packages() -> BTreeMap<&'static str, &'static Value> {
     packages()
@@ -387,7 +395,7 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
 
 #[test]
 fn top_level_modules_import_each_other_without_a_cycle() {
-    for name in ["crates/rq-sqlite"].iter().chain(TOOLS) {
+    for name in ["crates/engine/rq-sqlite"].iter().chain(TOOLS) {
         let edges = imports::at_depth(&imports_of(name), 1);
         assert_eq!(imports::in_cycles(edges), [""; 0], "{name} has an import cycle");
     }
@@ -401,7 +409,7 @@ fn each_layer_of_the_node_uses_only_lower_layers() {
         let rank = layers.iter().position(|layer| *layer == module);
         rank.unwrap_or_else(|| panic!("the module {module} of rq-node is in no layer"))
     };
-    let edges = imports_of("crates/rq-node");
+    let edges = imports_of("crates/server/rq-node");
     for (from, to) in imports::at_depth(&edges, 1) {
         assert!(rank(&from[0]) > rank(&to[0]), "{from:?} may not use {to:?}");
     }
@@ -411,7 +419,7 @@ fn each_layer_of_the_node_uses_only_lower_layers() {
 #[test]
 fn the_simulator_uses_no_scenario() {
     let mut files = Vec::new();
-    collect(&workspace_root().join("crates/rq-node/src/testing/simulator"), &mut files);
+    collect(&workspace_root().join("crates/server/rq-node/src/testing/simulator"), &mut files);
     for path in files {
         assert!(!fs::read_to_string(&path).unwrap().contains("scenarios::"), "{}", path.display());
     }
@@ -479,7 +487,7 @@ fn each_invariant_names_code_that_enforces_it() {
     for invariant in section.split("\n- ").skip(1) {
         let (_, means) = invariant.split_once("Enforced by").expect(invariant);
         for name in means.split('`').skip(1).step_by(2) {
-            let is_file = workspace_root().join("crates").join(name).exists();
+            let is_file = crate_folders().any(|folder| folder.join(name).exists());
             assert!(
                 is_file || name.split("::").all(|part| code.contains(part)),
                 "{name} does not exist"
@@ -491,8 +499,9 @@ fn each_invariant_names_code_that_enforces_it() {
 #[test]
 fn crates_are_named_after_their_directories() {
     let mut folders = BTreeSet::new();
-    for parent in ["crates", "bins"] {
-        for entry in fs::read_dir(workspace_root().join(parent)).unwrap() {
+    for parent in crate_folders().chain(["crates", "bins"].map(|name| workspace_root().join(name)))
+    {
+        for entry in fs::read_dir(parent).unwrap() {
             let path = entry.unwrap().path();
             if path.join("Cargo.toml").exists() {
                 folders.insert(path.file_name().unwrap().to_str().unwrap().to_owned());

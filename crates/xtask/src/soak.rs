@@ -227,11 +227,11 @@ mod tests {
     #[test]
     fn the_suites_read_these_variables() {
         let files = [
-            (Suite::Crash, "crates/rq-node/src/testing/scenarios/crash.rs"),
-            (Suite::Determinism, "crates/rq-sqlite/tests/apply/determinism.rs"),
-            (Suite::Sql, "crates/rq-sqlite/tests/apply/fuzz.rs"),
-            (Suite::Storage, "crates/rq-storage/src/log/crash.rs"),
-            (Suite::Schedules, "crates/rq-node/src/testing/scenarios/schedules.rs"),
+            (Suite::Crash, "crates/server/rq-node/src/testing/scenarios/crash.rs"),
+            (Suite::Determinism, "crates/engine/rq-sqlite/tests/apply/determinism.rs"),
+            (Suite::Sql, "crates/engine/rq-sqlite/tests/apply/fuzz.rs"),
+            (Suite::Storage, "crates/engine/rq-storage/src/log/crash.rs"),
+            (Suite::Schedules, "crates/server/rq-node/src/testing/scenarios/schedules.rs"),
             (Suite::Kill, "tests/e2e/kill.rs"),
         ];
         for (suite, file) in files {

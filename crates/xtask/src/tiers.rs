@@ -97,10 +97,10 @@ mod tests {
     #[test]
     fn every_simulation_exists_and_reads_its_variable() {
         let files = [
-            "crates/rq-node/src/testing/scenarios/crash.rs",
-            "crates/rq-node/src/testing/scenarios/schedules.rs",
-            "crates/rq-storage/src/log/crash.rs",
-            "crates/rq-sqlite/tests/apply/determinism.rs",
+            "crates/server/rq-node/src/testing/scenarios/crash.rs",
+            "crates/server/rq-node/src/testing/scenarios/schedules.rs",
+            "crates/engine/rq-storage/src/log/crash.rs",
+            "crates/engine/rq-sqlite/tests/apply/determinism.rs",
             "tests/repo/fuzz.rs",
         ];
         for ((filter, (variable, _)), file) in SIMULATIONS.iter().zip(FULL_COUNTS).zip(files) {

@@ -38,7 +38,7 @@ export function launch() {
  */
 function fromSource(route) {
   const name = new URL(route.request().url()).pathname.split("/").at(-1) || "index.html";
-  return route.fulfill({ path: join(import.meta.dirname, "../../../crates/rq-http/src/console", name) });
+  return route.fulfill({ path: join(import.meta.dirname, "../../../crates/server/rq-http/src/console", name) });
 }
 
 /**

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may panic like the test itself")]
 
-#[path = "../../../../crates/rq-client/tests/server/mod.rs"]
+#[path = "../../../../crates/base/rq-client/tests/server/mod.rs"]
 mod server;
 
 mod backups;

@@ -13,7 +13,7 @@ use self::s3_server::{KEY_ID, SECRET, Server};
 use super::{Bench, samples::median, steady::Load, table::Table};
 use crate::{failure::Failure, output};
 
-#[path = "../../../rq-backup/tests/backup/s3_server.rs"]
+#[path = "../../../backup/rq-backup/tests/backup/s3_server.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 #[expect(clippy::unwrap_used, reason = "it is a part of tests")]
 mod s3_server;
