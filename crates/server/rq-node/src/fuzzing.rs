@@ -5,7 +5,7 @@ pub use rq_transport::fuzzing::Decoder;
 
 use crate::{
     replication::{raft, rpc, snapshot},
-    serving::{directory, mount},
+    serving::hosting::{directory, mount},
 };
 
 /// Returns all decoders.

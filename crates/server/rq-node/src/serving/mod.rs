@@ -1,10 +1,8 @@
 //! Layer 4: serves the reads, writes, transactions, loads, mounts and directories of clients.
 
-pub(crate) mod directory;
+pub(crate) mod hosting;
 pub(crate) mod kind;
-pub(crate) mod leases;
 pub(crate) mod load;
-pub(crate) mod mount;
 pub(crate) mod read;
 pub(crate) mod transaction;
 pub(crate) mod write;
@@ -17,6 +15,6 @@ pub(crate) struct ServingLayer {
     pub(crate) reads: Arc<read::Reads>,
     pub(crate) loads: Arc<load::Loads>,
     pub(crate) transactions: Arc<transaction::Transactions>,
-    pub(crate) mounts: Arc<mount::Mounts>,
-    pub(crate) directories: Arc<directory::Directories>,
+    pub(crate) mounts: Arc<hosting::mount::Mounts>,
+    pub(crate) directories: Arc<hosting::directory::Directories>,
 }

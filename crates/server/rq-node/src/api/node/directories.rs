@@ -11,7 +11,7 @@ use crate::{
     DirectoryStatus, Error, Node, Route,
     api::node::Inner,
     replication::rpc::message::{ForwardedCall, RpcResponse},
-    serving::directory::{CallError, reply},
+    serving::hosting::directory::{CallError, reply},
 };
 
 impl Node {

@@ -4,7 +4,7 @@ use rq_mount_protocol::{MountCall, MountReply, PagesRequest};
 
 use crate::{
     ApplicationStatus, ArchiveComparison, Error, MountStatus, Node, PageResponse, Predecessor,
-    Route, serving::leases::MOUNTED,
+    Route, serving::hosting::leases::MOUNTED,
 };
 
 impl Node {

@@ -54,7 +54,7 @@ use crate::{
         snapshot::{Receiver, TransferOptions, Transfers},
         stores::Stores,
     },
-    serving::{directory, mount::renewal},
+    serving::hosting::{directory, mount::renewal},
     state_machine::{
         StateLayer, backup::DatabaseCopier, engine::Engine, parking::Parking, progress::Progress,
         space::DiskSpace,

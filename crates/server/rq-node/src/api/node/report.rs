@@ -15,7 +15,7 @@ use crate::{
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
     replication::{raft::consensus::View, rpc::message::Metadata},
-    serving::{directory::has_space_to_lead, read::gather::ValueCollector},
+    serving::{hosting::directory::has_space_to_lead, read::gather::ValueCollector},
 };
 
 /// VM steps allowed for a query of page statistics.

@@ -15,11 +15,13 @@ use crate::{
     replication::{ReplicationLayer, rpc::forward::Router},
     serving::{
         ServingLayer,
-        directory::Directories,
+        hosting::{
+            directory::Directories,
+            leases::MountLeases,
+            mount::{Mounts, pages::PageReaders},
+        },
         kind::KindCache,
-        leases::MountLeases,
         load::Loads,
-        mount::{Mounts, pages::PageReaders},
         read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, rounds::Rounds},
         transaction::{Transactions, listing::Listings, lock::WriteLock},
         write::{Writes, batcher::Batcher},

@@ -10,7 +10,7 @@
 //! it stays where it is if all are equal.
 //!
 //! A leader whose SQLite version may not lead hands over in the same way (`upgrading`). So does one that has little
-//! space for directories, while a majority has more (`serving/directory/space.rs`).
+//! space for directories, while a majority has more (`serving/hosting/directory/space.rs`).
 //!
 //! This is a task of its own because the cluster's other background tasks wait for entries to be committed, which a
 //! disk that does not respond may prevent.

@@ -38,8 +38,8 @@ use crate::{
     },
     replication::ReplicationLayer,
     serving::{
+        hosting::leases::MountLeases,
         kind::KindCache,
-        leases::MountLeases,
         write::{batcher::Batcher, in_flight::ProposalOutcome},
     },
     state_machine::StateLayer,

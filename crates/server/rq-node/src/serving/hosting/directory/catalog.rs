@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Error,
-    serving::{kind::DatabaseKind, mount::Mounts},
+    serving::{hosting::mount::Mounts, kind::DatabaseKind},
     state_machine::space::SpaceReport,
 };
 

@@ -49,7 +49,7 @@ use crate::{
         forward::Leader,
         message::{ForwardedCall, RpcRequest, RpcResponse},
     },
-    serving::{mount::Mounts, read::gather::ResultCollector},
+    serving::{hosting::mount::Mounts, read::gather::ResultCollector},
 };
 
 /// How long a call waits for this node to apply entries that are known to be committed.

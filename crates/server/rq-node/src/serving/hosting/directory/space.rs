@@ -14,7 +14,7 @@ use rq_mount_protocol::directory::OVERDRAFT_BYTES;
 use rq_sync::lock;
 use tokio::time::Instant;
 
-use crate::{Error, serving::mount::Mounts, state_machine::space::SpaceReport};
+use crate::{Error, serving::hosting::mount::Mounts, state_machine::space::SpaceReport};
 
 /// The part of the reserve for the WAL, a spare log segment and the overdrafts of hosts.
 const WORKING_BYTES: u64 = 96 << 20;

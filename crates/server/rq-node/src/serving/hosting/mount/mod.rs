@@ -5,7 +5,7 @@
 //! 2. The application runs its transaction on the mount's copy.
 //! 3. The leader checks the position, the epoch and the pages, stamps the base, and proposes a page entry (`commit.rs`).
 //! 4. Every node writes the pages (`rq-sqlite/src/apply/pages.rs`), and the other mounts fetch them (`pages.rs`).
-//! 5. The leader responds once those mounts have confirmed the entry ([`crate::serving::leases`]).
+//! 5. The leader responds once those mounts have confirmed the entry ([`crate::serving::hosting::leases`]).
 //!
 //! As for interactive transactions, correctness rests on the base check alone. The write lock only makes it likely to pass.
 
@@ -33,7 +33,7 @@ use crate::{
         },
     },
     serving::{
-        leases::{MOUNTED, MountLeases, MountStatus},
+        hosting::leases::{MOUNTED, MountLeases, MountStatus},
         read::Reads,
         transaction::lock::WriteLock,
         write::Writes,
@@ -77,7 +77,7 @@ impl Mounts {
     }
 
     /// Checks that this node can serve the mount. An error sends the mount to another node.
-    pub(super) fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
+    pub(in crate::serving) fn admit(&self, origin: &Origin) -> Result<Option<Outcome>, Error> {
         self.state.progress.check_open()?;
         self.state.progress.admit_read()?;
         if let Err(error) = self.base.options.check_own_database() {

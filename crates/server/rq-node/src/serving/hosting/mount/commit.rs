@@ -11,7 +11,9 @@ use rq_mount_protocol::{Commit, Outcome, Receipt, RejectionKind, commit_too_larg
 use rq_sqlite::{EntryId, PageCommit, PageRejection, Writer};
 
 use super::{CATCH_UP_TIMEOUT, Mounts, position_of, rejected};
-use crate::{Error, base::command::Work, serving::leases::Registry, state_machine::engine::Engine};
+use crate::{
+    Error, base::command::Work, serving::hosting::leases::Registry, state_machine::engine::Engine,
+};
 
 /// How often a commit is proposed while other entries keep coming first.
 const ATTEMPTS_MAX: usize = 8;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Mounts, entry_id, position_of, rejected, unknown_request};
 use crate::{
     Error,
-    serving::leases::{LeaseTable, MOUNTED},
+    serving::hosting::leases::{LeaseTable, MOUNTED},
 };
 
 /// How often the leader checks for expired leases.

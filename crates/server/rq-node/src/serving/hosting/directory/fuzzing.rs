@@ -15,7 +15,7 @@ use super::{
     batch::statements,
     schema::{ControlRow, Row},
 };
-use crate::serving::mount::fuzzing::reencode;
+use crate::serving::hosting::mount::fuzzing::reencode;
 
 pub(crate) const DECODERS: [Decoder; 2] = [
     Decoder { name: "directory call", memory_factor: 256, reencode: translate, samples: calls },
