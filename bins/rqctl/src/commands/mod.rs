@@ -23,8 +23,13 @@ use rq_admin::{
     Context,
     cli::{Restore, Snapshot},
     commands::{
-        archive, backup, diag, doctor, health, leader, node, plan, replace, rows, snapshot, status,
-        store, tls, transaction,
+        archive,
+        backup::{self, store},
+        maintenance::{snapshot, transaction},
+        members::{leader, node},
+        monitoring::{diag, doctor, health, status, tls},
+        restore::{plan, replace},
+        rows,
     },
 };
 use rq_terminal::{failure::Failure, terminal};
@@ -107,7 +112,7 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
 async fn app(context: &Context, command: App) -> Result<u8, Failure> {
     let result = match command {
         App::Data(command) => rq_admin::commands::app::run(context, &command).await,
-        App::List { name } => rq_admin::commands::app_list::run(context, name.as_deref()).await,
+        App::List { name } => rq_admin::commands::app::list::run(context, name.as_deref()).await,
         #[cfg(target_os = "linux")]
         App::Run(args) => return mount::run_host(context, args).await,
         #[cfg(target_os = "linux")]

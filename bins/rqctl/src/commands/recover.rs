@@ -7,8 +7,11 @@ use std::{
 
 use rq_admin::{
     Context, command_line,
-    commands::archive::compare::{self, History, LogPosition},
-    commands::{backup::ReferenceBackup, repair},
+    commands::{
+        archive::compare::{self, History, LogPosition},
+        backup::ReferenceBackup,
+        members::repair,
+    },
 };
 use rq_terminal::{
     failure::{Exit, Failure},

@@ -75,7 +75,7 @@ struct DumpArgs {
 pub(super) fn status(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     match arguments.one()? {
         None => run(shell, arguments, Effect::Reads, async |context, args: Status| {
-            commands::status::run(context, &args).await
+            commands::monitoring::status::run(context, &args).await
         }),
         Some(key) => shell.print_part(paths::STATUS, key),
     }
@@ -84,21 +84,21 @@ pub(super) fn status(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 /// `.nodes`.
 pub(super) fn nodes(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Reads, async |context, _: NodesArgs| {
-        commands::node::run(context, &Node::List).await
+        commands::members::node::run(context, &Node::List).await
     })
 }
 
 /// `.leader`.
 pub(super) fn leader(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Reads, async |context, _: LeaderArgs| {
-        commands::leader::run(context, &Leader::Show).await
+        commands::members::leader::run(context, &Leader::Show).await
     })
 }
 
 /// `.ready`.
 pub(super) fn ready(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Reads, async |context, args: Health| {
-        commands::health::run(context, &args).await
+        commands::monitoring::health::run(context, &args).await
     })
 }
 
@@ -106,14 +106,15 @@ pub(super) fn ready(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
 pub(super) fn stepdown(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Changes, async |context, args: StepdownArgs| {
         let command = args.node.map_or(Leader::Stepdown, |node| Leader::Transfer { node });
-        commands::leader::run(context, &command).await
+        commands::members::leader::run(context, &command).await
     })
 }
 
 /// `.remove`.
 pub(super) fn remove(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Changes, async |context, args: RemoveArgs| {
-        commands::node::run(context, &Node::Remove { node: args.node, force: args.force }).await
+        commands::members::node::run(context, &Node::Remove { node: args.node, force: args.force })
+            .await
     })
 }
 
@@ -127,14 +128,14 @@ pub(super) fn backup(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
 /// `.restore`.
 pub(super) fn restore(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Changes, async |context, args: RestoreFrom| {
-        commands::replace::restore(context, &args).await
+        commands::restore::replace::restore(context, &args).await
     })
 }
 
 /// `.boot`.
 pub(super) fn boot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Changes, async |context, args: Boot| {
-        commands::replace::boot(context, &args).await
+        commands::restore::replace::boot(context, &args).await
     })
 }
 
@@ -144,7 +145,7 @@ pub(super) fn load(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     let effect = if args.table.is_some() { Effect::Imports } else { Effect::Changes };
     execute(shell, flags, effect, async |context| match &args.table {
         Some(table) => commands::rows::load(context, &args.file, table, &args.rows).await,
-        None => commands::replace::load(context, &args.file).await,
+        None => commands::restore::replace::load(context, &args.file).await,
     })
 }
 
@@ -153,7 +154,7 @@ pub(super) fn snapshot(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
     let entries = arguments.words.first().map(|word| word.parse());
     let Some(Ok(trailing_logs)) = entries else {
         return run(shell, arguments, Effect::Changes, async |context, args: SnapshotArgs| {
-            commands::snapshot::create(context, args.node.as_deref()).await
+            commands::maintenance::snapshot::create(context, args.node.as_deref()).await
         });
     };
     arguments.at_most(1)?;

@@ -25,7 +25,7 @@ use super::{
     rollout::{self, Hosts},
     suspension::{self, Wording},
 };
-use crate::{Context, cli::AppDeploy, commands::undo::UndoPlan, signals::unless_stopped};
+use crate::{Context, cli::AppDeploy, commands::restore::undo::UndoPlan, signals::unless_stopped};
 
 const WORDING: Wording =
     Wording { nothing_done: "nothing was deployed", advice: "correct that, and try again" };

@@ -9,6 +9,7 @@ mod deploy;
 mod export;
 mod imports;
 mod leaving;
+pub mod list;
 mod local;
 mod original;
 mod patterns;

@@ -23,7 +23,7 @@ use crate::{
         leftovers::ScratchDirectory,
     },
     cli::AppSource,
-    commands::{archive::store::location, backup::save_unchecked, restore_source::RestoreSource},
+    commands::{archive::store::location, backup::save_unchecked, restore::source::RestoreSource},
     signals::unless_stopped,
 };
 

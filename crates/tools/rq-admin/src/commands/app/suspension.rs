@@ -11,7 +11,7 @@ use rq_terminal::{
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::remote::{RETRY_INTERVAL, Remote};
-use crate::{Context, cluster::survey, commands::undo::UndoPlan};
+use crate::{Context, cluster::survey, commands::restore::undo::UndoPlan};
 
 /// How often the suspension of the application is renewed while its files are kept.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);

@@ -28,7 +28,7 @@ use crate::{
         leftovers::ScratchDirectory,
     },
     cli::ArchiveUrl,
-    commands::restore_file,
+    commands::restore::file,
     signals::unless_stopped,
 };
 
@@ -204,13 +204,13 @@ impl ChosenPoint {
         checks: bool,
     ) -> Result<(), Failure> {
         let name = to.display().to_string();
-        restore_file::check_target(to)?;
+        file::check_target(to)?;
         let change = format!("This writes {name} with {}", self.describe_download());
         if !context.agree(&change, None, &[])? {
             return Ok(());
         }
         context.say(&self.describe_download());
-        restore_file::remove_if_empty(to);
+        file::remove_if_empty(to);
         let rest = format!("to resume, run the command again with --at tx{}", self.plan.point.txid);
         unless_stopped(self.restore(context, to), &rest).await?;
         if checks {
@@ -224,7 +224,7 @@ impl ChosenPoint {
                 ..failure
             })?;
         }
-        restore_file::report(context, to, checks, ("point", &json!(self.plan.point)))
+        file::report(context, to, checks, ("point", &json!(self.plan.point)))
     }
 
     async fn restore(&self, context: &Context, to: &Path) -> Result<(), Failure> {

@@ -27,7 +27,7 @@ use crate::{
         temporary_node::{TemporaryNode, find_rqd},
     },
     cli::BackupDrill,
-    commands::restore_source::RestoreSource,
+    commands::restore::source::RestoreSource,
     counted,
     signals::unless_stopped,
 };

@@ -7,6 +7,7 @@ mod drill;
 mod inventory;
 mod keygen;
 mod prune;
+pub mod store;
 mod verify;
 
 pub use compare::ReferenceBackup;

@@ -42,7 +42,7 @@ use self::{
     send::Sender,
     table::Table,
 };
-use super::replication::wait_for_replication;
+use super::restore::replication::wait_for_replication;
 use crate::{Context, backup::spool, cli, counted, signals::stopped};
 
 /// How many bytes are read to detect a file's format.

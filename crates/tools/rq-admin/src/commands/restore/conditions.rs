@@ -5,21 +5,19 @@ use std::path::Path;
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::json;
 
-use super::{
-    archive::store::{blocking, open_at},
-    objects::count_objects,
-};
+use super::objects::count_objects;
 use crate::{
     Context,
     backup::catalog::{self, BackupFile, Directory},
     cli::RestoreFrom,
+    commands::archive::store::{blocking, open_at},
 };
 
 /// Whether a condition says that nothing is to be restored. That is then reported.
 pub(super) async fn is_skipped(context: &Context, from: &RestoreFrom) -> Result<bool, Failure> {
     let source = from.source.display().to_string();
     let reason = match &from.to {
-        Some(to) if from.if_missing && to.is_file() && !super::restore_file::is_empty(to) => {
+        Some(to) if from.if_missing && to.is_file() && !super::file::is_empty(to) => {
             format!("{} exists", to.display())
         }
         None if from.if_missing && count_objects(&context.client()?).await? > 0 => {

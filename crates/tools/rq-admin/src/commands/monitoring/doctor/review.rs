@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::{
     cli::{Check, Severity},
     cluster::{Cluster, MemberStatus},
-    commands::status::age,
+    commands::monitoring::status::age,
     counted,
 };
 

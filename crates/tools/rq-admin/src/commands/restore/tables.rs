@@ -24,7 +24,7 @@ use super::{
     identity::ClusterIdentity,
     objects::definitions_of_cluster,
     replication::wait_for_replication,
-    restore_source::{FetchedDatabase, RestoreSource},
+    source::{FetchedDatabase, RestoreSource},
     undo::{KeptData, UndoPlan},
 };
 use crate::{

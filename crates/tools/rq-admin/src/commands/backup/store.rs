@@ -9,8 +9,9 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::archive::store::location;
-use crate::{Context, backup::cloud, cli::Store, signals::unless_stopped};
+use crate::{
+    Context, backup::cloud, cli::Store, commands::archive::store::location, signals::unless_stopped,
+};
 
 /// `store`.
 pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), Failure> {

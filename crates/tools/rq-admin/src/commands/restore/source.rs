@@ -5,13 +5,7 @@ use std::path::{Path, PathBuf};
 use rq_health::history::LogPosition;
 use rq_terminal::failure::Failure;
 
-use super::{
-    archive::{
-        restore::{self, ChosenPoint},
-        target,
-    },
-    restore_file,
-};
+use super::file;
 use crate::{
     Context,
     backup::{
@@ -23,6 +17,10 @@ use crate::{
         spool::in_thread,
     },
     cli::{RecoveryTarget, RestoreFrom},
+    commands::archive::{
+        restore::{self, ChosenPoint},
+        target,
+    },
     signals::unless_stopped,
 };
 
@@ -126,9 +124,7 @@ impl RestoreSource {
     ) -> Result<(), Failure> {
         match self.open(context).await? {
             RestoreSource::Point(point) => point.write_file(context, to, checks).await,
-            RestoreSource::Backup(input) => {
-                restore_file::from_backup(context, input, to, checks).await
-            }
+            RestoreSource::Backup(input) => file::from_backup(context, input, to, checks).await,
         }
     }
 }

@@ -17,18 +17,18 @@ use self::{
     directory::{NoDirectory, UndoDirectory},
     hold::WriteHold,
 };
-use super::{
-    archive::{
-        compare::hold_point,
-        store::{is_missing_directory, list, reachable_url, with},
-    },
-    backup::save_unchecked,
-};
 use crate::{
     Context,
     backup::catalog,
     cli::ArchiveUrl,
     cluster::{Cluster, MemberStatus},
+    commands::{
+        archive::{
+            compare::hold_point,
+            store::{is_missing_directory, list, reachable_url, with},
+        },
+        backup::save_unchecked,
+    },
     signals::unless_stopped,
 };
 

@@ -17,9 +17,7 @@ use rq_terminal::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    identity::ClusterIdentity, objects::definitions_of_cluster, restore_source::RestoreSource,
-};
+use super::{identity::ClusterIdentity, objects::definitions_of_cluster, source::RestoreSource};
 use crate::{
     Context,
     backup::{
@@ -48,11 +46,11 @@ type Definitions = BTreeMap<(String, String), DefinitionPair>;
 /// `restore plan`.
 pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
-    if super::restore_conditions::is_skipped(context, from).await? {
+    if super::conditions::is_skipped(context, from).await? {
         return Ok(());
     }
     if !from.tables.is_empty() {
-        return super::restore_tables::plan(context, from).await;
+        return super::tables::plan(context, from).await;
     }
     match RestoreSource::choose_for(context, from).await? {
         RestoreSource::Point(point) => point.plan(context).await,

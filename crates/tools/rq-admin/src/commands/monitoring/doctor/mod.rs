@@ -14,11 +14,12 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::{backup::ReferenceBackup, status};
+use super::status;
 use crate::{
     Context,
     cli::{Check, Doctor, Severity},
     cluster::Cluster,
+    commands::backup::ReferenceBackup,
     counted,
 };
 

@@ -13,12 +13,12 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
+    conditions,
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
-    restore_conditions,
-    restore_source::RestoreSource,
-    restore_tables, rows,
+    source::RestoreSource,
+    tables,
     undo::{KeptData, UndoPlan},
 };
 use crate::{
@@ -26,17 +26,18 @@ use crate::{
     backup::{input::BackupInput, inspector::Kind, schema_check::warn_about_schema},
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _},
+    commands::rows,
     signals::unless_stopped,
 };
 
 /// `restore run`: boots a single node, and loads into a larger cluster.
 pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
-    if restore_conditions::is_skipped(context, from).await? {
+    if conditions::is_skipped(context, from).await? {
         return Ok(());
     }
     if !from.tables.is_empty() {
-        return restore_tables::restore(context, from).await;
+        return tables::restore(context, from).await;
     }
     let source = RestoreSource::choose_for(context, from).await?;
     source.confirm_shortfall(context)?;

@@ -8,13 +8,11 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::{
-    app::{describe_patterns, largest_paths, local_patterns},
-    status::application_table,
-};
+use super::{describe_patterns, largest_paths, local_patterns};
 use crate::{
     Context,
     cluster::{Cluster, ClusterRequests as _},
+    commands::monitoring::status::application_table,
 };
 
 /// Lists all applications, or one with its local patterns and largest paths.

@@ -1,0 +1,7 @@
+//! Reports the state of a cluster, and changes nothing.
+
+pub mod diag;
+pub mod doctor;
+pub mod health;
+pub mod status;
+pub mod tls;

@@ -1,0 +1,12 @@
+//! Plans and runs restores, and keeps the data that a restore replaces.
+
+mod conditions;
+mod file;
+mod identity;
+pub(crate) mod objects;
+pub mod plan;
+pub mod replace;
+pub(crate) mod replication;
+pub(crate) mod source;
+mod tables;
+pub(crate) mod undo;
