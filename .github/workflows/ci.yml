@@ -16,6 +16,10 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [core, clients, hosting, operations, installation]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -38,16 +42,26 @@ jobs:
         uses: actions/cache@v5
         with:
           path: target/tmp/releases
-          key: releases-${{ runner.arch }}-${{ hashFiles('tests/external/releases.rs') }}
+          key: releases-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('tests/external/releases.rs') }}
+      - name: Cache the compiled dependencies
+        uses: actions/cache@v5
+        with:
+          # Build scripts run again if the sources of their crates are newer than their output.
+          path: |
+            ~/.cache/rq-ci
+            ~/.cargo/registry
+          key: dependencies-1.95-${{ matrix.shard }}-${{ runner.arch }}-${{ hashFiles('Cargo.toml', 'Cargo.lock') }}
       # The external tier creates network namespaces, mounts and control groups.
       - name: Run .ci/run as root
         run: |
           git config --global --add safe.directory '*'
-          sudo env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" RQ_TEST_REQUIRE_ALL=1 .ci/run
+          mkdir -p ~/.cache/rq-ci
+          sudo env "PATH=$RUNNER_TEMP/bin:$PATH" "HOME=$HOME" RQ_TEST_REQUIRE_ALL=1 .ci/run all ${{ matrix.shard }}
+          sudo chown -R "$USER" ~/.cache/rq-ci ~/.cargo/registry
       - uses: actions/upload-artifact@v6
-        if: failure()
+        if: always()
         with:
-          name: logs
+          name: logs-${{ matrix.shard }}
           path: target/ci
 
   dependencies:

@@ -64,7 +64,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
       - name: Install the prerequisites
         run: |
-          .ci/run prerequisites
+          .ci/prerequisites all
           apt-get install --yes --no-install-recommends python3-venv python3-dev php-cli php-sqlite3 php-mbstring php-xml php-intl libacl1-dev
       - name: Run the suite
         run: |
