@@ -101,13 +101,13 @@ pub use rq_sqlite::{
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
-pub use serving::directory::DirectoryStatus;
-pub use serving::leases::{
+pub use serving::hosting::directory::DirectoryStatus;
+pub use serving::hosting::leases::{
     ApplicationState, ApplicationStatus, ArchiveComparison, MissingWrites, MountRole, MountStatus,
     Predecessor,
 };
+pub use serving::hosting::mount::pages::PageResponse;
 pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun};
-pub use serving::mount::pages::PageResponse;
 pub use serving::read::long::{CancelOnDrop, LongRead};
 pub use serving::read::running::RunningRead;
 pub use serving::transaction::coordinator::{Begin, Caller};

@@ -53,7 +53,7 @@ pub async fn run(context: &Context, args: &Status) -> Result<(), Failure> {
 }
 
 /// Collects the state of the cluster, and the verdict on it.
-pub(super) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failure> {
+pub(crate) async fn collect(client: &Client) -> Result<(Cluster, Verdict), Failure> {
     let cluster = Cluster::survey(client).await?;
     let probed = tls::problems(client, &cluster).await;
     let served = if probed.is_empty() { request_verdict(client, &cluster).await } else { None };
@@ -168,7 +168,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     }
 }
 
-pub(super) fn application_table(applications: &[Application]) -> String {
+pub(crate) fn application_table(applications: &[Application]) -> String {
     let header =
         ["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER", "ADDRESS"];
     let has_addresses = applications.iter().any(|application| !application.addresses.is_empty());
@@ -247,7 +247,7 @@ fn last_backup(cluster: &Cluster) -> Option<Timestamp> {
 }
 
 /// Formats the time since `at` in the largest unit that fits.
-pub(super) fn age(at: Timestamp) -> String {
+pub(crate) fn age(at: Timestamp) -> String {
     let seconds = Timestamp::now().duration_since(at).as_secs().max(0);
     let units = [(86_400, "d"), (3600, "h"), (60, "m")];
     let unit = units.into_iter().find(|(length, _)| seconds >= *length);

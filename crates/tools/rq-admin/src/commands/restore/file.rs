@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Checks that `to` names a local file that does not exist, or is empty.
-pub(super) fn check_target(to: &Path) -> Result<(), Failure> {
+pub(crate) fn check_target(to: &Path) -> Result<(), Failure> {
     let name = to.display().to_string();
     if name == "-" || name.contains("://") || name.ends_with('/') || to.is_dir() {
         return Err(Failure::new(
@@ -43,19 +43,19 @@ pub(super) fn check_target(to: &Path) -> Result<(), Failure> {
 }
 
 /// Whether a file has no bytes, as after an application has only opened a missing database.
-pub(super) fn is_empty(path: &Path) -> bool {
+pub(crate) fn is_empty(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|it| it.is_file() && it.len() == 0)
 }
 
 /// Makes way for the restored file. If that fails, the restore reports that the name is taken.
-pub(super) fn remove_if_empty(path: &Path) {
+pub(crate) fn remove_if_empty(path: &Path) {
     if is_empty(path) {
         drop(std::fs::remove_file(path));
     }
 }
 
 /// Restores a backup. The file appears only when it is complete and, if `checks` is set, valid.
-pub(super) async fn from_backup(
+pub(crate) async fn from_backup(
     context: &Context,
     source: BackupInput,
     to: &Path,
@@ -95,7 +95,7 @@ pub(super) async fn from_backup(
 }
 
 /// Reports a restored file. The last argument is the key and value that describe its source in JSON.
-pub(super) fn report(
+pub(crate) fn report(
     context: &Context,
     to: &Path,
     is_checked: bool,

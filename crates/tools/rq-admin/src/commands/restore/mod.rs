@@ -1,7 +1,7 @@
 //! Plans and runs restores, and keeps the data that a restore replaces.
 
 mod conditions;
-mod file;
+pub(crate) mod file;
 mod identity;
 pub(crate) mod objects;
 pub mod plan;

@@ -19,14 +19,14 @@ const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The nodes that have applied a change, and those that are unreachable.
-pub(super) struct Replication {
+pub(crate) struct Replication {
     /// The nodes that have applied it; `None` if the user may not list nodes.
-    pub(super) have: Option<Vec<String>>,
-    pub(super) silent: Vec<String>,
+    pub(crate) have: Option<Vec<String>>,
+    pub(crate) silent: Vec<String>,
 }
 
 impl Replication {
-    pub(super) fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let have = match self.have.as_deref() {
             None => {
                 return "in the cluster; listing the nodes requires the status permission"
@@ -49,7 +49,7 @@ impl Replication {
 ///
 /// # Errors
 /// The wait times out, or a signal interrupts it.
-pub(super) async fn wait_for_replication(client: &Client) -> Result<Replication, Failure> {
+pub(crate) async fn wait_for_replication(client: &Client) -> Result<Replication, Failure> {
     let waiting = async {
         let message =
             "the leader has applied the change, but not all nodes have yet; see rqctl status";

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The data that a command restores. The backup is a [`ChosenBackup`] at first, and a [`BackupInput`] once it is open.
-pub(super) enum RestoreSource<Backup = ChosenBackup> {
+pub(crate) enum RestoreSource<Backup = ChosenBackup> {
     /// A restore point of an archive. It can be described without being downloaded.
     Point(Box<ChosenPoint>),
     /// A SQLite file or a SQL dump.
@@ -33,27 +33,27 @@ pub(super) enum RestoreSource<Backup = ChosenBackup> {
 }
 
 /// A backup that has not been read yet.
-pub(super) struct ChosenBackup {
+pub(crate) struct ChosenBackup {
     path: PathBuf,
     /// Whether the user has named a directory of backups, rather than this file.
     is_from_directory: bool,
 }
 
 /// A source as a temporary SQLite file.
-pub(super) struct FetchedDatabase {
+pub(crate) struct FetchedDatabase {
     /// The name of the source in messages.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The name with the source's time, age and size.
-    pub(super) description: String,
-    pub(super) path: PathBuf,
+    pub(crate) description: String,
+    pub(crate) path: PathBuf,
     /// Dropping this removes the file.
-    pub(super) directory: ScratchDirectory,
+    pub(crate) directory: ScratchDirectory,
 }
 
 impl RestoreSource {
     /// Chooses the newest restore point or backup that is not after `target`. If the location has both, the newer one is
     /// used, unless `prefers_archive` is set or the target is a hold.
-    pub(super) async fn choose(
+    pub(crate) async fn choose(
         context: &Context,
         location: &Path,
         target: Option<&RecoveryTarget>,
@@ -73,12 +73,12 @@ impl RestoreSource {
     }
 
     /// [`Self::choose`] for `restore plan` and `restore run`, where `--to` prefers an archive.
-    pub(super) async fn choose_for(context: &Context, from: &RestoreFrom) -> Result<Self, Failure> {
+    pub(crate) async fn choose_for(context: &Context, from: &RestoreFrom) -> Result<Self, Failure> {
         Self::choose(context, &from.source, from.at.as_ref(), from.to.is_some()).await
     }
 
     /// Asks whether to continue if the archive ends before the target.
-    pub(super) fn confirm_shortfall(&self, context: &Context) -> Result<(), Failure> {
+    pub(crate) fn confirm_shortfall(&self, context: &Context) -> Result<(), Failure> {
         match self {
             Self::Point(point) => point.confirm_shortfall(context),
             Self::Backup(_) => Ok(()),
@@ -86,7 +86,7 @@ impl RestoreSource {
     }
 
     /// Reads as much as is needed to describe the source.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         self,
         context: &Context,
     ) -> Result<RestoreSource<BackupInput>, Failure> {
@@ -97,7 +97,7 @@ impl RestoreSource {
     }
 
     /// Writes the database to a temporary directory.
-    pub(super) async fn fetch(self, context: &Context) -> Result<FetchedDatabase, Failure> {
+    pub(crate) async fn fetch(self, context: &Context) -> Result<FetchedDatabase, Failure> {
         let source = self.open(context).await?;
         let (name, description) = (source.name(), source.described());
         let (directory, path) = match source {
@@ -116,7 +116,7 @@ impl RestoreSource {
     }
 
     /// `restore run --to`.
-    pub(super) async fn write_file(
+    pub(crate) async fn write_file(
         self,
         context: &Context,
         to: &Path,
@@ -131,7 +131,7 @@ impl RestoreSource {
 
 impl RestoreSource<BackupInput> {
     /// The name of the source in messages.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         match self {
             Self::Point(point) => point.name(),
             Self::Backup(input) => input.name.clone(),
@@ -139,7 +139,7 @@ impl RestoreSource<BackupInput> {
     }
 
     /// The source's name, time, age and size, for a confirmation prompt.
-    pub(super) fn described(&self) -> String {
+    pub(crate) fn described(&self) -> String {
         match self {
             Self::Point(point) => point.described(),
             Self::Backup(input) => input.described(),
@@ -147,7 +147,7 @@ impl RestoreSource<BackupInput> {
     }
 
     /// The position of the source in its cluster's log, if known.
-    pub(super) fn position(&self) -> Option<LogPosition> {
+    pub(crate) fn position(&self) -> Option<LogPosition> {
         match self {
             Self::Point(point) => point.position(),
             Self::Backup(input) => input.position.clone(),
@@ -155,26 +155,26 @@ impl RestoreSource<BackupInput> {
     }
 
     /// Whether the source stores the directories of applications; `None` if only a download can tell.
-    pub(super) fn stores_directories(&self) -> Option<bool> {
+    pub(crate) fn stores_directories(&self) -> Option<bool> {
         match self {
             Self::Point(_) => None,
             Self::Backup(input) => Some(input.stores_directories),
         }
     }
 
-    pub(super) fn is_script(&self) -> bool {
+    pub(crate) fn is_script(&self) -> bool {
         matches!(self, Self::Backup(BackupInput { kind: Kind::Sql, .. }))
     }
 }
 
 impl ChosenBackup {
     /// Reads the backup's metadata.
-    pub(super) async fn file(&self) -> Result<BackupFile, Failure> {
+    pub(crate) async fn file(&self) -> Result<BackupFile, Failure> {
         BackupFile::find(&self.path).await
     }
 
     /// Opens the backup. If the newest backup of a directory is damaged, the error names the previous one.
-    pub(super) async fn open(&self, context: &Context) -> Result<BackupInput, Failure> {
+    pub(crate) async fn open(&self, context: &Context) -> Result<BackupInput, Failure> {
         match BackupInput::open(context, &self.path).await {
             Err(failure) if self.is_from_directory => {
                 Err(self.file().await?.with_advice(failure).await)

@@ -43,17 +43,17 @@ const WITHOUT_UNDO: &str = "-without-undo";
 
 /// The data that a restore has kept. Writes are blocked until [`Self::release`].
 #[derive(Default)]
-pub(super) struct KeptData {
+pub(crate) struct KeptData {
     /// The command that restores the data.
     undo: Option<String>,
     /// The condition for the load.
-    pub(super) mark: Option<u64>,
+    pub(crate) mark: Option<u64>,
     hold: Option<WriteHold>,
 }
 
 impl KeptData {
     /// Lets writes continue, and returns the command that undoes the restore.
-    pub(super) async fn release(self) -> Option<String> {
+    pub(crate) async fn release(self) -> Option<String> {
         if let Some(hold) = self.hold {
             hold.release().await;
         }
@@ -62,19 +62,19 @@ impl KeptData {
 }
 
 /// Where the current database can be kept.
-pub(super) struct UndoPlan {
+pub(crate) struct UndoPlan {
     /// The archive that the cluster writes, and the cluster's ID.
     archive: Option<(String, String)>,
     /// The directory for a backup, or why there is none.
     directory: Result<UndoDirectory, NoDirectory>,
     can_hold: bool,
     /// Whether the caller has waited until the archive has every write.
-    pub(super) is_archived: bool,
+    pub(crate) is_archived: bool,
 }
 
 impl UndoPlan {
     /// Plans by the leader's status. Nothing is written.
-    pub(super) fn new(context: &Context, cluster: &Cluster) -> Self {
+    pub(crate) fn new(context: &Context, cluster: &Cluster) -> Self {
         let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
         let archive = |state: &MemberStatus| {
             let archive = state.archive.as_ref().filter(|archive| !archive.is_failing)?;
@@ -91,12 +91,12 @@ impl UndoPlan {
     }
 
     /// Whether the current data is kept as a restore point, if that is possible.
-    pub(super) fn has_archive(&self) -> bool {
+    pub(crate) fn has_archive(&self) -> bool {
         self.archive.is_some()
     }
 
     /// A sentence for the confirmation.
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match (&self.archive, &self.directory) {
             (Some(_), _) => "The current data is first kept as a restore point".to_owned(),
             (None, Ok(UndoDirectory { path, is_temporary })) => {
@@ -112,7 +112,7 @@ impl UndoPlan {
     }
 
     /// Like [`Self::describe`], for a restore during which clients keep running.
-    pub(super) fn describe_with_writes(&self) -> String {
+    pub(crate) fn describe_with_writes(&self) -> String {
         match (self.is_possible(), self.can_hold) {
             (true, true) => format!("{}. Writes wait until the restore ends", self.describe()),
             (true, false) => format!("{}. {WITHOUT_HOLD}", self.describe()),
@@ -121,7 +121,7 @@ impl UndoPlan {
     }
 
     /// The requests that a dry run shows for a load to `path`, which keeps the current data if it `replaces` any.
-    pub(super) fn requests(&self, path: &str, replaces: bool) -> Vec<String> {
+    pub(crate) fn requests(&self, path: &str, replaces: bool) -> Vec<String> {
         if !(replaces && self.can_hold && self.is_possible()) {
             return vec![format!("POST {path}")];
         }
@@ -130,7 +130,7 @@ impl UndoPlan {
     }
 
     /// Extends a confirmation by the name that [`Self::execute`] asks for if the current data cannot be kept.
-    pub(super) fn danger(mut danger: Danger) -> Danger {
+    pub(crate) fn danger(mut danger: Danger) -> Danger {
         if let Danger::SevereAnyOf { name, aliases } = &mut danger {
             aliases.push(format!("{name}{WITHOUT_UNDO}"));
         }
@@ -141,7 +141,7 @@ impl UndoPlan {
     ///
     /// # Errors
     /// The user has interrupted the command, or has not agreed to continue without a way back.
-    pub(super) async fn execute(
+    pub(crate) async fn execute(
         self,
         context: &Context,
         client: &Client,
@@ -203,13 +203,13 @@ impl UndoPlan {
     }
 
     /// Why the current data cannot be kept, if choosing a writable directory is all that it takes.
-    pub(super) fn unwritable(&self) -> Option<&str> {
+    pub(crate) fn unwritable(&self) -> Option<&str> {
         let problem = self.directory.as_ref().err()?;
         (self.archive.is_none() && !problem.is_full).then_some(&problem.reason)
     }
 
     /// Whether [`Self::describe`] promises to keep the current database.
-    pub(super) fn is_possible(&self) -> bool {
+    pub(crate) fn is_possible(&self) -> bool {
         self.archive.is_some() || self.directory.is_ok()
     }
 
@@ -217,7 +217,7 @@ impl UndoPlan {
     ///
     /// # Errors
     /// Neither a restore point nor a backup could be kept, or a signal has arrived.
-    pub(super) async fn keep(
+    pub(crate) async fn keep(
         self,
         context: &Context,
         client: &Client,
