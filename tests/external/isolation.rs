@@ -46,16 +46,13 @@ pub(crate) fn in_new_machine() -> Command {
 
 /// Like [`isolated`], with the namespaces of [`in_new_machine`].
 pub(crate) fn on_own_machine(name: &str, test: fn()) {
-    let mut child = in_new_machine();
-    child.env("RQ_TEST_RQCTL", binaries::rqctl());
-    run_in(child, name, test);
+    run_in(in_new_machine(), name, test);
 }
 
 /// Like [`on_own_machine`], for a test that needs downloads. `prepare` runs outside the namespaces, and may set variables
 /// for the test. Its result is kept until the test ends.
 pub(crate) fn on_prepared_machine<T>(name: &str, prepare: fn(&mut Command) -> T, test: fn()) {
     let mut child = in_new_machine();
-    child.env("RQ_TEST_RQCTL", binaries::rqctl());
     let _prepared = env::var_os(ISOLATED).is_none().then(|| prepare(&mut child));
     run_in(child, name, test);
 }
@@ -65,7 +62,7 @@ fn run_in(mut child: Command, name: &str, test: fn()) {
         return test();
     }
     child.arg(env::current_exe().unwrap()).args(["--exact", name]);
-    child.env(ISOLATED, "1").env("RQ_TEST_REQUIRE_ALL", "1").env("RQ_TEST_RQD", binaries::rqd());
+    child.env(ISOLATED, "1").env("RQ_TEST_REQUIRE_ALL", "1").envs(binaries::program_variables());
     let output = child.output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     let passed = output.status.success() && printed.contains(" 1 passed");

@@ -6,7 +6,7 @@
 #![expect(clippy::unwrap_used, reason = "a test helper may panic like the test itself")]
 #![expect(clippy::print_stdout, reason = "a test prints its seed and what it observed")]
 
-use std::{env, process::ExitCode};
+use std::{env, process::ExitCode, time::Instant};
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
@@ -136,7 +136,10 @@ fn main() -> ExitCode {
 fn trial(suite: Suite) -> Trial {
     Trial::ignorable_test(suite.name, move || match (suite.need)() {
         Ok(()) => {
+            let start = Instant::now();
             (suite.run)();
+            // `.ci/run` collects these lines. With one thread, the test's name is already on the current line.
+            println!("\ntime {} <{:.3}s>", suite.name, start.elapsed().as_secs_f64());
             Ok(Completion::Completed)
         }
         Err(reason) if skipping::is_intended(&reason) => Ok(Completion::ignored_with(reason)),

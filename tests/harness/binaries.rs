@@ -1,9 +1,9 @@
 //! Builds the programs with Cargo and locates them.
 //!
-//! `CARGO_BIN_EXE_*` is set only for the package that owns a program, so this module runs Cargo, once per process and
-//! program. Environment variables:
+//! `CARGO_BIN_EXE_*` is set only for the package that owns a program. `.ci/run` builds the programs once and names them
+//! in variables, as a test does for its child processes. Only without those variables does this module run Cargo.
 //!
-//! - `RQ_TEST_RQD`: the path of an existing `rqd` to test instead.
+//! - `RQ_TEST_RQD`, `RQ_TEST_RQCTL`, `RQ_TEST_RQSH`, `RQ_TEST_XTASK`: the paths of existing programs.
 //! - `RQ_TEST_PROFILE`: the Cargo profile to build `rqd` with; default `dev`.
 
 use std::{
@@ -39,22 +39,29 @@ pub fn rqd() -> &'static Path {
 
 /// The path of `rqctl`.
 pub fn rqctl() -> &'static Path {
-    static RQCTL: LazyLock<PathBuf> = LazyLock::new(|| {
-        env::var_os("RQ_TEST_RQCTL").map_or_else(|| build("rqctl", "dev"), PathBuf::from)
-    });
+    static RQCTL: LazyLock<PathBuf> = LazyLock::new(|| locate("RQ_TEST_RQCTL", "rqctl"));
     &RQCTL
 }
 
 /// The path of `rqsh`.
 pub fn rqsh() -> &'static Path {
-    static RQSH: LazyLock<PathBuf> = LazyLock::new(|| build("rqsh", "dev"));
+    static RQSH: LazyLock<PathBuf> = LazyLock::new(|| locate("RQ_TEST_RQSH", "rqsh"));
     &RQSH
 }
 
 /// The path of `xtask`.
 pub fn xtask() -> &'static Path {
-    static XTASK: LazyLock<PathBuf> = LazyLock::new(|| build("xtask", "dev"));
+    static XTASK: LazyLock<PathBuf> = LazyLock::new(|| locate("RQ_TEST_XTASK", "xtask"));
     &XTASK
+}
+
+/// The variables that give a child process the three programs of this process.
+pub fn program_variables() -> [(&'static str, &'static Path); 3] {
+    [("RQ_TEST_RQD", rqd()), ("RQ_TEST_RQCTL", rqctl()), ("RQ_TEST_RQSH", rqsh())]
+}
+
+fn locate(variable: &str, name: &str) -> PathBuf {
+    env::var_os(variable).map_or_else(|| build_as_tested(name), PathBuf::from)
 }
 
 /// Builds a program of the workspace with the given profile and returns its path.
@@ -101,10 +108,12 @@ pub fn without_package_variables(build: CargoBuild) -> CargoBuild {
     package_variables().fold(build, CargoBuild::env_remove)
 }
 
-/// The names of the `CARGO_PKG_*` and `CARGO_MANIFEST_*` variables of this process.
+/// The names of the `CARGO_PKG_*` and `CARGO_MANIFEST_*` variables of this process, and of the one that `.ci/timed` sets.
 fn package_variables() -> impl Iterator<Item = OsString> {
     env::vars_os().map(|(name, _)| name).filter(|name| {
         let name = name.to_string_lossy();
-        name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
+        name.starts_with("CARGO_PKG_")
+            || name.starts_with("CARGO_MANIFEST_")
+            || name == "RUSTC_BOOTSTRAP"
     })
 }

@@ -20,6 +20,7 @@ impl Cli {
         match self.task {
             None => output::line(&Self::command().render_long_help().to_string()),
             Some(Task::E2e(arguments)) => return tiers::run(&tiers::e2e(&arguments)),
+            Some(Task::Slow) => return tiers::run(&tiers::slow()),
             Some(Task::External(arguments)) => return tiers::run(&tiers::external(&arguments)),
             Some(Task::Bench(arguments)) => bench::run(&arguments)?,
             Some(Task::Soak(arguments)) => return soak::run(&arguments),
@@ -38,6 +39,8 @@ enum Task {
     ///
     /// Needs bash, curl, jq, openssl, sqlite3 and zstd, but no root privileges.
     E2e(TierArguments),
+    /// Runs only the last part of `e2e`: the slow tests of the crates, and the simulations at their full counts.
+    Slow,
     /// Runs the tests with real clients, a browser, object stores, packages, earlier releases and injected faults.
     ///
     /// Many need root privileges or other programs. A test whose prerequisites are missing is reported as ignored, or

@@ -29,9 +29,14 @@ const FULL_COUNTS: [(&str, u64); 5] = [
 pub(crate) fn e2e(arguments: &TierArguments) -> Vec<TestRun> {
     let mut runs = vec![test_binary("e2e", arguments)];
     if arguments.test_arguments.is_empty() {
-        runs.extend([slow_tests(), simulations()]);
+        runs.extend(slow());
     }
     runs
+}
+
+/// The runs of the end-to-end tier that the gate leaves out.
+pub(crate) fn slow() -> [TestRun; 2] {
+    [slow_tests(), simulations()]
 }
 
 /// The runs of the external tier.
