@@ -1,14 +1,11 @@
 //! Tests against misbehaving servers: which requests go to which host, how often, and the resulting errors.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may panic like the test itself")]
-
-mod server;
-
 use std::{
     io::{self, Read},
     time::Duration,
 };
 
+use crate::server::{Seen, Server, Step, closed_address, http_response};
 use rq_api::{
     error::{Code, Outcome},
     nodes::Contact,
@@ -19,7 +16,6 @@ use rq_client::{
     Client, Credentials, Error, Host, Options, Parameter, Request, Statement, TimeLimits, Upload,
     Value,
 };
-use server::{Seen, Server, Step, closed_address, http_response};
 
 /// The idle timeout in these tests. It is long enough for a loaded machine.
 const SILENCE: Duration = Duration::from_secs(2);

@@ -55,7 +55,7 @@ fn bytes(text: &str) -> Vec<u8> {
 fn bodies_decode_as_documented() {
     let options = DecodeOptions::default();
     let mut count = 0;
-    for line in include_str!("../cases/bodies.txt").lines() {
+    for line in include_str!("../../cases/bodies.txt").lines() {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -238,7 +238,7 @@ fn random_statements_arrive_as_they_were_sent() {
 fn random_mutations_never_panic_and_agree_with_serde() {
     let mut random = Random(seed());
     println!("seed {} (RQ_SEED)", random.0);
-    let seeds: Vec<Vec<u8>> = include_str!("../cases/bodies.txt")
+    let seeds: Vec<Vec<u8>> = include_str!("../../cases/bodies.txt")
         .lines()
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| line.split_once(" =>").map(|(body, _)| bytes(body)))

@@ -1,16 +1,12 @@
 //! Transactions against servers that lose requests and sessions. The end-to-end tests use real nodes.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may panic like the test itself")]
-
-mod server;
-
-use rq_api::error::Outcome;
-use rq_client::{Client, Options, Statement, TransactionError};
-use server::{
+use crate::server::{
     Server, Step,
     hrana::{reply, statement},
     http_response,
 };
+use rq_api::error::Outcome;
+use rq_client::{Client, Options, Statement, TransactionError};
 
 /// A client with two hosts, both of which respond to `sql` with `steps` and accept every other statement.
 fn cluster(sql: &'static str, steps: Vec<Step>) -> (Client, Server) {

@@ -1,11 +1,8 @@
 //! TLS: which servers the client trusts, which certificate it presents, and the errors it reports.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may panic like the test itself")]
-
-mod server;
-
 use std::{fs, path::PathBuf, sync::Arc};
 
+use crate::server::{Server, http_response};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rq_api::error::Outcome;
 use rq_client::{Client, Error, Options, TlsOptions};
@@ -15,7 +12,6 @@ use rustls::{
     pki_types::{PrivateKeyDer, pem::PemObject as _},
     server::WebPkiClientVerifier,
 };
-use server::{Server, http_response};
 use tempfile::TempDir;
 
 /// A CA, a certificate for `node.example`, and the directory with their files.
