@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     desk::{Desk, after},
-    members::{STEADY, three, wait},
+    members::{three, wait},
 };
 
 const ALL: &str = "SELECT group_concat(v, ' ') FROM t";
@@ -19,7 +19,7 @@ fn insert(node: &Node, value: &str, parameters: &str) {
 }
 
 fn voters(desk: &mut Desk, flags: &[&str]) -> Vec<Node> {
-    let nodes = three(&[&[STEADY], flags].concat());
+    let nodes = three(flags);
     desk.connect(&nodes[0]);
     desk.ok("rqctl node wait 2 --for voter; rqctl node wait 3 --for voter");
     nodes

@@ -6,7 +6,7 @@ use rq_tests::{Node, Request};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::members::{STEADY, three, wait};
+use crate::members::{three, wait};
 
 /// A client of one stream, which may send each request to another node.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ fn any_node_continues_a_transaction_for_its_user() {
         { "username": "eve", "password": "pwd", "perms": ["query"] },
     ]);
     fs::write(&path, users.to_string()).unwrap();
-    let nodes = three(&[STEADY, &format!("-auth={}", path.display())]);
+    let nodes = three(&[&format!("-auth={}", path.display())]);
     let (mut bob, mut eve) = (Stream::new("bob:pwd"), Stream::new("eve:pwd"));
     bob.all(&nodes[1], &["CREATE TABLE t (a)", "BEGIN"]);
     let mut replay = bob.clone();
@@ -88,7 +88,7 @@ fn any_node_continues_a_transaction_for_its_user() {
 
 #[test]
 fn a_transaction_whose_owner_is_gone_continues_in_the_aborted_state() {
-    let mut nodes = three(&[STEADY]);
+    let mut nodes = three(&[]);
     let mut plain = Stream::new("");
     plain.all(&nodes[2], &["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
     let [mut frozen, mut killed, mut restarted, mut restarted_directly] = [(); 4].map(|()| {
@@ -123,7 +123,7 @@ fn writes_that_wait_for_the_lock_leave_room_for_its_holder_and_for_reads() {
     // More than the calls that one connection between two nodes carries.
     const REQUESTS: usize = 360;
     let limit = format!("-limit-concurrent-requests={REQUESTS}");
-    let nodes = three(&[STEADY, &limit, "-limit-lock-idle=0", "-limit-lock-hold=0"]);
+    let nodes = three(&[&limit, "-limit-lock-idle=0", "-limit-lock-hold=0"]);
     Stream::new("").all(&nodes[0], &["CREATE TABLE t (a)"]);
     for node in &nodes[..2] {
         let mut holder = Stream::new("");
@@ -147,7 +147,7 @@ fn writes_that_wait_for_the_lock_leave_room_for_its_holder_and_for_reads() {
 
 #[test]
 fn a_forwarded_response_counts_against_the_memory_for_responses() {
-    let nodes = three(&[STEADY, "-limit-all-results-bytes=32MiB"]);
+    let nodes = three(&["-limit-all-results-bytes=32MiB"]);
     let large = "SELECT printf('%.12000000c', 'x')";
     let [mut first, mut second] = [(); 2].map(|()| Stream::new(""));
     first.all(&nodes[1], &["BEGIN"]);
@@ -165,7 +165,7 @@ fn a_forwarded_response_counts_against_the_memory_for_responses() {
 
 #[test]
 fn a_write_after_a_cursor_that_ended_its_transaction_is_never_reported_as_aborted() {
-    let mut nodes = three(&[STEADY, "-limit-lock-idle=0", "-limit-lock-hold=0"]);
+    let mut nodes = three(&["-limit-lock-idle=0", "-limit-lock-hold=0"]);
     let [mut stream, mut holder, mut open] = [(); 3].map(|()| Stream::new(""));
     holder.all(&nodes[0], &["CREATE TABLE t (a)", "BEGIN IMMEDIATE"]);
     open.all(&nodes[2], &["BEGIN"]);

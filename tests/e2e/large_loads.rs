@@ -285,7 +285,7 @@ fn a_long_script_is_streamed_and_its_sender_blocks_no_writer() {
     for (writes, expected) in
         [(false, "still here,3000000,last"), (true, "still here,meanwhile,3000000,last")]
     {
-        let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
+        let mut cluster = cluster(&["-limit-body-bytes=100000"]);
         cluster.wait_settled();
         let (mut client, rest) =
             begin_text(&cluster, "INSERT INTO old VALUES(zeroblob(3000000));", false);
@@ -305,7 +305,7 @@ fn a_long_script_is_streamed_and_its_sender_blocks_no_writer() {
 
 #[test]
 fn the_error_of_a_long_script_is_sent_before_the_upload_ends() {
-    let mut cluster = cluster(&["-limit-body-bytes=100000", crate::members::STEADY]);
+    let mut cluster = cluster(&["-limit-body-bytes=100000"]);
     cluster.wait_settled();
     // A truncated script must not be applied as if it were complete.
     let (client, _) = begin_text(&cluster, "DELETE FROM old;", false);

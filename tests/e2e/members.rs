@@ -24,9 +24,6 @@ fn member(id: &str) -> NodeBuilder {
     Node::builder().flags(["-node-id", id])
 }
 
-/// For tests that need a stable leader: with this timeout, a stall of the machine does not cost the leader its lease.
-pub(crate) const STEADY: &str = "-raft-election-timeout=3s";
-
 /// Starts one node, and two more that join it.
 pub(crate) fn three(flags: &[&str]) -> Vec<Node> {
     let first = member("1").flags(flags.iter().copied()).errors_expected();
@@ -70,7 +67,7 @@ fn leader_is(nodes: &[Node], id: &str) {
 
 #[test]
 fn any_node_accepts_requests_and_names_the_node_that_served_them() {
-    let nodes = three(&[STEADY]);
+    let nodes = three(&[]);
     let [first, second, _] = nodes.as_slice() else { panic!("three nodes") };
     let created = second.post("/db/execute", r#"["CREATE TABLE t(a)"]"#);
     assert_eq!((created.status, created.json()), (200, json!({ "results": [{}] })));
@@ -112,7 +109,7 @@ fn any_node_accepts_requests_and_names_the_node_that_served_them() {
 
 #[test]
 fn any_node_lists_members_transfers_leadership_and_removes_members() {
-    let mut nodes = three(&[STEADY]);
+    let mut nodes = three(&[]);
     wait("not everybody votes", || {
         let shown = nodes[2].get("/nodes?ver=2").json();
         shown["nodes"].as_array().is_some_and(|nodes| {
@@ -180,7 +177,7 @@ fn a_removed_leader_shuts_raft_down_if_configured() {
 
 #[test]
 fn a_restart_accepts_the_same_flags_and_refuses_conflicting_ones() {
-    let mut nodes = three(&[STEADY]);
+    let mut nodes = three(&[]);
     nodes[0].execute(r#"["CREATE TABLE t(a)"]"#);
     for position in [2, 1] {
         assert_eq!(nodes[position].stop(), 0);

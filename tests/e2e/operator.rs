@@ -7,7 +7,7 @@ use rq_tests::{Node, binaries};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::members::{STEADY, three, wait};
+use crate::members::{three, wait};
 
 /// Runs `rqctl` against the nodes, and returns its exit code, standard output and standard error.
 pub(crate) fn rqctl(nodes: &[Node], words: &[&str]) -> (i32, String, String) {
@@ -34,7 +34,7 @@ pub(crate) fn data(nodes: &[Node], words: &[&str]) -> Value {
 
 #[test]
 fn a_cluster_is_inspected_and_changed() {
-    let mut nodes = three(&[STEADY]);
+    let mut nodes = three(&[]);
     for name in ["2", "3"] {
         assert_eq!(rqctl(&nodes, &["node", "wait", name, "--for", "voter"]).0, 0);
     }

@@ -11,7 +11,7 @@ use rq_tests::{Authority, Node, binaries};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::members::{STEADY, three, wait};
+use crate::members::{three, wait};
 
 /// Starts the shell with its own home directory, connected to `nodes`.
 fn start(home: &TempDir, nodes: &[Node], words: &[&str]) -> Child {
@@ -565,7 +565,7 @@ fn the_shell_works_through_any_node_and_survives_a_failover() {
 
 #[test]
 fn a_commit_during_a_failover_is_applied_at_most_once() {
-    let mut nodes = three(&[STEADY]);
+    let mut nodes = three(&[]);
     assert_eq!(rqsh(&nodes, &["-c", "CREATE TABLE t (a)"], "").0, 0);
     let last = |node: &Node| node.get("/status?key=store.raft.last_log_index").json();
     let home = TempDir::new().unwrap();

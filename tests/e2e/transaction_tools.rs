@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::{
-    members::{STEADY, three, wait},
+    members::{three, wait},
     operator::{data, rqctl},
     shell::{converse, rqsh},
 };
@@ -108,8 +108,7 @@ fn a_client_transaction_ends_by_a_conflict_an_abort_or_a_drop() {
 
 #[test]
 fn an_operator_lists_and_aborts_the_transactions_of_all_nodes() {
-    let nodes =
-        three(&[STEADY, "-limit-lock-idle=10m", "-limit-lock-hold=10m", "-limit-lock-wait=50s"]);
+    let nodes = three(&["-limit-lock-idle=10m", "-limit-lock-hold=10m", "-limit-lock-wait=50s"]);
     nodes[0].execute(TABLES);
     let runtime = Runtime::new().unwrap();
     let mut holder = runtime.block_on(client(&nodes[1]).transaction()).unwrap();

@@ -10,10 +10,7 @@ use std::{
 
 use rq_tests::{Node, wait_until};
 
-use crate::{
-    desk::{Desk, after},
-    members::STEADY,
-};
+use crate::desk::{Desk, after};
 
 /// Starts a relay to the node, and returns its address. The relay creates the file `pause` at each request that keeps the
 /// current data, and forwards the request when that file is gone.
@@ -118,7 +115,7 @@ fn an_application_is_restored_only_with_a_way_back_and_despite_a_hangup() {
 /// Starts node 1 with the table `t`, whose backup `old.db` lacks the row that permits [`INSERT`].
 fn start_with_backup(desk: &mut Desk, has_archive: bool) -> Node {
     let archive = if has_archive { desk.name("archive") } else { String::new() };
-    let node = Node::builder().flags([STEADY, "-node-id", "1", "-archive", &archive]).start();
+    let node = Node::builder().flags(["-node-id", "1", "-archive", &archive]).start();
     desk.connect(&node);
     desk.ok("rqsh -c 'CREATE TABLE t (a)'; rqctl backup create old.db; rqsh -c 'INSERT INTO t VALUES (1)'");
     if has_archive {
@@ -153,7 +150,6 @@ fn an_undo_returns_every_acknowledged_write() {
             // The other commands are forwarded to the leader.
             let archive = if has_archive { desk.name("archive") } else { String::new() };
             let flags = [
-                STEADY,
                 "-node-id",
                 "2",
                 "-raft-non-voter",

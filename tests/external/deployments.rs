@@ -1,6 +1,11 @@
 //! Operates clusters where they are usually deployed. Each scenario is an operator's shell session in `deployments/`.
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{
+    env, fs,
+    path::PathBuf,
+    process::Command,
+    sync::{Arc, Mutex, PoisonError, Weak},
+};
 
 use rq_tests::{binaries, lan};
 use tempfile::TempDir;
@@ -35,7 +40,17 @@ const NOT_THROUGH_ONE_ADDRESS: &[&str] = &[
     "user",
 ];
 
-const DOCKER: &str = "deployments::docker";
+/// Defines the suite that runs one scenario of `docker.sh`.
+macro_rules! docker_suite {
+    ($scenario:literal) => {{
+        const NAME: &str = concat!("deployments::docker::", $scenario);
+        Suite {
+            name: NAME,
+            need: need_engine,
+            run: || isolation::on_prepared_machine(NAME, provide_image, || docker($scenario)),
+        }
+    }};
+}
 
 /// How many lines of a failed assertion the summary of `.ci/run` repeats.
 const REPEATED_LINES: usize = 12;
@@ -62,11 +77,12 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: || need_fuse().and(FORMAT_5.rqd().map(drop)),
             run: older_member,
         },
-        Suite {
-            name: DOCKER,
-            need: need_engine,
-            run: || isolation::on_prepared_machine(DOCKER, provide_image, docker),
-        },
+        docker_suite!("single_container"),
+        docker_suite!("volumes_that_root_owns"),
+        docker_suite!("compose_cluster"),
+        docker_suite!("lost_quorum"),
+        docker_suite!("compose_mount"),
+        docker_suite!("dockerfile"),
         Suite { name: "deployments::kubernetes", need: skipping::need_kubernetes, run: kubernetes },
     ]
 }
@@ -97,11 +113,15 @@ fn provide_programs(command: &mut Command) {
     );
 }
 
-/// Builds the image for a command, and returns the directory that holds it.
-fn provide_image(command: &mut Command) -> TempDir {
-    let (directory, image) = packages::release("image", ".oci.tar");
-    provide_programs(command.env("IMAGE_FILE", image));
-    directory
+/// Gives a command the image, which exists as long as the result. Tests that overlap share one image.
+fn provide_image(command: &mut Command) -> Arc<(TempDir, PathBuf)> {
+    static SHARED: Mutex<Weak<(TempDir, PathBuf)>> = Mutex::new(Weak::new());
+    let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+    let image =
+        shared.upgrade().unwrap_or_else(|| Arc::new(packages::release("image", ".oci.tar")));
+    *shared = Arc::downgrade(&image);
+    provide_programs(command.env("IMAGE_FILE", &image.1));
+    image
 }
 
 /// Runs a scenario in an empty directory.
@@ -153,13 +173,14 @@ fn covers_every_command() {
     assert!(missing.is_empty(), "one-address.sh does not run {missing:?}");
 }
 
-fn docker() {
+fn docker(scenario: &str) {
     let [mut machine, ..] = lan::boot_three();
     machine.start_docker();
     lan::copy_with_libraries(&machine.path("application/root"), &["/usr/bin/sqlite3"]);
     fs::create_dir(machine.path("older")).unwrap();
     fs::copy(FORMAT_5.rqd().unwrap(), machine.path("older/rqd")).unwrap();
-    if let Err(transcript) = machine.run(&format!("'{}'", script("docker.sh").display())) {
+    if let Err(transcript) = machine.run(&format!("'{}' {scenario}", script("docker.sh").display()))
+    {
         let print_logs = "for name in $(docker ps --all --format '{{.Names}}'); do
             echo \"--- container $name ---\"; docker logs --tail 40 $name 2>&1
         done";

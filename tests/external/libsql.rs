@@ -242,7 +242,7 @@ fn run_across_a_failover(application: &mut Command) {
     let users = directory.path().join("users.json");
     fs::write(&users, USERS).unwrap();
     // A stall of the machine must not cost the leader its lease.
-    let flags = [format!("-auth={}", users.display()), "-raft-election-timeout=3s".to_owned()];
+    let flags = [format!("-auth={}", users.display())];
     let mut cluster = Cluster::builder(3).flags(flags).start();
     let follower = cluster.a_follower();
     let errors = directory.path().join("stderr");

@@ -27,8 +27,6 @@ use rusqlite::Connection;
 
 use crate::{Suite, clients::tool, isolation::in_new_machine};
 
-/// For tests that need a stable leader: with this timeout, a stall of the machine does not cost the leader its lease.
-pub(crate) const STEADY: &str = "-raft-election-timeout=3s";
 /// A mount whose agent is stopped has no read lease after this long.
 const READ_LEASE: Duration = Duration::from_secs(1);
 

@@ -467,7 +467,9 @@ fn old_replica() {
 /// Increments a counter through followers, with 20% packet loss between the nodes.
 fn increments() {
     let seed = seed();
-    let cluster = three(seed);
+    let builder =
+        Cluster::builder(3).forming(Forming::Expect).flags([rq_tests::SHORT_ELECTION_TIMEOUT]);
+    let cluster = builder.network(Network::create(3, seed).unwrap()).errors_expected().start();
     let counter = Counter::default();
     let leader = cluster.wait_leader();
     counter.prepare(&mut Caller::new(cluster.http_addrs(), leader, RESPONSE_TIMEOUT));
@@ -502,7 +504,7 @@ fn steady_latency() {
     let network = Network::create(3, seed).unwrap();
     network.set_all(Link { delay: Duration::from_millis(150), ..Link::default() });
     let builder = Cluster::builder(3).forming(Forming::Expect).network(network);
-    let mut cluster = builder.errors_expected().start();
+    let mut cluster = builder.flags([rq_tests::SHORT_ELECTION_TIMEOUT]).errors_expected().start();
     let registers = Registers::new("linearizable", 8);
     let addresses = cluster.http_addrs();
     registers.prepare(&mut Caller::new(addresses.clone(), 0, RESPONSE_TIMEOUT));
@@ -529,10 +531,11 @@ fn seconds(default: u64) -> u64 {
 /// Injects every fault while the register, list and account workloads run on all nodes.
 fn everything(level: &'static str, seed: u64) {
     let mut environment = Environment::prepare(4, seed).unwrap();
-    let builder = Cluster::builder(3)
-        .replicas(1)
-        .forming(Forming::Expect)
-        .flags(["-raft-snap=500", "-raft-snap-int=200ms"]);
+    let builder = Cluster::builder(3).replicas(1).forming(Forming::Expect).flags([
+        rq_tests::SHORT_ELECTION_TIMEOUT,
+        "-raft-snap=500",
+        "-raft-snap-int=200ms",
+    ]);
     let mut cluster = environment.equip(builder).start();
     let workloads: [Box<dyn Workload>; 3] = [
         Box::new(Registers::new(level, 8)),

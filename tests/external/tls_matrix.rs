@@ -82,9 +82,7 @@ impl Combination {
     fn start(http: Tls, node: Tls) -> Self {
         let authority = Authority::create();
         authority.issue("node", "node");
-        // Nine nodes start at once here, and the leader must not change.
-        let calm = vec!["-raft-election-timeout=3s".to_owned()];
-        let flags = [http.flags("http", &authority), node.flags("node", &authority), calm].concat();
+        let flags = [http.flags("http", &authority), node.flags("node", &authority)].concat();
         let mut cluster = Cluster::builder(3).forming(Forming::Expect).flags(flags).prepare();
         (0..3).for_each(|member| cluster.launch(member));
         let this = Self { http, node, cluster, authority };

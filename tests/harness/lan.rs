@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 pub use self::docker::{compose_plugin, copy_with_libraries};
-use crate::{Process, app, binaries, signal_process, wait_until};
+use crate::{Process, app, binaries, elections, signal_process, wait_until};
 
 /// The HTTP addresses of the nodes of [`Machine::start_node`].
 pub const NODES: &str = "192.0.2.1:4001,192.0.2.2:4001,192.0.2.3:4001";
@@ -136,9 +136,10 @@ impl Machine {
     /// Like [`Self::start_node`], with further flags.
     pub fn start_node_with(&mut self, flags: &str) {
         let (name, address) = (self.name(), format!("192.0.2.{}", self.number));
+        let timeout = elections::timeout_flag().unwrap_or_default();
         let peers = NODES.replace("4001", "4002");
         self.start("node", &format!("rqd -node-id {name} -http-addr {address}:4001 -raft-addr {address}:4002 -bootstrap-expect 3 \
-                 -join {peers} -join-interval 500ms -join-attempts 100 {flags} node"));
+                 -join {peers} -join-interval 500ms -join-attempts 100 {timeout} {flags} node"));
     }
 
     /// Sends a signal to the main process of a service.

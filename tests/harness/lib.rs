@@ -20,18 +20,22 @@ pub mod serializability;
 
 mod authority;
 mod client;
+mod elections;
 mod mount;
 mod node;
 mod ports;
 mod process;
 mod random;
+mod relay;
 mod tables;
 
 pub use authority::Authority;
 pub use client::{Connection, Request, Response};
+pub use elections::{LONG_ELECTION_TIMEOUT, SHORT_ELECTION_TIMEOUT, use_default_election_timeout};
 pub use mount::{Mount, signal_process, wait_until};
 pub use node::{Node, NodeBuilder};
 pub use ports::{PortBlock, free_addresses};
 pub use process::{Process, peak_resident_bytes, resident_bytes};
 pub use random::Random;
+pub use relay::PausingRelay;
 pub use tables::RandomTable;

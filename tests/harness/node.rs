@@ -14,8 +14,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    Connection, Process, Request, Response, binaries, free_addresses, peak_resident_bytes,
-    resident_bytes,
+    Connection, Process, Request, Response, binaries, elections, free_addresses,
+    peak_resident_bytes, resident_bytes,
 };
 
 /// The line that a single node logs when it accepts writes.
@@ -404,7 +404,7 @@ fn launch(builder: &NodeBuilder, http: &str, raft: &str, directory: &Path) -> Pr
     }
     words.push(program.into());
     let mut command = Command::new(&words[0]);
-    command.args(&words[1..]);
+    command.args(&words[1..]).args(elections::timeout_flag());
     command.args(["-http-addr", http, "-raft-addr", raft]).args(&builder.flags).arg(directory);
     // Tests must never use the developer's AWS credentials.
     for (name, _) in

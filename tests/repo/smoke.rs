@@ -39,7 +39,7 @@ fn a_write_survives_a_crash_and_a_backup_restores_it() {
 
 #[test]
 fn a_cluster_survives_the_loss_of_its_leader() {
-    let mut cluster = Cluster::builder(3).flags(["-raft-election-timeout=3s"]).start();
+    let mut cluster = Cluster::start(3);
     let leader = cluster.wait_leader();
     cluster.wait("not all members vote", || {
         cluster.status(leader)?.members.iter().all(|(_, votes)| *votes).then_some(())

@@ -19,7 +19,6 @@ use rq_tests::{
 };
 
 use super::{RESPONSE_TIMEOUT, caller, forming::assert_one_cluster, seed};
-use crate::members::STEADY;
 
 /// Writes a row through a member, which must succeed.
 fn insert(cluster: &Cluster, member: usize, text: &str) {
@@ -91,7 +90,7 @@ fn clients_of_the_followers_see_no_error_when_the_leader_is_killed() {
 
 #[test]
 fn writes_that_arrive_during_an_election_wait_for_its_result() {
-    let mut cluster = Cluster::builder(3).flags([STEADY]).start();
+    let mut cluster = Cluster::start(3);
     let follower = cluster.a_follower();
     cluster.node(follower).execute(r#"["CREATE TABLE t(x TEXT)"]"#);
     let others: Vec<_> = (0..3).filter(|member| *member != follower).collect();

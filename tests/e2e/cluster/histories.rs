@@ -42,7 +42,7 @@ fn histories(level: &'static str, voters: usize, replicas: usize) {
     let mut cluster = Cluster::builder(voters)
         .replicas(replicas)
         .forming(if voters > 1 { Forming::Expect } else { Forming::Join })
-        .flags(["-raft-snap=200", "-raft-snap-int=100ms"])
+        .flags([rq_tests::SHORT_ELECTION_TIMEOUT, "-raft-snap=200", "-raft-snap-int=100ms"])
         .errors_expected()
         .start();
     let workloads: [Box<dyn Workload>; 3] = [

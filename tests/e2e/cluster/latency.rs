@@ -76,7 +76,7 @@ fn kill_during_load(cluster: &mut Cluster, database: &[u8]) {
 fn nodes_160_ms_apart_load_chinook_and_survive_being_killed_during_a_second_load() {
     let chinook = fs::read(tests_root().join("data/chinook/chinook.sql")).unwrap();
     let second = second_database(&chinook);
-    let mut cluster = three_voters(160).start();
+    let mut cluster = three_voters(160).flags([rq_tests::SHORT_ELECTION_TIMEOUT]).start();
     load(cluster.node(cluster.a_follower()), &chinook);
     cluster.wait_settled();
     assert_eq!(linearizable_value(cluster.node(0), "SELECT count(*) FROM Track"), TRACKS);
@@ -99,7 +99,7 @@ fn nodes_160_ms_apart_load_chinook_and_survive_being_killed_during_a_second_load
 
 #[test]
 fn nodes_300_ms_apart_report_their_latency_and_fail_over() {
-    let mut cluster = three_voters(300).start();
+    let mut cluster = three_voters(300).flags([rq_tests::SHORT_ELECTION_TIMEOUT]).start();
     cluster.node(0).execute(r#"["CREATE TABLE t(x)"]"#);
     let nodes = cluster.node(0).get("/nodes").json();
     assert_eq!(nodes["n1"].get("rtt"), None, "{nodes}");
@@ -122,7 +122,7 @@ fn nodes_300_ms_apart_report_their_latency_and_fail_over() {
 
 #[test]
 fn the_log_and_rqctl_status_name_the_flags_to_raise() {
-    let mut cluster = three_voters(550).prepare();
+    let mut cluster = three_voters(550).flags([rq_tests::SHORT_ELECTION_TIMEOUT]).prepare();
     (0..3).for_each(|member| cluster.launch(member));
     let advice = "-raft-heartbeat-timeout=3s -raft-election-timeout=3s";
     let has_warning = |text: String| {

@@ -18,7 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_tests::{PortBlock, Process, binaries, manual::read};
+use rq_tests::{LONG_ELECTION_TIMEOUT, PortBlock, Process, binaries, manual::read};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -239,8 +239,10 @@ impl PageRun {
     /// Starts a demo on the session's ports, and returns what it prints when it is ready.
     fn start_demo(&mut self, command: &str) -> String {
         let command = command.replace(" --port 5001", "");
-        let (port, rqd) = (self.ports.prefix(), binaries::rqd().display());
-        let shell = self.shell(&format!("exec {command} --port {port}01 --rqd '{rqd}'"));
+        let wrapper = binaries::tests_root().join("e2e/manual/demo-node.sh");
+        let (port, wrapper) = (self.ports.prefix(), wrapper.display());
+        let mut shell = self.shell(&format!("exec {command} --port {port}01 --rqd '{wrapper}'"));
+        shell.env("DEMO_RQD_PATH", binaries::rqd()).env("DEMO_RQD_FLAG", LONG_ELECTION_TIMEOUT);
         let (mut demo, start) = (Process::start_command(shell), Instant::now());
         while !demo.stdout().iter().any(|line| line.contains("Ctrl-C")) {
             let is_starting = demo.try_wait().is_none() && start.elapsed() < TIMEOUT;
@@ -266,7 +268,9 @@ impl PageRun {
             format!("-http-addr {} -raft-addr {} {flags}", self.address(1), self.address(2))
         };
         let program = binaries::rqd().display();
-        let mut node = Process::start_command(self.shell(&format!("exec '{program}' {flags}")));
+        let mut node = Process::start_command(
+            self.shell(&format!("exec '{program}' {LONG_ELECTION_TIMEOUT} {flags}")),
+        );
         let flags = format!("{flags} {file}");
         let address = flags.split(' ').skip_while(|word| *word != "-http-addr").nth(1).unwrap();
         let scheme = if flags.contains("-http-cert") { "https" } else { "http" };

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use crate::{
     clients::{install, place, source, tool},
-    mount::{STEADY, hosts, need_fuse, text_of},
+    mount::{hosts, need_fuse, text_of},
 };
 
 /// Runs a shell script in the directory of an installation, with the list of its packages in `$0`.
@@ -66,7 +66,7 @@ pub(super) fn home_assistant() {
 fn fail_over(name: &str, installation: &Path) {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
-    let node = Node::builder().flags([STEADY]).start();
+    let node = Node::start();
     app::create(&hosts(&node), "real", &[]);
     let state = tempfile::tempdir().unwrap();
     let script = source("app_python").join(format!("{name}.py"));

@@ -17,7 +17,7 @@ use rustix::{fs::RawDir, process::Signal};
 use super::recorder::Recorder;
 use crate::{
     clients::tool,
-    mount::{STEADY, assert_fails, connect, hosts, number, rqctl, shell, text_of},
+    mount::{assert_fails, connect, hosts, number, rqctl, shell, text_of},
 };
 
 pub(super) const IDLE: [&str; 4] = ["--lease=8s", "--", "sleep", "1000"];
@@ -32,7 +32,7 @@ pub(super) fn sh(directory: &Path, script: &str) -> String {
 
 /// Creates a directory with these flags, and mounts it for all users.
 pub(super) fn start(flags: &[&str]) -> (Node, Mount) {
-    let node = Node::builder().flags([STEADY]).start();
+    let node = Node::start();
     app::create(&hosts(&node), "files", flags);
     let mut host = app::host(&hosts(&node), "files", &[&["--allow-other"], &IDLE[..]].concat());
     host.launch().wait_for("Mounted");

@@ -20,7 +20,7 @@ use rq_mount_protocol::{
 use rq_tests::{Connection, Mount, Node, Request, app};
 use rustix::fs::FileType;
 
-use crate::mount::{STEADY, hosts};
+use crate::mount::hosts;
 
 /// The batches that the node has committed, by serial number.
 type Batches = Arc<Mutex<BTreeMap<u64, Batch>>>;
@@ -48,7 +48,7 @@ impl Recorder {
     pub(super) fn with_interceptor(interceptor: Interceptor) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let node = Node::builder().flags([STEADY, &format!("-http-adv-addr={address}")]).start();
+        let node = Node::builder().flags([&format!("-http-adv-addr={address}")]).start();
         let batches = Batches::default();
         let shared = (node.http_addr().to_owned(), Arc::clone(&batches), interceptor);
         thread::spawn(move || {

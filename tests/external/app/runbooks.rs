@@ -4,7 +4,7 @@ use std::{env, fs, process::Command, thread, time::Duration};
 
 use rq_tests::{Mount, Node, app, binaries, manual, wait_until};
 
-use crate::mount::{STEADY, hosts, text_of};
+use crate::mount::{hosts, text_of};
 
 /// Installs version `$version` of an application that logs its own version and that of its data.
 const INSTALL: &str = r#"
@@ -38,7 +38,7 @@ fn wait_until_well(host: &Mount) {
 }
 
 pub(super) fn an_upgrade_is_undone_and_an_outage_repaired() {
-    let node = Node::builder().flags([STEADY, "-limit-log-bytes=32MiB"]).start();
+    let node = Node::builder().flags(["-limit-log-bytes=32MiB"]).start();
     let upgrade = |text| commands("app-upgrade", text);
     let install =
         |host: &Mount, version: u8| try_on(host, &format!("version={version}; {INSTALL}")).unwrap();

@@ -7,12 +7,12 @@ use rq_tests::{Mount, Node, app, binaries, wait_until};
 use super::files::sh;
 use crate::{
     full_disk::Disk,
-    mount::{STEADY, connect, hosts},
+    mount::{connect, hosts},
 };
 
 /// Starts a node with a reserve of at most 113 MiB, and mounts a directory with a file of 20 MiB.
 fn start(disk: &Disk) -> (Node, Mount) {
-    let node = disk.builder(&[STEADY, "-limit-log-bytes=16MiB", "-limit-free-space=1MiB"]).start();
+    let node = disk.builder(&["-limit-log-bytes=16MiB", "-limit-free-space=1MiB"]).start();
     app::create(&hosts(&node), "files", &["--size=200MB"]);
     let mut host = app::host(&hosts(&node), "files", &["--lease=8s", "--", "sleep", "1000"]);
     host.launch().wait_for("Mounted");

@@ -1,15 +1,22 @@
 #!/bin/bash
 # Operates the image in $IMAGE_FILE, the Dockerfile and both Compose files, on a test machine with an engine of its own.
+# The argument names the scenario, which is a function of this script.
 # The working directory has older/rqd, and sqlite3 in application/root.
 # shellcheck source=common.sh
 source "$(dirname "$0")/common.sh"
 package=$repository/bins/rqd/package
 test -e /run/own-engine.json
 
-load_images() {
+load_image() {
   image=$(docker load --input "$IMAGE_FILE" | sed -n 's/^Loaded image: //p')
+}
+
+build_older_image() {
   printf 'FROM %s\nCOPY rqd /bin/\n' "$image" >older/Dockerfile
   docker build --quiet --tag rq:older older
+}
+
+build_application_image() {
   # The application keeps one connection, and logs what it reads.
   cat >application/root/run.sh <<'END'
 while echo 'SELECT text FROM notes;'; do sleep 0.2; done | /usr/bin/sqlite3 /mnt/rq/db/app.db
@@ -44,7 +51,19 @@ replace_container() {
   eventually prints " $node_id +leader +rq " rqctl status
 }
 
+# Leaves a stopped container with two notes and a profile in its volume.
+prepare_container() {
+  follow install 'docker run'
+  eventually rqctl health
+  node_id=$(docker exec rq hostname)
+  create_notes
+  rqsh -c "INSERT INTO notes VALUES ('second')"
+  docker exec rq rqctl profile set here --host localhost:4001
+  docker stop rq
+}
+
 single_container() {
+  build_older_image
   eval "$(block install 'docker run' | sed "s/$image/rq:older/")"
   eventually rqctl health
   node_id=$(docker exec rq hostname)
@@ -56,6 +75,7 @@ single_container() {
 }
 
 volumes_that_root_owns() {
+  prepare_container
   mkdir -m 755 bound
   fails_with 'chown -R 1000:1000' docker run --rm -v "$PWD/bound:/rqlite/file" "$image"
   # As in rqlite's Helm chart, the data directory is the root of a volume that only its group may write to.
@@ -69,6 +89,14 @@ volumes_that_root_owns() {
   cmp chart/db.sqlite chart/copy/db.sqlite
 }
 
+# Copies the Compose files, and gives their nodes the election timeout of all tests.
+prepare_compose() {
+  cp "$package"/compose*.yaml .
+  sed -i 's/"-bootstrap-expect"/"-raft-election-timeout=3s", &/' compose.yaml
+  grep -q election-timeout compose.yaml
+  export COMPOSE_FILE=$PWD/compose.yaml
+}
+
 start_compose() {
   docker compose up --detach "$@"
   eventually has_voters 3
@@ -77,7 +105,8 @@ start_compose() {
 
 compose_cluster() {
   local service
-  export COMPOSE_FILE=$package/compose.yaml
+  build_older_image
+  prepare_compose
   RQ_VERSION=older docker compose up --detach
   eventually prints '3 of 3 voters' docker compose exec rq1 rqctl status
   create_notes
@@ -89,7 +118,17 @@ compose_cluster() {
   restore_and_undo rq-rq1-1 start_compose --force-recreate --renew-anon-volumes rq1
 }
 
+# Starts three nodes, and stores two notes.
+prepare_cluster() {
+  prepare_compose
+  start_compose
+  create_notes
+  rqsh -c "INSERT INTO notes VALUES ('second')"
+  eventually prints '^2$' rqsh --level none -c 'SELECT count(*) FROM notes'
+}
+
 lost_quorum() {
+  prepare_cluster
   docker rm --force rq-rq2-1 rq-rq3-1
   docker volume rm rq_rq2 rq_rq3
   fails_with lost-quorum-containers docker compose exec rq1 rqctl recover run --data-dir /rqlite/file/data
@@ -100,7 +139,9 @@ lost_quorum() {
 
 compose_mount() {
   local sqlite=(docker exec rq-app-1 /usr/bin/sqlite3 -cmd '.timeout 60000' /mnt/rq/db/app.db)
-  export COMPOSE_FILE=$package/compose-mount.yaml APP_IMAGE=application
+  build_application_image
+  prepare_cluster
+  export COMPOSE_FILE=$PWD/compose-mount.yaml APP_IMAGE=application
   mount -t tmpfs --make-shared empty /var/local
   docker compose up --detach
   rqctl backup create mounted.sqlite
@@ -121,6 +162,7 @@ compose_mount() {
 
 # The base images are local, and their cargo only copies the programs under test.
 dockerfile() {
+  prepare_container
   mkdir bases source
   printf '#!/bin/sh\nmkdir -p target/release && cp /bin/rqd /bin/rqctl /bin/rqsh target/release\n' >bases/cargo
   chmod +x bases/cargo
@@ -139,4 +181,4 @@ dockerfile() {
   docker exec rq rqctl status --profile here
 }
 
-run_parts load_images single_container volumes_that_root_owns compose_cluster lost_quorum compose_mount dockerfile
+run_parts load_image "$1"

@@ -11,7 +11,7 @@ use std::{
 use rq_tests::{Mount, Node, cluster::Cluster, signal_process, wait_until};
 use rustix::process::Signal;
 
-use super::{STEADY, assert_fails, connect, hosts, number, rqctl};
+use super::{assert_fails, connect, hosts, number, rqctl};
 
 const COUNT: &str = "SELECT count(*) FROM t";
 const INSERT: &str = "INSERT INTO t VALUES (1)";
@@ -122,7 +122,7 @@ pub(super) fn a_stalled_writer_loses_the_lock() {
 
 pub(super) fn a_commit_at_the_limit_causes_no_election() {
     // Unoptimized nodes need several times as long to encode and check the entry.
-    let cluster = Cluster::builder(3).flags([STEADY]).start();
+    let cluster = Cluster::start(3);
     let mount = Mount::start(&cluster.http_addrs(), &[]);
     let connection = connect(&mount.database());
     connection.execute_batch("CREATE TABLE t (x)").unwrap();
@@ -140,7 +140,7 @@ pub(super) fn a_commit_at_the_limit_causes_no_election() {
 }
 
 pub(super) fn damaged_pages_stop_no_node() {
-    let mut cluster = Cluster::builder(3).flags([STEADY]).errors_expected().start();
+    let mut cluster = Cluster::builder(3).errors_expected().start();
     let mount = Mount::start(&cluster.http_addrs(), &[]);
     let connection = connect(&mount.database());
     connection.execute_batch("CREATE TABLE broken (x); CREATE TABLE t (x)").unwrap();

@@ -6,14 +6,14 @@ use rq_tests::{Mount, Node, Process, cluster::Cluster, signal_process, wait_unti
 use rusqlite::functions::FunctionFlags;
 use rustix::process::Signal;
 
-use super::{STEADY, assert_fails, connect, hosts, number, rqctl, shell, wait_for_output};
+use super::{assert_fails, connect, hosts, number, rqctl, shell, wait_for_output};
 
 const FILL: &str = "WITH n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500) \
                     INSERT INTO t SELECT randomblob(900) FROM n";
 const COUNT: &str = "SELECT count(*) FROM t";
 
 pub(super) fn every_read_sees_every_acknowledged_write() {
-    let cluster = Cluster::builder(3).flags([STEADY]).start();
+    let cluster = Cluster::start(3);
     let follower = cluster.node(cluster.a_follower());
     let mounts = [(); 2].map(|()| Mount::start(&hosts(follower), &[]));
     let connections = mounts.each_ref().map(|mount| connect(&mount.database()));

@@ -180,8 +180,10 @@ fn run_bank(bank: &Bank) {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
     let disks = [(); 5].map(|()| Disk::create(400 << 20).unwrap());
-    let builder =
-        Cluster::builder(3).forming(Forming::Expect).network(Network::create(5, seed).unwrap());
+    let builder = Cluster::builder(3)
+        .flags([rq_tests::SHORT_ELECTION_TIMEOUT])
+        .forming(Forming::Expect)
+        .network(Network::create(5, seed).unwrap());
     let builder =
         builder.directories(disks[..3].iter().map(|disk| disk.path().join("data")).collect());
     let mut cluster = builder.flags(["-limit-free-space=8MiB"]).errors_expected().start();

@@ -4,7 +4,7 @@ use std::fs;
 
 use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
-use super::{STEADY, connect, hosts, need_fuse, number, rqctl, shell};
+use super::{connect, hosts, need_fuse, number, rqctl, shell};
 use crate::releases::{FORMAT_4, FORMAT_5, Release};
 
 pub(super) fn need() -> Result<(), String> {
@@ -39,7 +39,7 @@ fn assert_cache_catches_up(release: &Release) {
 
 /// An old and a new mount keep their connections while none, some and all of the nodes are upgraded.
 pub(super) fn both_versions_work_throughout_a_rolling_upgrade() {
-    let mut cluster = Cluster::builder(3).program(FORMAT_4.rqd().unwrap()).flags([STEADY]).start();
+    let mut cluster = Cluster::builder(3).program(FORMAT_4.rqd().unwrap()).start();
     let mounts = [&FORMAT_4.rqctl().unwrap(), binaries::rqctl()].map(|program| {
         let mut mount = Mount::with_program(program, &cluster.http_addrs(), &[]);
         mount.launch().wait_for("Mounted");

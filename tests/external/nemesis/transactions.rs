@@ -39,7 +39,10 @@ const FAULTS: [Fault; 8] = [
 
 pub(super) fn strictly_serializable() {
     let seed = seed();
-    let builder = Cluster::builder(3).forming(Forming::Expect).errors_expected();
+    let builder = Cluster::builder(3)
+        .flags([rq_tests::SHORT_ELECTION_TIMEOUT])
+        .forming(Forming::Expect)
+        .errors_expected();
     let builder = builder.network(Network::create(3, seed).unwrap());
     let mut cluster = builder.flags(["-limit-lock-idle=100ms", "-limit-read-snapshots=2"]).start();
     let (workload, addresses) = (Transactions::new(STALL), cluster.http_addrs());

@@ -104,6 +104,7 @@ struct Bench {
 
 /// Measures everything and prints the table.
 pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
+    rq_tests::use_default_election_timeout();
     if compose::measure_if_isolated() {
         return Ok(());
     }

@@ -1,6 +1,10 @@
 //! `app create --compose`: refusals, failures, interruptions, and what is left of the original.
 
-use rq_tests::compose::{ComposeLab, IMAGE};
+use rq_tests::{
+    PausingRelay,
+    compose::{ComposeLab, IMAGE},
+    wait_until,
+};
 use rustix::process::Signal;
 
 use super::{CREATE, LEASE};
@@ -85,13 +89,15 @@ pub(crate) fn a_failed_creation_leaves_the_project_as_it_was() {
 }
 
 fn repeat_after_kills(lab: &mut ComposeLab, create: &str) {
-    // A long upload keeps the command from publishing before it is killed.
-    lab.run(0, "head -c 400M /dev/urandom >wiki/ballast");
-    lab.start_rqctl(0, "create", &format!("{} --yes", create.trim_start_matches("rqctl ")));
+    // The project has 2 MB, so the command cannot publish it before being killed.
+    let relay = PausingRelay::start("192.0.2.200", "192.0.2.1:4001", 1_000_000);
+    let arguments = create.trim_start_matches("rqctl ");
+    lab.start_rqctl(0, "create", &format!("{arguments} --yes --host {}", relay.address()));
+    wait_until("the upload is paused", || relay.is_paused());
     lab.wait(0, "echo [$(docker ps --quiet)]", "[]");
     lab.machines[0].signal("create", Signal::KILL);
     assert_eq!(lab.run(0, STATE), "exited always");
-    lab.run(0, &format!("rm wiki/ballast; {create} --yes"));
+    lab.run(0, &format!("{create} --yes"));
     assert_eq!(lab.run(0, STATE), "exited no");
     // The command was killed before its last step.
     lab.run(

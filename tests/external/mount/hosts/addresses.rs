@@ -15,10 +15,7 @@ use rq_tests::{
 use rustix::process::Signal;
 
 use super::{LEASE, sh};
-use crate::{
-    clients::source,
-    mount::{STEADY, assert_fails},
-};
+use crate::{clients::source, mount::assert_fails};
 
 const ADDRESSES: [&str; 2] = ["192.0.2.50", "2001:db8::50"];
 
@@ -138,7 +135,7 @@ fn wait_for_notes(
 }
 
 pub(crate) fn clients_follow_the_application_through_every_fault() {
-    let [mut first, mut second, mut third] = start_cluster("");
+    let [mut first, mut second, mut third] = start_cluster(rq_tests::SHORT_ELECTION_TIMEOUT);
     // The clients' neighbor caches never expire, so only an announcement moves them.
     sh("/proc/sys/net".as_ref(), "echo 3600 | tee ipv?/neigh/lan/delay_first_probe_time").unwrap();
     let networks = vec![first.network(), second.network()];
@@ -155,7 +152,7 @@ pub(crate) fn clients_follow_the_application_through_every_fault() {
     expect("m2", "a power cut");
     first.boot();
     observations.lock().unwrap().networks.push(first.network());
-    first.start_node();
+    first.start_node_with(rq_tests::SHORT_ELECTION_TIMEOUT);
     start_host(&mut first, &ADDRESSES);
     wait_for_standby(&first);
 
@@ -195,7 +192,7 @@ pub(crate) fn clients_follow_the_application_through_every_fault() {
 }
 
 pub(crate) fn wrong_addresses_are_rejected_or_reported() {
-    let [mut first, mut second, mut third] = start_cluster(STEADY);
+    let [mut first, mut second, mut third] = start_cluster("");
     start_host(&mut first, &ADDRESSES[..1]);
     wait_for(&first, "rqctl app list", ADDRESSES[0]);
     first.run("rqctl app create other --size 1MB").unwrap();
