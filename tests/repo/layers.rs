@@ -19,8 +19,13 @@ use serde_json::Value;
 use crate::imports;
 
 /// The directories of the command-line tools and their libraries.
-const TOOLS: &[&str] =
-    &["bins/rqctl", "bins/rqsh", "crates/tools/rq-admin", "crates/tools/rq-terminal"];
+const TOOLS: &[&str] = &[
+    "bins/rqctl",
+    "bins/rqsh",
+    "crates/tools/rq-admin",
+    "crates/tools/rq-terminal",
+    "crates/hosting/rq-app",
+];
 
 /// The folders of `crates/`. A crate uses only the crates of its own folder and of earlier ones.
 const FOLDERS: [&str; 6] = ["base", "engine", "backup", "server", "tools", "hosting"];
@@ -111,7 +116,6 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-admin",
         &[
-            "rq-compose",
             "rq-mount-protocol",
             "rq-health",
             "rq-terminal",
@@ -126,15 +130,34 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-text",
         ],
     ),
+    (
+        "rq-app",
+        &[
+            "rq-admin",
+            "rq-api",
+            "rq-backup",
+            "rq-blob",
+            "rq-client",
+            "rq-compose",
+            "rq-directory-host",
+            "rq-health",
+            "rq-mount",
+            "rq-mount-protocol",
+            "rq-sql",
+            "rq-sqlite",
+            "rq-supervisor",
+            "rq-terminal",
+            "rq-text",
+        ],
+    ),
     // `rq-sqlite` is for its tests.
     (
         "rqctl",
         &[
-            "rq-compose",
+            "rq-app",
             "rq-directory-host",
             "rq-mount",
             "rq-supervisor",
-            "rq-mount-protocol",
             "rq-admin",
             "rq-blob",
             "rq-terminal",
@@ -183,7 +206,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("hickory-resolver", &["rq-discovery", "rq-tests"]),
     ("object_store", &["rq-blob"]),
     ("age", &["rq-blob"]),
-    ("clap", &["rqd", "rqctl", "rqsh", "rq-admin", "rq-terminal", "rq-tests", "xtask"]),
+    ("clap", &["rqd", "rqctl", "rqsh", "rq-admin", "rq-app", "rq-terminal", "rq-tests", "xtask"]),
     ("fuser", &["rq-directory", "rq-mount"]),
     ("rustyline", &["rqsh"]),
     ("argon2", &["rq-security"]),
@@ -258,6 +281,32 @@ fn crates_depend_only_on_lower_layers() {
     }
 }
 
+/// The position in [`FOLDERS`] of a package's folder. The programs, the tests and `xtask` follow all folders.
+fn folder_rank(name: &str) -> usize {
+    crate_folders().position(|folder| folder.join(name).exists()).unwrap_or(FOLDERS.len())
+}
+
+#[test]
+fn each_folder_uses_only_earlier_folders() {
+    for (name, allowed) in EDGES {
+        for dependency in *allowed {
+            assert!(
+                folder_rank(dependency) <= folder_rank(name),
+                "{name} uses {dependency}, which is in a later folder"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_shell_and_the_server_use_no_hosting_crate() {
+    for (name, allowed) in EDGES.iter().filter(|(name, _)| ["rqsh", "rqd"].contains(name)) {
+        for dependency in *allowed {
+            assert!(folder_rank(dependency) < folder_rank("rq-app"), "{name} uses {dependency}");
+        }
+    }
+}
+
 #[test]
 fn the_table_of_edges_has_no_cycle() {
     let mut below: BTreeSet<&str> = BTreeSet::new();
@@ -292,7 +341,7 @@ fn heavy_libraries_have_one_owner() {
 #[test]
 fn the_command_line_tools_have_no_cargo_features() {
     let workspace_packages = workspace_packages();
-    for name in ["rqctl", "rqsh", "rq-admin", "rq-terminal"] {
+    for name in ["rqctl", "rqsh", "rq-admin", "rq-app", "rq-terminal"] {
         let features = workspace_packages[name]["features"].as_object().unwrap();
         assert!(features.is_empty(), "{name} has the features {features:?}");
     }

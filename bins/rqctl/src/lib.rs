@@ -2,7 +2,7 @@
 //!
 //! [`cli`] parses the command line and [`commands`] dispatches it. A command prints a report on standard output, or fails with a
 //! message on standard error and an exit code. The commands for the cluster and its backups are in `rq-admin`, which the shell
-//! uses too.
+//! uses too. Those for applications are in `rq-app`.
 
 pub mod cli;
 

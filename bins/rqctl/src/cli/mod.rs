@@ -1,9 +1,7 @@
 //! Defines all commands and flags. The help, man pages and completions are generated from this definition.
 
-mod app;
 mod bench;
 mod help;
-mod mount;
 mod recover;
 mod setup;
 mod suggest;
@@ -18,14 +16,13 @@ use rq_admin::cli::{
     Archive, Backup, Boot, Doctor, GlobalOptions, Health, Leader, Load, Node, Restore, Snapshot,
     Status, Store, Transaction,
 };
+use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
 
 use crate::manual::{PageOrWord, RUNBOOKS};
 
 pub use self::{
-    app::{App, AppExec, AppRun},
     bench::{Bench, BenchCheck, BenchLoad, Metric, Workload},
-    mount::{Mount, Supervision},
     recover::{Diag, Reader, Recover},
     setup::{
         Demo, DemoCommand, Init, NewPassword, Signing, Tls, User, UserCommand, UserPermissions,

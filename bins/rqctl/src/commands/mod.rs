@@ -1,4 +1,5 @@
-//! Dispatches a parsed command. Those that only `rqctl` has are implemented here, one file each; the rest are in `rq-admin`.
+//! Dispatches a parsed command. Those that only `rqctl` has are implemented here, one file each; the rest are in `rq-admin`
+//! and `rq-app`.
 
 mod api;
 mod auth;
@@ -6,15 +7,9 @@ mod bench;
 mod certificates;
 mod demo;
 mod init;
-#[cfg(target_os = "linux")]
-mod lease;
 mod manual;
-#[cfg(target_os = "linux")]
-mod mount;
 mod profile;
 mod recover;
-#[cfg(target_os = "linux")]
-mod service;
 mod user;
 mod version;
 mod void;
@@ -35,7 +30,7 @@ use rq_admin::{
 use rq_terminal::{failure::Failure, terminal};
 
 use crate::{
-    cli::{self, App, Command},
+    cli::{self, Command},
     complete,
 };
 
@@ -46,14 +41,14 @@ use crate::{
 pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
     let result = match command {
         #[cfg(target_os = "linux")]
-        Command::Mount(args) => return mount::mount(context, args).await,
+        Command::Mount(args) => return rq_app::mount(context, args).await,
         #[cfg(target_os = "linux")]
-        Command::Handover { to } => lease::hand_over(context, None, to.as_deref()).await,
+        Command::Handover { to } => rq_app::hand_over(context, None, to.as_deref()).await,
         #[cfg(not(target_os = "linux"))]
         Command::Mount(_) | Command::Handover { .. } => {
             Err(Failure::new(rq_terminal::failure::Exit::Incompatible, "mounts need Linux"))
         }
-        Command::App(command) => return Box::pin(app(context, command)).await,
+        Command::App(command) => return Box::pin(rq_app::run(context, command)).await,
         Command::Status(args) => status::run(context, &args).await,
         Command::Health(args) => health::run(context, &args).await,
         Command::Doctor(args) => doctor::run(context, &args).await,
@@ -104,40 +99,6 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Version => version::show(context).await,
         Command::Completion { shell } => {
             terminal::print(complete::script(shell, &complete::program()).as_bytes())
-        }
-    };
-    result.map(|()| 0)
-}
-
-async fn app(context: &Context, command: App) -> Result<u8, Failure> {
-    let result = match command {
-        App::Data(command) => rq_admin::commands::app::run(context, &command).await,
-        App::List { name } => rq_admin::commands::app::list::run(context, name.as_deref()).await,
-        #[cfg(target_os = "linux")]
-        App::Run(args) => return mount::run_host(context, args).await,
-        #[cfg(target_os = "linux")]
-        App::Handover { app, to } => {
-            lease::hand_over(context, app.name.as_deref(), to.as_deref()).await
-        }
-        #[cfg(target_os = "linux")]
-        App::Exec(args) => return mount::exec(context, args).await,
-        #[cfg(target_os = "linux")]
-        App::Restart(app) => lease::restart(context, app.name.as_deref()).await,
-        #[cfg(target_os = "linux")]
-        App::Enable(args) => service::enable(context, args).await,
-        #[cfg(target_os = "linux")]
-        App::Disable { name } => service::disable(context, &name).await,
-        #[cfg(target_os = "linux")]
-        App::Stop(app) => lease::stop(context, app.name.as_deref()).await,
-        #[cfg(target_os = "linux")]
-        App::Start { app, accept_loss } => {
-            lease::start(context, app.name.as_deref(), accept_loss).await
-        }
-        #[cfg(target_os = "linux")]
-        App::Forget(app) => lease::forget(context, app.name.as_deref()).await,
-        #[cfg(not(target_os = "linux"))]
-        _ => {
-            Err(Failure::new(rq_terminal::failure::Exit::Incompatible, "this command needs Linux"))
         }
     };
     result.map(|()| 0)

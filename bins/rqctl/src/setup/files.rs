@@ -1,28 +1,15 @@
-//! Creates and replaces files atomically, and finds the host directories of `rqctl init`.
+//! Reads and copies the files of a cluster, and finds the host directories of `rqctl init`.
 
 use std::{
-    fs::{self, Permissions},
-    io,
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown},
+    fs, io,
     path::{Path, PathBuf},
 };
 
-use rq_blob::AtomicFile;
+pub(crate) use rq_admin::files::{PUBLIC, SECRET, create, failed, refuse_existing, replace};
 use rq_terminal::failure::{Exit, Failure};
-
-/// The mode of keys, passwords and users files.
-pub(crate) const SECRET: u32 = 0o600;
-/// The mode of certificates and configuration files.
-pub(crate) const PUBLIC: u32 = 0o644;
 
 /// The name of a node's configuration file in its host directory.
 pub(crate) const CONFIG: &str = "rqd.toml";
-
-/// The failure of an `action`, such as "read", on a file.
-pub(crate) fn failed(action: &str, path: &Path, error: &io::Error) -> Failure {
-    let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Failed };
-    Failure::new(exit, format!("cannot {action} {}: {error}", path.display()))
-}
 
 /// The directory that contains `path`.
 pub(crate) fn parent(path: &Path) -> &Path {
@@ -40,47 +27,6 @@ pub(crate) fn read(path: &Path) -> Result<String, Failure> {
     let text = rq_text::decode(&bytes);
     text.map(str::to_owned)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", path.display())))
-}
-
-/// Fails if something exists at `path`. `advice` says what to do instead.
-pub(crate) fn refuse_existing(path: &Path, advice: &str) -> Result<(), Failure> {
-    if path.symlink_metadata().is_err() {
-        return Ok(());
-    }
-    let message = format!("{} already exists, and is never overwritten; {advice}", path.display());
-    Err(Failure::new(Exit::Refused, message))
-}
-
-/// Creates a file with its whole content, or fails if it exists.
-pub(crate) fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
-    temporary(path, text, mode)
-        .and_then(AtomicFile::commit_new)
-        .map_err(|error| failed("create", path, &error))
-}
-
-/// Replaces a file, or the target of a symbolic link. It keeps its owner and mode, so that a node can still read it.
-pub(crate) fn replace(path: &Path, text: &str) -> Result<(), Failure> {
-    let write = || {
-        let path = fs::canonicalize(path)?;
-        let old = path.metadata()?;
-        let file = temporary(&path, text, SECRET)?;
-        let new = file.as_file().metadata()?;
-        if (new.uid(), new.gid()) != (old.uid(), old.gid()) {
-            fchown(file.as_file(), Some(old.uid()), Some(old.gid()))?;
-        }
-        file.as_file().set_permissions(old.permissions())?;
-        file.commit()
-    };
-    write().map_err(|error| failed("replace", path, &error))
-}
-
-/// Writes a temporary file next to `path`.
-fn temporary(path: &Path, text: &str, mode: u32) -> io::Result<AtomicFile> {
-    // The library's error would name the temporary file, which means nothing to the user.
-    let file = AtomicFile::with_content(path, text.as_bytes()).map_err(|error| error.kind())?;
-    file.as_file().set_permissions(Permissions::from_mode(mode))?;
-
-    Ok(file)
 }
 
 /// The entries of a directory, sorted; none if it cannot be listed.

@@ -3,5 +3,4 @@
 pub(crate) mod authority;
 pub(crate) mod files;
 pub mod host;
-pub(crate) mod unit_file;
 pub(crate) mod users_file;

@@ -116,7 +116,7 @@ impl Context {
     }
 
     /// Adds the parameters of the profile's store to a URL in the same bucket that has none.
-    pub(crate) fn locate(&self, location: &Path) -> PathBuf {
+    pub fn locate(&self, location: &Path) -> PathBuf {
         let bucket = |url: &str| {
             let (scheme, rest) = url.split_once("://")?;
             Some(format!("{scheme}://{}", rest.split(['/', '?']).next()?))

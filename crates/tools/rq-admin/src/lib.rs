@@ -10,6 +10,7 @@
 //! - [`rqlite`], [`cluster`]: the state of the cluster, which `rq-health` judges;
 //! - [`backup`]: finding, reading, writing and checking backups;
 //! - [`Context`], [`signals`]: connection, output, confirmation and interruption;
+//! - [`files`], [`unit_file`]: writing configuration files and systemd units;
 //! - [`cli`]: the argument types.
 
 pub mod backup;
@@ -18,8 +19,10 @@ pub mod cluster;
 pub mod commands;
 mod context;
 
+pub mod files;
 pub mod rqlite;
 pub mod signals;
+pub mod unit_file;
 
 pub use context::{Context, ShellSession};
 pub use rq_text::{command_line, counted};

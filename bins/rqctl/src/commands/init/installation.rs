@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use rq_admin::command_line;
+use rq_admin::unit_file;
 use rq_terminal::{
     failure::{Exit, Failure},
     profile::Profiles,
@@ -10,7 +11,7 @@ use rq_terminal::{
 };
 
 use super::{config::ExistingHost, service::Service};
-use crate::setup::{files, unit_file};
+use crate::setup::files;
 
 /// The subdirectory with root's profile and its password.
 pub(super) const PROFILE: &str = "profile";

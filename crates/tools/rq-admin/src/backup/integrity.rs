@@ -96,7 +96,7 @@ pub(crate) fn scratch() -> Result<ScratchDirectory, Failure> {
 ///
 /// # Errors
 /// It is damaged, or cannot be read.
-pub(crate) async fn check_integrity(database: &Path, shown: ProgressMode) -> Result<(), Failure> {
+pub async fn check_integrity(database: &Path, shown: ProgressMode) -> Result<(), Failure> {
     let _progress = Progress::begin("checking", None, shown);
     let path = database.to_owned();
     let checking = tokio::task::spawn_blocking(move || check("the backup", &path)).await;

@@ -18,7 +18,7 @@ use tempfile::{Builder, NamedTempFile, TempDir};
 const PREFIX: &str = "rqctl-scratch-";
 
 /// A private temporary directory, which is removed on drop.
-pub(crate) struct ScratchDirectory {
+pub struct ScratchDirectory {
     directory: TempDir,
     _lock: File,
 }
@@ -32,7 +32,7 @@ impl ScratchDirectory {
         Ok(Self { _lock: mark_in_use(directory.path())?, directory })
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.directory.path()
     }
 }

@@ -1,13 +1,13 @@
 //! Backups as the tools see them: where they are stored, how they are written and read, and how they are checked.
 
-pub(crate) mod catalog;
+pub mod catalog;
 pub(crate) mod cloud;
 pub mod directory;
 pub(crate) mod encryptor;
 pub(crate) mod input;
 pub(crate) mod inspector;
-pub(crate) mod integrity;
-pub(crate) mod leftovers;
+pub mod integrity;
+pub mod leftovers;
 pub(crate) mod output;
 pub(crate) mod schema_check;
 pub(crate) mod scratch_file;

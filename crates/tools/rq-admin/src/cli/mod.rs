@@ -1,6 +1,5 @@
 //! The typed arguments of the commands. They derive their parsers, so `rqctl` and `rqsh` accept the same flags.
 
-mod app;
 mod archive;
 mod backup;
 mod cluster;
@@ -13,7 +12,6 @@ mod target;
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 
 pub use self::{
-    app::{AppCreate, AppData, AppDeploy, AppSource},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, CompressionArg, Restore,

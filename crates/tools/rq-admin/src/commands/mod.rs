@@ -1,6 +1,5 @@
 //! The commands, grouped by task. A command is an async function of a [`Context`](crate::Context) and typed arguments.
 
-pub mod app;
 pub mod archive;
 pub mod backup;
 pub mod maintenance;

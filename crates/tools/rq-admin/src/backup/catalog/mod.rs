@@ -20,6 +20,7 @@ use rq_terminal::failure::{Exit, Failure};
 #[cfg(test)]
 pub(crate) use self::entry::ManifestProblem;
 use self::listing::{Inventory, advice};
+pub use self::time::now;
 pub(crate) use self::{
     empty::is_empty_database,
     entry::BackupFile,
@@ -27,7 +28,7 @@ pub(crate) use self::{
     location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Manifest},
     newest::{admit, hidden_by},
-    time::{age, name_by_time, now, time_in_name, whole_seconds},
+    time::{age, name_by_time, time_in_name, whole_seconds},
 };
 
 /// Writes the manifest next to a backup.

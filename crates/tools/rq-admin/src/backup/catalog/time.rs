@@ -31,7 +31,7 @@ pub(crate) fn age(time: Timestamp, now: Timestamp) -> String {
 }
 
 /// The current time.
-pub(crate) fn now() -> Timestamp {
+pub fn now() -> Timestamp {
     Timestamp::now()
 }
 

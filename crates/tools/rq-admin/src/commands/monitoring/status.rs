@@ -168,7 +168,8 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     }
 }
 
-pub(crate) fn application_table(applications: &[Application]) -> String {
+/// The table of applications, which `app list` shows too.
+pub fn application_table(applications: &[Application]) -> String {
     let header =
         ["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER", "ADDRESS"];
     let has_addresses = applications.iter().any(|application| !application.addresses.is_empty());

@@ -1,6 +1,7 @@
 //! Plans and runs restores, and keeps the data that a restore replaces.
 
 mod conditions;
+pub mod fetch;
 pub(crate) mod file;
 mod identity;
 pub(crate) mod objects;
@@ -9,4 +10,4 @@ pub mod replace;
 pub(crate) mod replication;
 pub(crate) mod source;
 mod tables;
-pub(crate) mod undo;
+pub mod undo;

@@ -62,19 +62,19 @@ impl KeptData {
 }
 
 /// Where the current database can be kept.
-pub(crate) struct UndoPlan {
+pub struct UndoPlan {
     /// The archive that the cluster writes, and the cluster's ID.
     archive: Option<(String, String)>,
     /// The directory for a backup, or why there is none.
     directory: Result<UndoDirectory, NoDirectory>,
     can_hold: bool,
     /// Whether the caller has waited until the archive has every write.
-    pub(crate) is_archived: bool,
+    pub is_archived: bool,
 }
 
 impl UndoPlan {
     /// Plans by the leader's status. Nothing is written.
-    pub(crate) fn new(context: &Context, cluster: &Cluster) -> Self {
+    pub fn new(context: &Context, cluster: &Cluster) -> Self {
         let leader = cluster.leader().and_then(|leader| leader.state.as_ref().ok());
         let archive = |state: &MemberStatus| {
             let archive = state.archive.as_ref().filter(|archive| !archive.is_failing)?;
@@ -91,12 +91,12 @@ impl UndoPlan {
     }
 
     /// Whether the current data is kept as a restore point, if that is possible.
-    pub(crate) fn has_archive(&self) -> bool {
+    pub fn has_archive(&self) -> bool {
         self.archive.is_some()
     }
 
     /// A sentence for the confirmation.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         match (&self.archive, &self.directory) {
             (Some(_), _) => "The current data is first kept as a restore point".to_owned(),
             (None, Ok(UndoDirectory { path, is_temporary })) => {
@@ -203,13 +203,13 @@ impl UndoPlan {
     }
 
     /// Why the current data cannot be kept, if choosing a writable directory is all that it takes.
-    pub(crate) fn unwritable(&self) -> Option<&str> {
+    pub fn unwritable(&self) -> Option<&str> {
         let problem = self.directory.as_ref().err()?;
         (self.archive.is_none() && !problem.is_full).then_some(&problem.reason)
     }
 
     /// Whether [`Self::describe`] promises to keep the current database.
-    pub(crate) fn is_possible(&self) -> bool {
+    pub fn is_possible(&self) -> bool {
         self.archive.is_some() || self.directory.is_ok()
     }
 
@@ -217,7 +217,7 @@ impl UndoPlan {
     ///
     /// # Errors
     /// Neither a restore point nor a backup could be kept, or a signal has arrived.
-    pub(crate) async fn keep(
+    pub async fn keep(
         self,
         context: &Context,
         client: &Client,

@@ -6,6 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
+use rq_admin::{Context,  commands::restore::undo::UndoPlan, signals::unless_stopped};
 use rq_client::{Effect, Request, StatusCode};
 use rq_compose::{
     Deployment, Docker, Instance, Project,
@@ -25,7 +26,7 @@ use super::{
     rollout::{self, Hosts},
     suspension::{self, Wording},
 };
-use crate::{Context, cli::AppDeploy, commands::restore::undo::UndoPlan, signals::unless_stopped};
+use crate::cli::AppDeploy;
 
 const WORDING: Wording =
     Wording { nothing_done: "nothing was deployed", advice: "correct that, and try again" };

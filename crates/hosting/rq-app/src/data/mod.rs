@@ -9,7 +9,7 @@ mod deploy;
 mod export;
 mod imports;
 mod leaving;
-pub mod list;
+pub(crate) mod list;
 mod local;
 mod original;
 mod patterns;
@@ -24,6 +24,7 @@ mod upload;
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use rq_admin::{Context, };
 use rq_api::status::friendly_bytes;
 use rq_mount_protocol::directory::{AdminAction, FileType};
 use rq_terminal::{failure::Failure, terminal::Danger};
@@ -31,13 +32,13 @@ use serde_json::json;
 
 pub(super) use self::patterns::{describe_patterns, local_patterns};
 use self::remote::Remote;
-use crate::{Context, cli::AppData};
+use crate::cli::AppData;
 
 /// How many paths [`largest_paths`] returns.
 const LARGEST_PATHS: usize = 10;
 
 /// Runs a subcommand of `app`.
-pub async fn run(context: &Context, command: &AppData) -> Result<(), Failure> {
+pub(crate) async fn run(context: &Context, command: &AppData) -> Result<(), Failure> {
     match command {
         AppData::Create(args) => Box::pin(create::create(context, args)).await,
         AppData::Deploy(args) => Box::pin(deploy::deploy(context, args)).await,
@@ -100,7 +101,7 @@ async fn remove(context: &Context, name: &str) -> Result<(), Failure> {
 }
 
 /// The largest paths in the first two levels of a directory, with their sizes. A subdirectory ends with a slash.
-pub async fn largest_paths(context: &Context, name: &str) -> Result<Vec<(String, u64)>, Failure> {
+pub(crate) async fn largest_paths(context: &Context, name: &str) -> Result<Vec<(String, u64)>, Failure> {
     let remote = Remote::new(context, name)?;
     let tree = remote.tree(remote.existing().await?.version).await?;
     let mut sizes = BTreeMap::<String, u64>::new();

@@ -3,11 +3,10 @@
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueHint};
-use rq_admin::cli::AppData;
 use rq_mount_protocol::directory::parse_name;
 use rq_terminal::settings::duration;
 
-use super::mount::Supervision;
+use super::{data::AppData, mount::Supervision};
 
 /// The arguments of `rqctl app`.
 #[derive(Clone, Debug, Subcommand)]

@@ -2,10 +2,21 @@
 
 use std::{
     collections::HashMap,
-    path::PathBuf,
+    ,
     time::{Duration, Instant},
 };
 
+use rq_admin::{
+    Context,
+    backup::{
+        catalog,
+        integrity::check_integrity,
+        leftovers::ScratchDirectory,
+    },
+    
+    commands::restore::fetch::fetch_database,
+    signals::unless_stopped,
+};
 use rq_mount_protocol::{
     directory::{APPLICATION_ID, CHUNK_BYTES, Entry, FORMAT_VERSION, FileRange, FileType, Inode},
     sqlite_files::{Repair, Repairs, may_need_repair, ranges_to_examine},
@@ -15,17 +26,7 @@ use rq_sqlite::{Query, Readers};
 use rq_terminal::failure::{Exit, Failure};
 
 use super::tree::{Contents, RANGE_BYTES, Tree};
-use crate::{
-    Context,
-    backup::{
-        catalog,
-        integrity::{check_integrity, scratch},
-        leftovers::ScratchDirectory,
-    },
-    cli::AppSource,
-    commands::{archive::store::location, backup::save_unchecked, restore::source::RestoreSource},
-    signals::unless_stopped,
-};
+use crate::cli::AppSource;
 
 /// The time limit of one query.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(300);
@@ -53,7 +54,7 @@ impl StoredDirectory {
         source: &AppSource,
     ) -> Result<(ScratchDirectory, Self), Failure> {
         let opening = async {
-            let (scratch, database, origin) = Box::pin(fetch_database(context, source)).await?;
+            let (scratch, database, origin) = Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref())).await?;
             check_integrity(&database, context.progress()).await?;
             let readers = Readers::of_file(&database, scratch.path())
                 .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
@@ -279,31 +280,6 @@ impl Contents for StoredDirectory {
         contents.drain(..skipped as usize);
         Ok(contents)
     }
-}
-
-/// Writes the source to a scratch directory. Also returns the path of the database, and its name in messages.
-async fn fetch_database(
-    context: &Context,
-    source: &AppSource,
-) -> Result<(ScratchDirectory, PathBuf, String), Failure> {
-    let from = match (&source.from, &source.at) {
-        (Some(from), _) => context.locate(from),
-        (None, Some(_)) => location(context, None)
-            .await
-            .map_err(|it| Failure { message: format!("{} with --from", it.message), ..it })?
-            .into(),
-        (None, None) => {
-            let scratch = scratch()?;
-            let database =
-                save_unchecked(context, &context.client()?, scratch.path().to_owned()).await?;
-            return Ok((scratch, database, "the cluster".to_owned()));
-        }
-    };
-    let chosen =
-        RestoreSource::choose(context, &from, source.at.as_ref(), source.at.is_some()).await?;
-    chosen.confirm_shortfall(context)?;
-    let fetched = chosen.fetch(context).await?;
-    Ok((fetched.directory, fetched.path, fetched.description))
 }
 
 fn number<T: TryFrom<i64>>(value: ValueRef<'_>) -> Option<T> {

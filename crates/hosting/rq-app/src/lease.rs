@@ -62,7 +62,7 @@ enum Destination<'a> {
 }
 
 /// Moves an application, and succeeds only once it works on another host, or on `to` if that is given.
-pub(super) async fn hand_over(
+pub async fn hand_over(
     context: &Context,
     name: Option<&str>,
     to: Option<&str>,

@@ -1,5 +1,10 @@
 //! `app list`: shows the applications, their hosts and their space.
 
+use rq_admin::{
+    Context,
+    cluster::survey,
+    commands::monitoring::status::application_table,
+};
 use rq_api::status::friendly_bytes;
 use rq_health::applications;
 use rq_terminal::{
@@ -9,15 +14,10 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{describe_patterns, largest_paths, local_patterns};
-use crate::{
-    Context,
-    cluster::{Cluster, ClusterRequests as _},
-    commands::monitoring::status::application_table,
-};
 
 /// Lists all applications, or one with its local patterns and largest paths.
-pub async fn run(context: &Context, name: Option<&str>) -> Result<(), Failure> {
-    let cluster = Cluster::survey(&context.client()?).await?;
+pub(crate) async fn run(context: &Context, name: Option<&str>) -> Result<(), Failure> {
+    let cluster = survey(&context.client()?).await?;
     let leader = cluster
         .leader()
         .map_or(Err("there is no leader"), |it| it.state.as_ref().map_err(String::as_str));

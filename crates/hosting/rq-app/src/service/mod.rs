@@ -5,9 +5,9 @@ mod unit;
 
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
-use clap::Parser as _;
+use clap::{Args as _, Command, Subcommand as _};
 use rq_admin::{
-    Context,
+    Context, cli::GlobalOptions, files,
     cluster::{
         self,
         applications::{self, Application},
@@ -24,10 +24,7 @@ use tokio::time::{Instant, sleep};
 
 use self::unit::{Unit, UnitSettings};
 use super::{lease, mount};
-use crate::{
-    cli::{App, AppRun, Cli, Command},
-    setup::files,
-};
+use crate::cli::{App, AppRun};
 
 /// How long a new service may take to appear among the application's hosts.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -146,11 +143,10 @@ fn run_arguments(words: &[OsString], default_cache: Option<PathBuf>) -> Vec<OsSt
     let positions = (1..words.len()).filter(|position| words[*position] == "enable");
     let mut candidates = positions
         .map(|position| [&words[..position], &replacement, &words[position + 1..]].concat());
+    let program = GlobalOptions::augment_args(Command::new("rqctl")).subcommand(App::augment_subcommands(Command::new("app")));
     let is_run = |words: &Vec<OsString>| {
-        matches!(
-            Cli::try_parse_from(words),
-            Ok(Cli { command: Some(Command::App(App::Run(_))), .. })
-        )
+        let parsed = program.clone().try_get_matches_from(words);
+        parsed.is_ok_and(|parsed| parsed.subcommand().is_some_and(|(_, app)| app.subcommand_name() == Some("run")))
     };
     candidates.find(is_run).expect("both commands have the same arguments").split_off(1)
 }

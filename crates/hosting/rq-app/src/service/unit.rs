@@ -10,8 +10,7 @@ use std::{
 };
 
 use rq_terminal::failure::{Exit, Failure};
-
-use crate::setup::{files, unit_file::word};
+use rq_admin::{files, unit_file::word};
 
 /// Begins every unit that `app enable` has written.
 const MARKER: &str =

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rq_admin::Context;
 use rq_mount_protocol::{
     Message,
     directory::{
@@ -19,7 +20,6 @@ use super::{
     remote::{Remote, unexpected},
     tree::{Contents, Tree, is_hole},
 };
-use crate::Context;
 
 /// What each record adds to the size of a batch, for its cost on the nodes.
 const RECORD_COST: usize = 256;

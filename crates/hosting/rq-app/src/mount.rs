@@ -15,7 +15,7 @@ use rq_terminal::{
 use crate::cli::{AppExec, AppRun, Mount, Supervision};
 
 /// `mount`. Returns the exit code of the command.
-pub(super) async fn mount(context: &Context, args: Mount) -> Result<u8, Failure> {
+pub async fn mount(context: &Context, args: Mount) -> Result<u8, Failure> {
     let settings = context.settings()?;
     let options = Options {
         connection: settings.options(context.limits())?,

@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, time::Duration};
 
+use rq_admin::Context;
 use rq_client::{Client, Effect, Request};
 use rq_mount_protocol::{
     Message as _,
@@ -17,7 +18,6 @@ use rq_terminal::{
 use tokio::time::{Instant, sleep};
 
 use super::tree::Tree;
-use crate::Context;
 
 /// How long a failing call is repeated, unless `--timeout` is set.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use rq_admin::{Context, };
 use rq_compose::{
     Deployment, Docker, Instance, OriginalContainers,
     images::{self, Refresh},
@@ -15,7 +16,7 @@ use rq_terminal::{
 };
 
 use super::{imports::Imports, rollout};
-use crate::{Context, cli::AppCreate};
+use crate::cli::AppCreate;
 
 /// A project that is about to become an application.
 pub(super) struct Adoption {

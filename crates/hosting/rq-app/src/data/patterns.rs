@@ -1,5 +1,6 @@
 //! `app set-local`: shows and replaces the patterns of the paths that stay on the host.
 
+use rq_admin::Context;
 use rq_mount_protocol::directory::{AdminAction, PatternChange};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -8,7 +9,6 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::remote::Remote;
-use crate::Context;
 
 /// The local patterns of a directory; `None` if the leader is too old to report them.
 pub(crate) async fn local_patterns(

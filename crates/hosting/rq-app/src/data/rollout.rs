@@ -2,6 +2,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use rq_admin::{
+    Context,
+    cluster::{applications, survey},
+};
 use rq_compose::Deployment;
 use rq_mount_protocol::directory::{
     AdminAction, DeploymentRecord, Description, DirectoryOutcome, HostPreparation, Operation,
@@ -16,10 +20,6 @@ use tokio::time::{Instant, sleep};
 use super::{
     remote::{Remote, unexpected},
     stored::StoredDirectory,
-};
-use crate::{
-    Context,
-    cluster::{applications, survey},
 };
 
 /// How long hosts may take to fetch images, and a project to become healthy, unless `--timeout` is set.
@@ -92,7 +92,7 @@ pub(super) fn warn_about_unreplicated(deployment: &Deployment) {
 /// The advice for a shell in the project's folder, which a restart leaves in a mount that has ended.
 pub(super) fn shell_advice(name: &str) -> Option<String> {
     let (folder, current) = (rq_compose::mounted_directory(name)?, std::env::current_dir().ok()?);
-    let command = crate::command_line(&["cd", &current.to_string_lossy()]);
+    let command = rq_admin::command_line(&["cd", &current.to_string_lossy()]);
     current
         .starts_with(folder)
         .then(|| format!("once the project runs again, your shell needs: {command}"))

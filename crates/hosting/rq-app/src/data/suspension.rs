@@ -2,6 +2,7 @@
 
 use std::{pin::pin, time::Duration};
 
+use rq_admin::{Context, cluster::survey, commands::restore::undo::UndoPlan};
 use rq_mount_protocol::directory::{AdminAction, Description, DirectoryOutcome};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -11,7 +12,6 @@ use rq_terminal::{
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::remote::{RETRY_INTERVAL, Remote};
-use crate::{Context, cluster::survey, commands::restore::undo::UndoPlan};
 
 /// How often the suspension of the application is renewed while its files are kept.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);

@@ -14,6 +14,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rq_admin::{Context,  signals::unless_stopped};
 use rq_blob::{AtomicFile, TemporaryName};
 use rq_mount_protocol::directory::{FileRange, FileType, Inode, ROOT};
 use rq_terminal::{failure::Failure, progress::Progress, terminal::warn};
@@ -30,7 +31,7 @@ use super::{
     tar_writer::TarWriter,
     tree::{Contents as _, failed_at, is_hole, permissions},
 };
-use crate::{Context, cli::AppSource, signals::unless_stopped};
+use crate::cli::AppSource;
 
 const NANOSECONDS: i64 = 1_000_000_000;
 

@@ -1,5 +1,6 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
+use rq_admin::{Context,  signals::unless_stopped};
 use rq_mount_protocol::directory::{AdminAction, Publication};
 use rq_terminal::{failure::Failure, terminal::Danger};
 use serde_json::json;
@@ -11,7 +12,7 @@ use super::{
     suspension::{Wording, keep, plan_undo, resume, stop},
     upload::StagedCopy,
 };
-use crate::{Context, cli::AppSource, signals::unless_stopped};
+use crate::cli::AppSource;
 
 const WORDING: Wording = Wording {
     nothing_done: "nothing was restored",

@@ -4,7 +4,7 @@ use std::{ffi::OsStr, fmt::Write as _};
 
 /// One word of a command line or of `Environment=`. Both resolve C escapes, and specifiers such as `%i`. A command line
 /// must also begin with a colon, which turns off the expansion of variables.
-pub(crate) fn word(text: impl AsRef<OsStr>) -> String {
+pub fn word(text: impl AsRef<OsStr>) -> String {
     let mut quoted = String::from('"');
     for byte in text.as_ref().as_encoded_bytes() {
         match byte {
@@ -18,6 +18,6 @@ pub(crate) fn word(text: impl AsRef<OsStr>) -> String {
 }
 
 /// One path of a list such as `ReadWritePaths=`, which knows no C escapes. The path must have no control character.
-pub(crate) fn listed_path(path: &str) -> String {
+pub fn listed_path(path: &str) -> String {
     format!("\"{}\"", path.replace('\\', r"\\").replace('"', "\\\"").replace('%', "%%"))
 }

@@ -1,5 +1,6 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
+use rq_admin::{Context, backup::catalog,  command_line, signals::unless_stopped};
 use rq_api::status::friendly_bytes;
 use rq_compose::OriginalContainers;
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
@@ -18,7 +19,7 @@ use super::{
     rollout,
     upload::StagedCopy,
 };
-use crate::{Context, backup::catalog, cli::AppCreate, command_line, signals::unless_stopped};
+use crate::cli::AppCreate;
 
 const DEFAULT_LIMIT: u64 = 1_000_000_000;
 /// How many excluded paths, and how many other warnings of a kind, are printed.
