@@ -41,7 +41,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-security", &["rq-text"]),
     ("rq-api", &["rq-sql", "rq-text"]),
     ("rq-health", &["rq-api", "rq-text"]),
-    ("rq-blob", &["rq-text"]),
+    ("rq-compression", &[]),
+    ("rq-blob", &["rq-compression", "rq-text"]),
     ("rq-backup", &["rq-blob", "rq-storage", "rq-text"]),
     ("rq-archive", &["rq-blob", "rq-sqlite", "rq-storage", "rq-text"]),
     ("rq-outbound", &["rq-security", "rq-text"]),
@@ -55,6 +56,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-node",
         &[
+            "rq-compression",
             "rq-mount-protocol",
             "rq-sql",
             "rq-sqlite",
@@ -212,7 +214,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),
     ("prost", &["rq-mount-protocol", "rq-node", "rq-otlp"]),
-    ("zstd", &["rq-blob", "rq-backup", "rq-node", "rqctl"]),
+    ("zstd", &["rq-compression", "rq-backup", "rq-node", "rqctl"]),
     ("mimalloc", &["rqd", "xtask"]),
     ("goldenscript", &["rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];

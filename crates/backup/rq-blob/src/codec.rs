@@ -3,12 +3,7 @@
 use std::io::{self, BufReader, Cursor, Read, Write};
 
 use aws_lc_rs::digest::{Context, SHA256};
-use flate2::{
-    read::MultiGzDecoder,
-    write::{GzDecoder, GzEncoder},
-};
-use serde::{Deserialize, Serialize};
-use zstd::stream::{raw::Decoder as ZstdDecoder, zio::Writer as ZstdWriter};
+pub use rq_compression::{Compression, Decompressor};
 
 use crate::encryption::{self, Identities};
 
@@ -54,127 +49,9 @@ pub fn plain_name(name: &str) -> &str {
     name.strip_suffix(Compression::of_name(name).suffix()).unwrap_or(name)
 }
 
-/// A compression format. Backup manifests store the lowercase name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Compression {
-    /// Uncompressed.
-    None,
-    /// gzip.
-    Gzip,
-    /// Zstandard.
-    Zstd,
-}
-
-impl Compression {
-    /// How many bytes [`detect`](Self::detect) needs.
-    pub const MAGIC_BYTES: usize = 4;
-
-    /// Detects the format from the first bytes of the data.
-    pub fn detect(head: &[u8]) -> Self {
-        match head {
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
-            _ => Self::None,
-        }
-    }
-
-    /// The format that the suffix of a file name implies.
-    pub fn of_name(name: &str) -> Self {
-        let name = name.strip_suffix(encryption::SUFFIX).unwrap_or(name);
-        let mut formats = [Self::Gzip, Self::Zstd].into_iter();
-        formats.find(|format| name.ends_with(format.suffix())).unwrap_or(Self::None)
-    }
-
-    /// The file name suffix, with its dot.
-    pub fn suffix(self) -> &'static str {
-        match self {
-            Self::None => "",
-            Self::Gzip => ".gz",
-            Self::Zstd => ".zst",
-        }
-    }
-
-    /// Compresses into `out` everything that `produce` writes. The level favours speed.
-    ///
-    /// # Errors
-    /// Those of `produce` and `out`.
-    pub fn compress<W: Write>(
-        self,
-        mut out: W,
-        produce: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<W> {
-        match self {
-            Self::None => produce(&mut out).map(|()| out),
-            Self::Gzip => {
-                let mut encoder = GzEncoder::new(out, flate2::Compression::fast());
-                produce(&mut encoder).and_then(|()| encoder.finish())
-            }
-            Self::Zstd => {
-                let mut encoder = zstd::Encoder::new(out, 0)?;
-                produce(&mut encoder).and_then(|()| encoder.finish())
-            }
-        }
-    }
-
-    /// Returns a reader of the uncompressed data.
-    ///
-    /// # Errors
-    /// The decompressor cannot be allocated.
-    pub fn reader(self, input: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {
-        Ok(match self {
-            Self::None => Box::new(input),
-            Self::Gzip => Box::new(MultiGzDecoder::new(input)),
-            Self::Zstd => Box::new(zstd::Decoder::new(input)?),
-        })
-    }
-}
-
-/// Decompresses what is written to it, and writes the result to `W`.
-pub struct Decompressor<W: Write>(Decoder<W>);
-
-enum Decoder<W: Write> {
-    Plain(W),
-    Gzip(Box<GzDecoder<W>>),
-    Zstd(Box<ZstdWriter<W, ZstdDecoder<'static>>>),
-}
-
-impl<W: Write> Decompressor<W> {
-    /// Creates a decompressor for one format.
-    ///
-    /// # Errors
-    /// The decompressor cannot be allocated.
-    pub fn new(compression: Compression, out: W) -> io::Result<Self> {
-        Ok(Self(match compression {
-            Compression::None => Decoder::Plain(out),
-            Compression::Gzip => Decoder::Gzip(Box::new(GzDecoder::new(out))),
-            Compression::Zstd => Decoder::Zstd(Box::new(ZstdWriter::new(out, ZstdDecoder::new()?))),
-        }))
-    }
-
-    /// Decompresses the next chunk.
-    ///
-    /// # Errors
-    /// The data is corrupt, or `W` fails.
-    pub fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
-        match &mut self.0 {
-            Decoder::Plain(out) => out.write_all(chunk),
-            Decoder::Gzip(decoder) => decoder.write_all(chunk),
-            Decoder::Zstd(decoder) => decoder.write_all(chunk),
-        }
-    }
-
-    /// Checks that the compressed stream is complete, and returns `W`.
-    ///
-    /// # Errors
-    /// The data is truncated or corrupt.
-    pub fn finish(self) -> io::Result<W> {
-        match self.0 {
-            Decoder::Plain(out) => Ok(out),
-            Decoder::Gzip(decoder) => decoder.finish(),
-            Decoder::Zstd(mut decoder) => decoder.finish().map(|()| decoder.into_inner().0),
-        }
-    }
+/// The compression that the name of a backup implies, whether or not the backup is encrypted.
+pub fn compression_of(name: &str) -> Compression {
+    Compression::of_name(name.strip_suffix(encryption::SUFFIX).unwrap_or(name))
 }
 
 /// The size and SHA-256 of some data.
@@ -244,32 +121,6 @@ impl Write for Hasher {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_format_is_detected_and_round_trips() {
-        let data = b"SQLite format 3\0".repeat(1000);
-        for format in [Compression::None, Compression::Gzip, Compression::Zstd] {
-            let compressed = format.compress(Vec::new(), |out| out.write_all(&data)).unwrap();
-            assert_eq!(Compression::detect(&compressed[..Compression::MAGIC_BYTES]), format);
-            assert_eq!(Compression::of_name(&format!("db{}", format.suffix())), format);
-            let mut decompressor = Decompressor::new(format, Vec::new()).unwrap();
-            compressed.chunks(7).for_each(|chunk| decompressor.write(chunk).unwrap());
-            assert_eq!(decompressor.finish().unwrap(), data);
-            let reader = format.reader(Cursor::new(compressed)).unwrap();
-            assert_eq!(Digest::of(reader).unwrap(), Digest::of(&data[..]).unwrap());
-        }
-    }
-
-    #[test]
-    fn truncated_data_is_an_error() {
-        for format in [Compression::Gzip, Compression::Zstd] {
-            let mut compressed = format.compress(Vec::new(), |out| out.write_all(b"data")).unwrap();
-            compressed.pop();
-            let mut decompressor = Decompressor::new(format, Vec::new()).unwrap();
-            assert!(decompressor.write(&compressed).and_then(|()| decompressor.finish()).is_err());
-            assert!(Digest::of(format.reader(Cursor::new(compressed)).unwrap()).is_err());
-        }
-    }
 
     #[test]
     fn the_digest_matches_the_published_test_vector() {

@@ -16,7 +16,7 @@
 //!     documentation has the steps inside it.
 //!
 //! The result returns in four steps:
-//! 1. `state_machine/apply/mod.rs`: the applier's thread sends `Report::Applied` to openraft's task, which completes the proposal.
+//! 1. `state_machine/apply/mod.rs`: the applier's thread sends `ApplyEvent::Applied` to openraft's task, which completes the proposal.
 //! 2. `serving/write/in_flight.rs`: `PendingEntry::finish` awaits the proposal, and sends each request its own result.
 //! 3. `serving/write/batcher.rs`: `Batcher::submit` returns that result to [`Node::run`].
 //! 4. `api/node/requests.rs`: [`AcceptedRequest::write_results`] writes it to the HTTP response.
@@ -95,6 +95,7 @@ pub use control::cluster::recovery::{RecoveryBase, recovery_bases};
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
+pub use rq_compression::{Compression, decompress};
 pub use rq_sqlite::{
     AdoptError, Budget, Counters, ExtensionError, LONGEST_TEXT, ScriptError, SessionState,
     TimedOutcome, check_file, extensions, missing_in_schema, sqlite_version, use_extensions,
@@ -116,7 +117,7 @@ pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, Trans
 pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};
 pub use serving::transaction::result::StatementOutput;
 pub use state_machine::backup::{
-    Backup, Compression, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
+    Backup, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
 };
 pub use state_machine::cdc::{
     Recorded, Start, Subscription,

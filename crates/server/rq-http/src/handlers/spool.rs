@@ -64,9 +64,8 @@ pub(crate) async fn spool(
     let written_bytes = progress.bytes.clone();
     let (chunks, waiting) = mpsc::channel(CHUNKS_BUFFERED);
     let writing = tokio::task::spawn_blocking(move || {
-        let mut decompressed =
-            Compression::undo(Box::new(ChunkReader { waiting, chunk: Bytes::new() }))
-                .map_err(SpoolError::Damaged)?;
+        let mut decompressed = rq_node::decompress(ChunkReader { waiting, chunk: Bytes::new() })
+            .map_err(SpoolError::Damaged)?;
         let mut out = file.create().map_err(SpoolError::Damaged)?;
         let (mut bytes, mut beginning) = (0, Vec::new());
         let mut buffer = vec![0; 256 << 10];
@@ -148,7 +147,7 @@ async fn receive(
             Ok(Some(chunk)) => {
                 if std::mem::take(&mut is_first) {
                     is_compressed
-                        .store(Compression::of(&chunk) != Compression::None, Ordering::Relaxed);
+                        .store(Compression::detect(&chunk) != Compression::None, Ordering::Relaxed);
                 }
                 if chunks.send(chunk).await.is_err() && !reads_to_end {
                     return Ok(());

@@ -4,8 +4,9 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{
     Args, Subcommand, ValueEnum, ValueHint,
-    builder::{PathBufValueParser, TypedValueParser},
+    builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser},
 };
+use rq_blob::codec::Compression;
 use rq_terminal::settings::duration;
 use serde::{Deserialize, Serialize};
 
@@ -94,8 +95,8 @@ pub struct BackupCreate {
     #[arg(long)]
     pub vacuum: bool,
     /// Compress the backup; gzip if no format is given [default: by file extension, .gz or .zst]
-    #[arg(long, value_enum, value_name = "FORMAT", num_args = 0..=1, require_equals = true)]
-    pub compress: Option<Option<CompressionArg>>,
+    #[arg(long, value_parser = compression_parser(), value_name = "FORMAT", num_args = 0..=1, require_equals = true)]
+    pub compress: Option<Option<Compression>>,
     /// Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity
     /// [default for a directory or a name ending in .age: the profile's recipients]
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
@@ -197,15 +198,14 @@ pub enum BackupFileFormat {
     Sql,
 }
 
-/// The values of `--compress`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum CompressionArg {
-    /// Most widely supported
-    Gzip,
-    /// Faster and smaller; not supported by rqlite
-    Zstd,
-    /// No compression, regardless of the file extension
-    None,
+/// Parses the value of `--compress`.
+fn compression_parser() -> impl TypedValueParser<Value = Compression> {
+    let names = PossibleValuesParser::new([
+        PossibleValue::new("gzip").help("Most widely supported"),
+        PossibleValue::new("zstd").help("Faster and smaller; not supported by rqlite"),
+        PossibleValue::new("none").help("No compression, regardless of the file extension"),
+    ]);
+    names.try_map(|name| serde_json::from_value::<Compression>(name.into()))
 }
 
 /// The arguments of `rqctl restore`.

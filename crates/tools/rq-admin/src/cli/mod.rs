@@ -14,8 +14,8 @@ pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 pub use self::{
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
     backup::{
-        Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, CompressionArg, Restore,
-        RestoreFrom, parse_location,
+        Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
+        parse_location,
     },
     cluster::{Health, Leader, Node, NodeState, Snapshot, Status, Transaction},
     doctor::Doctor,

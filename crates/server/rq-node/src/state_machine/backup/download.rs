@@ -9,17 +9,13 @@ use std::{
     time::Duration,
 };
 
-use flate2::write::GzEncoder;
+use rq_compression::Compression;
 use rq_sqlite::{EntryId, Export, ExportError, PageReadError, WalSize};
 
 use super::{
-    Compression, CopyError, CopyForm, DatabaseCopier, DatabaseCopy, HashingWriter, ScratchFile,
-    Sha256,
+    CopyError, CopyForm, DatabaseCopier, DatabaseCopy, HashingWriter, ScratchFile, Sha256,
 };
 use crate::Error;
-
-/// The Zstandard level of backups: faster than most disks, and smaller output than gzip's default.
-const ZSTD_LEVEL: i32 = 3;
 
 /// How often the size of the WAL is checked during a backup from the live database.
 const WAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -122,20 +118,8 @@ impl Backup {
         if *content == Content::File && compression == Compression::None {
             return self.write(content, out).map(|()| self.sha256);
         }
-        let mut hashing_writer = HashingWriter::new(out);
-        match compression {
-            Compression::None => self.write(content, &mut hashing_writer)?,
-            Compression::Gzip => {
-                let mut encoder = GzEncoder::new(&mut hashing_writer, flate2::Compression::fast());
-                self.write(content, &mut encoder)?;
-                encoder.finish()?;
-            }
-            Compression::Zstd => {
-                let mut encoder = zstd::Encoder::new(&mut hashing_writer, ZSTD_LEVEL)?;
-                self.write(content, &mut encoder)?;
-                encoder.finish()?;
-            }
-        }
+        let hashing_writer =
+            compression.compress(HashingWriter::new(out), |out| self.write(content, out))?;
         Ok(hashing_writer.finish().1)
     }
 

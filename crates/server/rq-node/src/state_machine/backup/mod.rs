@@ -10,7 +10,7 @@ mod pace;
 
 use std::{
     fs::{self, File},
-    io::{self, Read, Write},
+    io::{self, Write},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -20,7 +20,6 @@ use std::{
 };
 
 use aws_lc_rs::digest::{self, SHA256};
-use flate2::read::MultiGzDecoder;
 use rq_sqlite::{
     EntryId, Export, ExportError, Journal, LocalError, OLDEST_RULES, PacedFile, PageReadError,
     Readers, WalSize,
@@ -71,45 +70,6 @@ pub struct DatabaseCopy {
     pub bytes: u64,
     /// The SHA-256 checksum of the file.
     pub sha256: Sha256,
-}
-
-/// How a copy is compressed when it is written out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compression {
-    /// Uncompressed.
-    None,
-    /// As a gzip file.
-    Gzip,
-    /// As a Zstandard file.
-    Zstd,
-}
-
-impl Compression {
-    /// Detects the compression from the first bytes of a file.
-    pub fn of(beginning: &[u8]) -> Self {
-        match beginning {
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Zstd,
-            _ => Self::None,
-        }
-    }
-
-    /// Returns a reader that decompresses gzip or Zstandard input, detected by its first bytes, and passes other input
-    /// through.
-    ///
-    /// # Errors
-    /// The first bytes cannot be read.
-    pub fn undo(mut compressed: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
-        let mut beginning = Vec::new();
-        compressed.by_ref().take(4).read_to_end(&mut beginning)?;
-        let kind = Self::of(&beginning);
-        let whole = io::Cursor::new(beginning).chain(compressed);
-        Ok(match kind {
-            Self::Gzip => Box::new(MultiGzDecoder::new(whole)),
-            Self::Zstd => Box::new(zstd::Decoder::new(whole)?),
-            Self::None => Box::new(whole),
-        })
-    }
 }
 
 /// A SHA-256 checksum.

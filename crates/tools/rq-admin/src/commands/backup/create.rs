@@ -36,7 +36,7 @@ use crate::{
         output::BackupOutput,
         scratch_file::ScratchFile,
     },
-    cli::{BackupCreate, BackupFileFormat, CompressionArg},
+    cli::{BackupCreate, BackupFileFormat},
     cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
     rqlite::RqliteNode,
     signals::unless_stopped,
@@ -486,11 +486,9 @@ fn destination(args: &BackupCreate, time: Timestamp) -> Result<PathBuf, Failure>
 
 /// The compression: from the flags, or else from the file name.
 fn compression(args: &BackupCreate) -> Compression {
-    let of_name = Compression::of_name(cloud::bare(&args.destination.to_string_lossy()));
+    let of_name = rq_blob::codec::compression_of(cloud::bare(&args.destination.to_string_lossy()));
     match args.compress {
-        Some(Some(CompressionArg::Gzip)) => Compression::Gzip,
-        Some(Some(CompressionArg::Zstd)) => Compression::Zstd,
-        Some(Some(CompressionArg::None)) => Compression::None,
+        Some(Some(compression)) => compression,
         Some(None) if of_name == Compression::None => Compression::Gzip,
         Some(None) | None => of_name,
     }
