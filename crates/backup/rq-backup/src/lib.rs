@@ -29,6 +29,7 @@ mod keep;
 mod newest;
 mod restore;
 mod source;
+mod succession;
 
 pub use backups::{Backups, Counts, Database, DatabaseStream, Status, WriteDatabase};
 pub use config::{BackupConfig, RestoreConfig};
@@ -39,3 +40,4 @@ pub use name::time as time_in_name;
 pub use newest::{SCHEMA_PROBE_BYTES, has_empty_schema, restore_objection, split_preserved_name};
 pub use restore::{Downloaded, download};
 pub use source::{SQLITE_MAGIC, SourceError, SourceFile, copy_advice};
+pub use succession::{NewestBackup, OtherBackup};

@@ -1,13 +1,14 @@
-//! Checks whether the newest backup is safe to restore without asking.
-//!
-//! A node that restarts with an empty disk founds a new cluster, whose backups go to the same location as those of the
-//! lost one. Restoring the newest backup would then hide the data.
+//! Checks whether the newest automatic backup is safe to restore without asking, by the rule of [`NewestBackup`].
 
 use std::path::Path;
 
 use tokio::io::AsyncReadExt as _;
 
-use crate::{config::RestoreConfig, error::Error};
+use crate::{
+    config::RestoreConfig,
+    error::Error,
+    succession::{NewestBackup, OtherBackup},
+};
 
 /// Separates the configured name from the cluster ID in the name of a preserved backup.
 const CLUSTER_SEPARATOR: &str = ".of-";
@@ -49,32 +50,43 @@ pub async fn restore_objection(
     let mut preserved = store.names().await?;
     preserved.retain(|name| split_preserved_name(name).is_some_and(|(of, _)| of == store.path()));
     preserved.sort_unstable();
+    let mut names = if config.timestamp { store.stamped().await? } else { Vec::new() };
+    let newest = names.pop().unwrap_or_default();
+    names.extend_from_slice(&preserved);
+    // The other backups are not downloaded, so each may have data.
+    let describe = |name| OtherBackup {
+        has_earlier_data: true,
+        cluster: None,
+        is_preserved: preserved.contains(name),
+    };
+    let others: Vec<_> = names.iter().map(describe).collect();
+    let backup =
+        NewestBackup { is_empty: is_empty_database(database).await?, ..NewestBackup::default() };
+    let Some(hidden) = backup.hides(&others) else { return Ok(None) };
+
     let choose = r#"set its name in the -auto-restore file, without "timestamp""#;
-    if !preserved.is_empty() {
+    Ok(Some(if others[hidden].is_preserved {
         let preserved = preserved.join(", ");
-        return Ok(Some(format!(
+        format!(
             "the newest backup at {store} is from a different cluster than earlier ones, as after a restart with an empty \
              disk. The last backup of each earlier cluster is preserved: {preserved}. To restore one, {choose}. To restore \
              the newest backup instead, move the preserved ones elsewhere"
-        )));
-    }
-    if !config.timestamp {
-        return Ok(None);
-    }
+        )
+    } else {
+        let previous = &names[hidden];
+        format!(
+            "the newest backup at {store}, {newest}, is an empty database. The backup before it is {previous}. To restore a \
+             particular backup, {choose}"
+        )
+    }))
+}
+
+async fn is_empty_database(database: &Path) -> Result<bool, Error> {
     let mut head = Vec::new();
     let file = tokio::fs::File::open(database).await.map_err(Error::file(database))?;
     let read = file.take(SCHEMA_PROBE_BYTES as u64).read_to_end(&mut head).await;
     read.map_err(Error::file(database))?;
-    if !has_empty_schema(&head) {
-        return Ok(None);
-    }
-    Ok(match store.stamped().await?.as_slice() {
-        [.., previous, newest] => Some(format!(
-            "the newest backup at {store}, {newest}, is an empty database. The backup before it is {previous}. To restore a \
-             particular backup, {choose}"
-        )),
-        _ => None,
-    })
+    Ok(has_empty_schema(&head))
 }
 
 #[cfg(test)]

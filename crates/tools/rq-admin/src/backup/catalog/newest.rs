@@ -1,11 +1,8 @@
-//! Guards against backups that would hide the real data.
-//!
-//! A node that restarts with an empty disk founds a new cluster. Cron backs it up to the same directory as the lost one, so
-//! "the newest backup" would be an empty database, or one with only the tables that an application has just created.
+//! Guards against backups that would hide the real data, by the rule of [`NewestBackup`].
 
 use std::path::Path;
 
-use rq_backup::split_preserved_name;
+use rq_backup::{NewestBackup, OtherBackup, split_preserved_name};
 use rq_terminal::failure::{Exit, Failure};
 
 use super::{
@@ -45,22 +42,17 @@ pub(crate) fn hidden_by<'a>(
     newest: &BackupFile,
     backups: &[&'a BackupFile],
 ) -> Option<&'a BackupFile> {
-    let mut earlier = backups
-        .iter()
-        .rev()
-        .copied()
-        .filter(|it| it.sort_key() < newest.sort_key() && it.has_data());
-    if newest.is_empty {
-        return earlier.next();
-    }
-    if newest.is_successor() {
-        return None;
-    }
-    match newest.cluster() {
-        Some(own) => earlier.find(|it| it.cluster().is_some_and(|other| other != own)),
-        // Automatic backups have no manifest. The time of a preserved one is only that of its file, so it is not compared.
-        None => backups.iter().copied().rfind(|it| it.is_preserved()),
-    }
+    let others = backups.iter().map(|backup| OtherBackup {
+        has_earlier_data: backup.sort_key() < newest.sort_key() && backup.has_data(),
+        cluster: backup.cluster(),
+        is_preserved: backup.is_preserved(),
+    });
+    let known = NewestBackup {
+        is_empty: newest.is_empty,
+        cluster: newest.cluster(),
+        is_successor: newest.is_successor(),
+    };
+    known.hides(&others.collect::<Vec<_>>()).map(|position| backups[position])
 }
 
 /// Checks that `newest` may be chosen from `backups` without the operator naming it.
