@@ -227,6 +227,7 @@ fn a_program_that_pins_the_wal_is_named_until_it_releases_it() {
     let is_named = || node.get("/status?key=store.impairments").text().contains(&process);
     wait("it is not named", || is_named() && node.log().contains(&process));
     assert!(node.get("/metrics").text().contains(r#"rq_impaired{kind="wal_held"} 1"#));
+    assert_eq!(node.get("/status?key=store.impairment_details").json()[0]["kind"], "wal_held");
     reader.execute_batch("COMMIT").unwrap();
     wait("it is still named", || !is_named());
 }

@@ -40,7 +40,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-storage", &["rq-text"]),
     ("rq-security", &["rq-text"]),
     ("rq-api", &["rq-sql", "rq-text"]),
-    ("rq-health", &["rq-api", "rq-text"]),
+    ("rq-health", &["rq-api", "rq-mount-protocol", "rq-text"]),
     ("rq-compression", &[]),
     ("rq-blob", &["rq-compression", "rq-text"]),
     ("rq-backup", &["rq-blob", "rq-storage", "rq-text"]),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_api::paths;
+use rq_api::{paths, status::Release};
 use rq_client::{Client, Effect, Error, Method, Request};
 use rq_terminal::failure::{Exit, Failure};
 
@@ -80,11 +80,7 @@ async fn greeting(client: &Client) -> Result<(String, Option<Server>), Failure> 
 
 /// Whether the server's major or minor version is newer than the shell's.
 fn is_newer(version: &str) -> bool {
-    let parts = |version: &str| {
-        let numbers = version.trim_start_matches('v').split('.').map(str::parse::<u32>);
-        numbers.take(2).collect::<Result<Vec<_>, _>>().unwrap_or_default()
-    };
-    parts(version) > parts(env!("CARGO_PKG_VERSION"))
+    Release::parse(version) > Release::parse(env!("CARGO_PKG_VERSION"))
 }
 
 #[cfg(test)]

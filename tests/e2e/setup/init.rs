@@ -44,7 +44,9 @@ impl Site {
     }
 
     fn start(&self, flags: &str) -> Process {
-        Process::start_command(self.home.command(&format!("exec rqd {flags}")))
+        Process::start_command(
+            self.home.command(&format!("exec rqd {} {flags}", rq_tests::LONG_ELECTION_TIMEOUT)),
+        )
     }
 
     /// Sends a request to db2 over HTTPS, and returns the body followed by the status.

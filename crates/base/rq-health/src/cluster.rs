@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 use rq_api::{
     nodes::{Contact, Node},
-    status::{
-        Archive, LOG_WAITS, NOT_APPLIED, Status, UPGRADE_BLOCKS_WRITES, WRITES_REFUSED, WRITES_WAIT,
-    },
+    status::{Archive, Release, Status},
 };
 
 use serde_json::{Value, json};
+
+use crate::{Impairment, ImpairmentKind};
 
 /// The error text by which a node reports that a member belongs to another cluster.
 const FOREIGN_CLUSTER: &str = " answers as a node of cluster ";
@@ -34,6 +34,8 @@ pub struct Member {
 pub struct MemberStatus {
     /// Program and version.
     pub version: String,
+    /// The release of rq; `None` for rqlite.
+    pub release: Option<Release>,
     /// The uptime, as a Go duration.
     pub uptime: String,
     /// The current Raft term.
@@ -65,7 +67,7 @@ pub struct MemberStatus {
     /// With `-follow-archive`: the URL of the archive, and the restore point being served.
     pub follows: Option<(String, u64)>,
     /// The problems it reports.
-    pub impairments: Vec<String>,
+    pub impairments: Vec<Impairment>,
     /// Configuration warnings for the operator.
     pub warnings: Vec<String>,
     /// Its whole `/status`, for the settings that are only compared.
@@ -165,7 +167,7 @@ impl Cluster {
     fn is_healthy(&self, member: &Member) -> bool {
         let is_fit = member.state.as_ref().map_or(true, |state| {
             // A node that cannot apply entries cannot become the leader, and its log fills its disk.
-            let applies = !state.impairments.iter().any(|trouble| trouble.contains(NOT_APPLIED));
+            let applies = !state.has(ImpairmentKind::ApplyStalled);
             state.stores()
                 && applies
                 && !state.is_blank
@@ -193,14 +195,13 @@ impl Cluster {
     /// The only voter that can accept writes during an upgrade from 0.2.0 or earlier, because of its SQLite version.
     pub fn last_old_voter(&self) -> Option<&str> {
         let voters = self.members.iter().filter(|member| member.node.is_voter);
-        let versions = voters
-            .filter_map(|it| Some((it.node.id.as_str(), it.state.as_ref().ok()?.version.as_str())));
-        let (old, new): (Vec<_>, Vec<_>) = versions.partition(|(_, version)| {
-            ["rq 0.1.", "rq 0.2."].iter().any(|old| version.starts_with(old))
-        });
+        let releases =
+            voters.filter_map(|it| Some((it.node.id.as_str(), it.state.as_ref().ok()?.release)));
+        let (old, new): (Vec<_>, Vec<_>) = releases
+            .partition(|(_, release)| release.is_some_and(|release| release < Release::new(0, 3)));
         // Version 0.3.0 accepts writes beside older members.
         let others_wait =
-            !new.is_empty() && new.iter().all(|(_, version)| !version.starts_with("rq 0.3."));
+            !new.is_empty() && new.iter().all(|(_, release)| *release != Some(Release::new(0, 3)));
         (old.len() == 1 && others_wait).then(|| old[0].0)
     }
 
@@ -277,7 +278,8 @@ impl Member {
             data["free_bytes"] = json!(state.free_bytes);
             data["last_backup_at"] = json!(state.backup_at.map(|at| at.to_string()));
             data["last_verified_at"] = json!(state.verified_at.map(|at| at.to_string()));
-            data["troubles"] = json!(state.impairments);
+            data["troubles"] =
+                state.impairments.iter().map(|impairment| impairment.message.as_str()).collect();
             data["warnings"] = json!(state.warnings);
         }
         data
@@ -285,28 +287,30 @@ impl Member {
 }
 
 impl MemberStatus {
+    fn has(&self, kind: ImpairmentKind) -> bool {
+        self.impairments.iter().any(|impairment| impairment.kind == kind)
+    }
+
     /// Whether it can append entries to its log.
     fn stores(&self) -> bool {
-        !self.impairments.iter().any(|trouble| trouble == LOG_WAITS)
+        !self.has(ImpairmentKind::LogWaits)
     }
 
     /// Why it rejects writes as the leader, if it does.
     pub fn refusal(&self) -> Option<&str> {
-        let refuses = |trouble: &&str| *trouble == LOG_WAITS || trouble.starts_with(WRITES_REFUSED);
-        self.impairments.iter().map(String::as_str).find(refuses)
+        Some(&self.impairments.iter().find(|impairment| impairment.refuses_writes())?.message)
     }
 
     /// Why writes are blocked while it is the leader, if they are.
     pub fn blocked_reason(&self) -> Option<&str> {
-        self.impairments.iter().map(String::as_str).find(|trouble| {
-            trouble.ends_with(WRITES_WAIT) || trouble.starts_with(UPGRADE_BLOCKS_WRITES)
-        })
+        Some(&self.impairments.iter().find(|impairment| impairment.blocks_writes)?.message)
     }
 
     /// Converts a `/status` document. Fields that rqlite does not report keep their defaults.
     pub fn read(status: Status) -> Self {
         let document = json!(status);
-        let errors = service_errors(&status);
+        let impairments =
+            status.store.iter().flat_map(Impairment::list).chain(service_errors(&status)).collect();
         let (makes_backups, has_archive) =
             (status.auto_backups.is_some(), status.archive.is_some());
         let (store, mux) = (status.store.unwrap_or_default(), status.mux.unwrap_or_default());
@@ -319,6 +323,7 @@ impl MemberStatus {
             !status.build.rq.is_empty() && store.open.is_object() && store.dir_free.is_none();
         Self {
             version: status.build.name() + if is_first { " (first release)" } else { "" },
+            release: Release::parse(&status.build.rq),
             uptime: status.node.uptime,
             term: store.raft.term,
             is_ready: store.ready.unwrap_or(true),
@@ -352,7 +357,7 @@ impl MemberStatus {
                 proved: archive.proof.time,
             }),
             follows: followed.map(|followed| (followed.url, followed.txid)),
-            impairments: store.impairments.into_iter().chain(errors).collect(),
+            impairments,
             warnings: [status.http.warnings, mux.warnings].concat(),
             document,
         }
@@ -364,36 +369,49 @@ fn is_foreign(archive: &Archive) -> bool {
 }
 
 /// The failures of a node's backups and archives.
-fn service_errors(status: &Status) -> Vec<String> {
+fn service_errors(status: &Status) -> Vec<Impairment> {
+    use ImpairmentKind::{ArchiveDamaged, RolledBack, StoreFailing};
+
     let archive = status.archive.clone().unwrap_or_default();
     let is_foreign = is_foreign(&archive);
     let is_recent = |at: &Timestamp| Timestamp::now().duration_since(*at).as_hours() < 24;
     let [emptied, went_back] = [archive.emptied, archive.went_back]
         .map(|at| at.filter(is_recent).map(|at| at.to_string()));
     let errors = [
-        ("the archive was emptied, and its earlier restore points are lost", emptied),
         (
+            ArchiveDamaged,
+            "the archive was emptied, and its earlier restore points are lost",
+            emptied,
+        ),
+        (
+            RolledBack,
             "the cluster was rolled back, and earlier restore points contain writes that it lacks",
             went_back,
         ),
         (
+            StoreFailing,
             "the last automatic backup failed",
             status.auto_backups.as_ref().and_then(|it| it.last_error.clone()),
         ),
         // An archive of another cluster is reported with a comparison instead.
-        ("archiving is failing", archive.error.filter(|_| !is_foreign)),
-        ("archive snapshots are failing", archive.snapshot_error),
-        ("archive pruning is failing", archive.upkeep_error),
-        ("archive files are missing or damaged", archive.lost.into_iter().next()),
+        (StoreFailing, "archiving is failing", archive.error.filter(|_| !is_foreign)),
+        (StoreFailing, "archive snapshots are failing", archive.snapshot_error),
+        (StoreFailing, "archive pruning is failing", archive.upkeep_error),
+        (ArchiveDamaged, "archive files are missing or damaged", archive.lost.into_iter().next()),
         // Every node knows the last restore test; report its error only for the node that writes the archive.
         (
+            ArchiveDamaged,
             "the last restore test of the archive failed",
             archive.proof.error.filter(|_| archive.writing),
         ),
         (
+            StoreFailing,
             "following the archive is failing",
             status.followed_archive.as_ref().and_then(|it| it.error.clone()),
         ),
     ];
-    errors.into_iter().filter_map(|(what, error)| Some(format!("{what}: {}", error?))).collect()
+    let impairments = errors.into_iter().filter_map(|(kind, what, error)| {
+        Some(Impairment { kind, message: format!("{what}: {}", error?), ..Impairment::default() })
+    });
+    impairments.collect()
 }

@@ -8,8 +8,10 @@ mod catch_up;
 pub mod certificates;
 mod cluster;
 pub mod history;
+mod impairment;
 pub mod latency;
 pub mod mounts;
+mod older_nodes;
 mod problem;
 mod problems;
 mod remedies;
@@ -18,6 +20,7 @@ mod unreachable;
 mod verdict;
 
 pub use cluster::{ArchiveState, Cluster, Member, MemberStatus, Votes};
+pub use impairment::{Impairment, ImpairmentKind};
 pub use problem::{Check, Problem, Severity};
 pub use problems::{LAG_ALLOWED, problems};
 pub use verdict::{Tone, Verdict};

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use rq_api::status::AWAITS_CLUSTER;
-
 use crate::{
-    Check, Problem, Severity, applications, catch_up, certificates,
+    Check, Impairment, ImpairmentKind, Problem, Severity,
+    applications::{self, ApplicationState},
+    catch_up, certificates,
     cluster::{Cluster, Member, Votes},
     history::{History, LogPosition},
-    latency, mounts, remedies, settings, unreachable,
+    latency, mounts,
+    older_nodes::archive_owner,
+    remedies, settings, unreachable,
 };
 
 /// How many entries a member may lag before that is reported. Some lag is normal under load.
@@ -176,40 +178,26 @@ fn lost_disks(cluster: &Cluster) -> Option<Problem> {
 fn impairments(cluster: &Cluster, member: &Member) -> Vec<Problem> {
     let Ok(state) = &member.state else { return Vec::new() };
     let id = &member.node.id;
-    let trouble = |trouble: &String| {
-        let (what, advice) = match trouble.rsplit_once(". To ") {
-            _ if state.refusal() == Some(trouble.as_str()) => (
-                trouble.as_str(),
-                "free disk space on that node: rqctl runbook full-disk".to_owned(),
-            ),
-            // The node names the command itself.
-            Some((what, remedy)) if remedy.contains(": rqctl recover ") => {
-                (what, format!("to {remedy}"))
-            }
-            _ if trouble.starts_with(rq_api::status::UPGRADING) => {
-                (trouble.as_str(), "finish the upgrade: rqctl runbook upgrade".to_owned())
-            }
-            _ if let Some(rest) = trouble.strip_prefix(rq_api::status::SLOW_TRANSACTION) => {
-                let id = rest.split(' ').next().unwrap_or_default();
-                (trouble.as_str(), format!("wait, or roll it back: rqctl transaction abort {id}"))
-            }
-            _ => (trouble.as_str(), remedies::for_impairment(trouble).to_owned()),
-        };
-        let stops_writes = [state.refusal(), state.blocked_reason()].contains(&Some(trouble));
+    let describe = |impairment: &Impairment| {
+        let stops_writes = impairment.refuses_writes() || impairment.blocks_writes;
         let severity = if stops_writes { Severity::Critical } else { Severity::Warning };
-        let is_about_backups = ["archiv", "backup"].iter().any(|word| trouble.contains(word));
-        let check = if is_about_backups && !stops_writes { Check::Backups } else { Check::Health };
-        Problem::new(format!("node {id}: {what}"), advice).rated(check, severity)
+        let is_about_backups = matches!(
+            impairment.kind,
+            ImpairmentKind::StoreFailing | ImpairmentKind::ArchiveDamaged
+        );
+        let check = if is_about_backups { Check::Backups } else { Check::Health };
+        let what = format!("node {id}: {}", impairment.cause());
+        Problem::new(what, remedies::for_impairment(impairment)).rated(check, severity)
     };
-    let is_reported_elsewhere = |report: &str| {
-        archive_owner(report).is_some()
-            || (report.starts_with(AWAITS_CLUSTER) && cluster.leader().is_none())
+    let is_reported_elsewhere = |impairment: &Impairment| {
+        archive_owner(impairment).is_some()
+            || (impairment.kind == ImpairmentKind::AwaitsCluster && cluster.leader().is_none())
     };
     let mut problems: Vec<_> = state
         .impairments
         .iter()
         .filter(|report| !is_reported_elsewhere(report))
-        .map(trouble)
+        .map(describe)
         .collect();
     if let Some(lag) =
         cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED && !cluster.is_lagging(member))
@@ -229,7 +217,7 @@ fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
     let stored = serde_json::from_value(leader.document["archive"]["foreign"].clone())
         .ok()
         .or_else(|| {
-            let cluster = leader.impairments.iter().find_map(|it| archive_owner(it))?.to_owned();
+            let cluster = leader.impairments.iter().find_map(archive_owner)?.to_owned();
             Some(LogPosition { cluster, index: u64::MAX, term: 0 })
         })?;
     let comparison = History::of(cluster)?.compare(&stored, "this cluster", "the archive");
@@ -238,7 +226,7 @@ fn foreign_archive(cluster: &Cluster) -> Option<Problem> {
         stored.cluster, comparison.text
     );
     let mut advice = comparison.relation.archive_advice(&leader.archive.as_ref()?.url);
-    if applications::list(cluster).iter().any(|it| it.state == "waiting") {
+    if applications::list(cluster).iter().any(|it| it.state == ApplicationState::Waiting) {
         advice.insert_str(
             0,
             "follow the advice for the waiting application first, and check again. Otherwise, ",
@@ -262,11 +250,6 @@ fn foreign_backup(cluster: &Cluster) -> Option<Problem> {
         comparison.text
     );
     Some(Problem::new(what, advice).rated(Check::Backups, Severity::Warning))
-}
-
-/// The owner of a foreign archive, which earlier releases report only in an error message.
-fn archive_owner(impairment: &str) -> Option<&str> {
-    impairment.split_once("it is the archive of cluster ")?.1.split([':', '.']).next()
 }
 
 /// The nodes' warnings. Identical ones are grouped, because nodes are usually configured alike.

@@ -1,10 +1,9 @@
 //! Summarizes the state of a cluster in one line, followed by its problems.
 
-use rq_api::status::{AWAITS_CLUSTER, EXCLUDED, REMOVED};
 use rq_text::counted;
 use serde::{Deserialize, Serialize};
 
-use crate::{Cluster, Problem, problems};
+use crate::{Cluster, Impairment, ImpairmentKind, Problem, problems};
 
 /// The health of a cluster: `verdict` in `/status?members`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,8 +74,10 @@ impl Verdict {
     }
 
     /// The verdict of a node that was removed, has excluded itself or waits for its cluster, and so cannot report on the others.
-    pub fn of_outsider(node: &str, impairments: &[String]) -> Option<Self> {
-        if let Some(reason) = impairments.iter().find(|reason| reason.starts_with(AWAITS_CLUSTER)) {
+    pub fn of_outsider(node: &str, impairments: &[Impairment]) -> Option<Self> {
+        let message_of =
+            |kind| Some(&impairments.iter().find(|impairment| impairment.kind == kind)?.message);
+        if let Some(reason) = message_of(ImpairmentKind::AwaitsCluster) {
             let problem = Problem::new(
                 format!("node {node}: {reason}"),
                 "connect to a node that has the data",
@@ -84,7 +85,7 @@ impl Verdict {
             return Some(Self::without_leader("No leader", "writes are refused", vec![problem]));
         }
         let reason =
-            impairments.iter().find(|it| it.starts_with(REMOVED) || it.starts_with(EXCLUDED))?;
+            message_of(ImpairmentKind::Removed).or_else(|| message_of(ImpairmentKind::Excluded))?;
         let problem = Problem::new(format!("node {node}: {reason}"), "connect to another node");
         Some(Self::without_leader(
             "The state of the cluster is unknown",
@@ -149,6 +150,33 @@ mod tests {
         problems.iter().fold(format!("{state}: {detail}"), |text, it| {
             format!("{text}\n{}: {}", it.what, it.advice)
         })
+    }
+
+    #[test]
+    fn the_advice_follows_the_kind_whatever_the_message_says() {
+        for (kind, expected) in [
+            ("disk_full", "Writes are refused"),
+            ("log_waits", "runbook full-disk"),
+            ("wal_held", "end that program's read transaction"),
+            ("apply_stalled", "cannot tolerate"),
+            ("of_a_later_release", "see its log"),
+        ] {
+            for message in ["reworded", "the WAL of the archive's backup must be restarted"] {
+                let details = json!([{ "kind": kind, "message": message }]);
+                let verdict = verdict("1", "store.impairment_details", &details);
+                assert!(verdict.contains(expected), "{details}: {verdict}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_remedy_of_a_new_or_older_node_becomes_the_advice() {
+        let remedy = "To skip it: rqctl recover skip 7";
+        let message = format!("entry 7{NOT_APPLIED}cause. {remedy}");
+        let details = json!([{ "kind": "apply_stalled", "message": message, "remedy": remedy }]);
+        let typed = verdict("3", "store.impairment_details", &details);
+        assert!(typed.ends_with("cause: to skip it: rqctl recover skip 7"), "{typed}");
+        assert_eq!(verdict("3", "store.impairments", &json!([message])), typed);
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod application;
 pub mod directory;
 pub mod patterns;
 pub mod sqlite_files;
+mod status;
 mod stream;
 
 use std::time::Duration;
@@ -16,6 +17,7 @@ use std::time::Duration;
 pub use application::{ADDRESSES_MAX, Briefing, Condition, Control, Departure, KnownWrites};
 use bytes::Bytes;
 pub use prost::Message;
+pub use status::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use stream::{PageStreamHeader, PageStreamReader};
 
 /// The HTTP path of calls.

@@ -7,7 +7,7 @@ use rq_admin::{
     cluster::{applications, survey},
 };
 use rq_client::{Client, Request};
-use rq_mount_protocol::Control;
+use rq_mount_protocol::{ApplicationState, ApplicationStatus, Control};
 use rq_supervisor::{ErrorKind, cluster::operations};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -33,8 +33,8 @@ struct LeaseView {
     term: u64,
     /// The `id` and the `host` of the active host; null if there is none, or if a leader of 0.3.0 does not know it yet.
     active: Value,
-    /// The state of the application; empty if the leader reports none.
-    state: String,
+    /// The state of the application, if the leader reports one.
+    state: Option<ApplicationState>,
     /// Why the application does not work, and why its last run ended.
     cause: String,
     reason: String,
@@ -71,9 +71,9 @@ pub async fn hand_over(
     let to = to.filter(|host| !host.is_empty());
     if let Some((view, to)) = observe(&client, name).await?.zip(to)
         && view.host() == Some(to)
-        && view.state != "stopping"
+        && view.state != Some(ApplicationState::Stopping)
     {
-        if view.state == "down" {
+        if view.state == Some(ApplicationState::Down) {
             let message = format!("{} is down: {}; see rqctl status", subject(name), view.cause);
             return Err(Failure::new(Exit::Refused, message));
         }
@@ -140,7 +140,7 @@ async fn request_run(
             (term, term_start, is_accepted) = (view.term, Instant::now(), false);
         }
         let is_settled = term_start.elapsed() > RECONNECT_TIME;
-        let is_stopping = view.state == "stopping";
+        let is_stopping = view.state == Some(ApplicationState::Stopping);
         match (view.host(), &former) {
             (None, None) if is_settled => {
                 let message = match name {
@@ -149,7 +149,7 @@ async fn request_run(
                 };
                 return Err(Failure::new(Exit::Refused, message));
             }
-            (None, Some(_)) if is_accepted && view.state == "down" => {
+            (None, Some(_)) if is_accepted && view.state == Some(ApplicationState::Down) => {
                 return Err(failed_start(&view));
             }
             (None, _) => continue,
@@ -194,14 +194,14 @@ async fn await_health(
     while Instant::now() < deadline {
         match observe(client, name).await {
             // A leader of 0.3.0 reports no state.
-            Ok(Some(view)) if view.state.is_empty() => return Ok(()),
+            Ok(Some(view)) if view.state.is_none() => return Ok(()),
             Ok(Some(view)) if view.has_other_grant_than(run) => return Err(failed_start(&view)),
-            Ok(Some(view)) if view.state == "running" => {
+            Ok(Some(view)) if view.state == Some(ApplicationState::Running) => {
                 if last_trouble.elapsed() >= STEADY_TIME {
                     return Ok(());
                 }
             }
-            Ok(Some(view)) if view.state == "failing" => {
+            Ok(Some(view)) if view.state == Some(ApplicationState::Failing) => {
                 (last_trouble, cause) = (Instant::now(), format!(" ({})", view.cause));
             }
             _ => last_trouble = Instant::now(),
@@ -254,7 +254,8 @@ pub(super) async fn stop(context: &Context, name: Option<&str>) -> Result<(), Fa
     }
     operations::control(&client, name, Control::Stop).await.map_err(failure)?;
     let deadline = Instant::now() + context.timeout_or(None, TIMEOUT);
-    while !matches!(observe(&client, name).await, Ok(Some(view)) if view.state == "disabled") {
+    while !matches!(observe(&client, name).await, Ok(Some(view)) if view.state == Some(ApplicationState::Disabled))
+    {
         if Instant::now() >= deadline {
             return Err(Failure::new(
                 Exit::TimedOut,
@@ -349,14 +350,13 @@ async fn observe(client: &Client, name: Option<&str>) -> Result<Option<LeaseView
     let find = |list: &str, key: &str, value: &str| {
         leader[list].as_array().into_iter().flatten().find(|it| it[key] == value).cloned()
     };
-    let application = find("applications", "name", name.unwrap_or_default()).unwrap_or_default();
-    let holder = application["active_id"]
-        .as_str()
-        .map(|id| json!({ "id": id, "host": application["active"] }));
+    let application = find("applications", "name", name.unwrap_or_default())
+        .map(rq_api::status::read::<ApplicationStatus>);
+    let state = application.as_ref().map(|application| application.state);
+    let ApplicationStatus { active, active_id, cause, reason, last_takeover_ms, .. } =
+        application.unwrap_or_default();
+    let holder = active_id.map(|id| json!({ "id": id, "host": active }));
     let active =
         find("mounts", "role", "active").filter(|_| name.is_none()).or(holder).unwrap_or_default();
-    let [state, cause, reason] = ["state", "cause", "reason"]
-        .map(|key| application[key].as_str().unwrap_or_default().to_owned());
-    let granted_ms = application["last_takeover_ms"].as_i64();
-    Ok(Some(LeaseView { term, active, state, cause, reason, granted_ms }))
+    Ok(Some(LeaseView { term, active, state, cause, reason, granted_ms: last_takeover_ms }))
 }

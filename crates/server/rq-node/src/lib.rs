@@ -96,6 +96,7 @@ pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
 pub use rq_compression::{Compression, decompress};
+pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
     AdoptError, Budget, Counters, ExtensionError, LONGEST_TEXT, ScriptError, SessionState,
     TimedOutcome, check_file, extensions, missing_in_schema, sqlite_version, use_extensions,
@@ -103,10 +104,7 @@ pub use rq_sqlite::{
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
 pub use serving::hosting::directory::DirectoryStatus;
-pub use serving::hosting::leases::{
-    ApplicationState, ApplicationStatus, ArchiveComparison, MissingWrites, MountRole, MountStatus,
-    Predecessor,
-};
+pub use serving::hosting::leases::{ArchiveComparison, MountRole, MountStatus, Predecessor};
 pub use serving::hosting::mount::pages::PageResponse;
 pub use serving::load::{LoadProgress, Replacement, ReplacementError, ScriptRun};
 pub use serving::read::long::{CancelOnDrop, LongRead};

@@ -4,10 +4,11 @@
 //! parts by a path of keys.
 
 mod document;
+mod release;
 
 use serde_json::Value;
 
-pub use self::document::*;
+pub use self::{document::*, release::Release};
 use crate::json;
 
 /// The `/status` text of a node whose log waits for disk space. It stores nothing, so it cannot help form a quorum.

@@ -9,7 +9,6 @@ use rq_mount_protocol::{
     patterns::check_pattern,
 };
 
-
 /// The subcommands of `rqctl app` that need no mount.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AppData {

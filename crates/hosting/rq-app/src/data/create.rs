@@ -1,6 +1,6 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use rq_admin::{Context, backup::catalog,  command_line, signals::unless_stopped};
+use rq_admin::{Context, backup::catalog, command_line, signals::unless_stopped};
 use rq_api::status::friendly_bytes;
 use rq_compose::OriginalContainers;
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};

@@ -6,7 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
-use rq_admin::{Context,  commands::restore::undo::UndoPlan, signals::unless_stopped};
+use rq_admin::{Context, commands::restore::undo::UndoPlan, signals::unless_stopped};
 use rq_client::{Effect, Request, StatusCode};
 use rq_compose::{
     Deployment, Docker, Instance, Project,

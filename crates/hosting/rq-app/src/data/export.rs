@@ -14,7 +14,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rq_admin::{Context,  signals::unless_stopped};
+use rq_admin::{Context, signals::unless_stopped};
 use rq_blob::{AtomicFile, TemporaryName};
 use rq_mount_protocol::directory::{FileRange, FileType, Inode, ROOT};
 use rq_terminal::{failure::Failure, progress::Progress, terminal::warn};

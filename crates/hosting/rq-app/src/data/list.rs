@@ -1,10 +1,6 @@
 //! `app list`: shows the applications, their hosts and their space.
 
-use rq_admin::{
-    Context,
-    cluster::survey,
-    commands::monitoring::status::application_table,
-};
+use rq_admin::{Context, cluster::survey, commands::monitoring::status::application_table};
 use rq_api::status::friendly_bytes;
 use rq_health::applications;
 use rq_terminal::{

@@ -24,7 +24,7 @@ mod upload;
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use rq_admin::{Context, };
+use rq_admin::Context;
 use rq_api::status::friendly_bytes;
 use rq_mount_protocol::directory::{AdminAction, FileType};
 use rq_terminal::{failure::Failure, terminal::Danger};
@@ -101,7 +101,10 @@ async fn remove(context: &Context, name: &str) -> Result<(), Failure> {
 }
 
 /// The largest paths in the first two levels of a directory, with their sizes. A subdirectory ends with a slash.
-pub(crate) async fn largest_paths(context: &Context, name: &str) -> Result<Vec<(String, u64)>, Failure> {
+pub(crate) async fn largest_paths(
+    context: &Context,
+    name: &str,
+) -> Result<Vec<(String, u64)>, Failure> {
     let remote = Remote::new(context, name)?;
     let tree = remote.tree(remote.existing().await?.version).await?;
     let mut sizes = BTreeMap::<String, u64>::new();

@@ -1,6 +1,6 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
-use rq_admin::{Context,  signals::unless_stopped};
+use rq_admin::{Context, signals::unless_stopped};
 use rq_mount_protocol::directory::{AdminAction, Publication};
 use rq_terminal::{failure::Failure, terminal::Danger};
 use serde_json::json;

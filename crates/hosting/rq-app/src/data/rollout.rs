@@ -4,8 +4,12 @@ use std::{collections::BTreeSet, time::Duration};
 
 use rq_admin::{
     Context,
-    cluster::{applications, survey},
+    cluster::{
+        applications::{self, ApplicationState},
+        survey,
+    },
 };
+use rq_api::status::Release;
 use rq_compose::Deployment;
 use rq_mount_protocol::directory::{
     AdminAction, DeploymentRecord, Description, DirectoryOutcome, HostPreparation, Operation,
@@ -61,7 +65,7 @@ pub(super) async fn current(
 pub(super) async fn check_versions(remote: &Remote<'_>) -> Result<(), Failure> {
     for member in survey(&remote.client).await?.members {
         let (exit, problem) = match &member.state {
-            Ok(state) if state.version.starts_with("rq 0.4.") => {
+            Ok(state) if state.release == Some(Release::new(0, 4)) => {
                 (Exit::Incompatible, "runs 0.4; finish the upgrade".to_owned())
             }
             Ok(_) => continue,
@@ -177,7 +181,8 @@ pub(super) async fn await_health(
 ) -> Result<String, Failure> {
     let (name, deadline) = (remote.name, Instant::now() + context.timeout_or(None, TIMEOUT));
     let mut indicator = WaitIndicator::begin(context.progress());
-    let (mut state, mut since, mut cause) = (String::new(), Instant::now(), String::new());
+    let (mut state, mut since, mut cause) =
+        (ApplicationState::Unknown, Instant::now(), String::new());
     while Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
         let Ok(cluster) = survey(&remote.client).await else { continue };
@@ -189,12 +194,12 @@ pub(super) async fn await_health(
         if application.state != state {
             (state, since) = (application.state, Instant::now());
         }
-        indicator.show(&format!("waiting for {name} to become healthy"), &state);
-        match state.as_str() {
-            "running" if since.elapsed() >= STEADY_TIME => {
+        indicator.show(&format!("waiting for {name} to become healthy"), &state.to_string());
+        match state {
+            ApplicationState::Running if since.elapsed() >= STEADY_TIME => {
                 return Ok(application.active.unwrap_or_default());
             }
-            "failing" | "restarting" => {
+            ApplicationState::Failing | ApplicationState::Restarting => {
                 cause = format!(": {}", application.cause);
                 if since.elapsed() >= FAILING_TIME {
                     return Err(Failure::new(

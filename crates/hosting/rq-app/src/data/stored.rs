@@ -2,18 +2,12 @@
 
 use std::{
     collections::HashMap,
-    ,
     time::{Duration, Instant},
 };
 
 use rq_admin::{
     Context,
-    backup::{
-        catalog,
-        integrity::check_integrity,
-        leftovers::ScratchDirectory,
-    },
-    
+    backup::{catalog, integrity::check_integrity, leftovers::ScratchDirectory},
     commands::restore::fetch::fetch_database,
     signals::unless_stopped,
 };
@@ -54,7 +48,9 @@ impl StoredDirectory {
         source: &AppSource,
     ) -> Result<(ScratchDirectory, Self), Failure> {
         let opening = async {
-            let (scratch, database, origin) = Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref())).await?;
+            let (scratch, database, origin) =
+                Box::pin(fetch_database(context, source.from.as_deref(), source.at.as_ref()))
+                    .await?;
             check_integrity(&database, context.progress()).await?;
             let readers = Readers::of_file(&database, scratch.path())
                 .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;

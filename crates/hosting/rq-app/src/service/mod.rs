@@ -7,11 +7,13 @@ use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Args as _, Command, Subcommand as _};
 use rq_admin::{
-    Context, cli::GlobalOptions, files,
+    Context,
+    cli::GlobalOptions,
     cluster::{
         self,
-        applications::{self, Application},
+        applications::{self, ApplicationState, ApplicationStatus},
     },
+    files,
 };
 use rq_client::Client;
 use rq_supervisor::ErrorKind;
@@ -143,10 +145,13 @@ fn run_arguments(words: &[OsString], default_cache: Option<PathBuf>) -> Vec<OsSt
     let positions = (1..words.len()).filter(|position| words[*position] == "enable");
     let mut candidates = positions
         .map(|position| [&words[..position], &replacement, &words[position + 1..]].concat());
-    let program = GlobalOptions::augment_args(Command::new("rqctl")).subcommand(App::augment_subcommands(Command::new("app")));
+    let program = GlobalOptions::augment_args(Command::new("rqctl"))
+        .subcommand(App::augment_subcommands(Command::new("app")));
     let is_run = |words: &Vec<OsString>| {
         let parsed = program.clone().try_get_matches_from(words);
-        parsed.is_ok_and(|parsed| parsed.subcommand().is_some_and(|(_, app)| app.subcommand_name() == Some("run")))
+        parsed.is_ok_and(|parsed| {
+            parsed.subcommand().is_some_and(|(_, app)| app.subcommand_name() == Some("run"))
+        })
     };
     candidates.find(is_run).expect("both commands have the same arguments").split_off(1)
 }
@@ -207,7 +212,8 @@ pub(super) async fn disable(context: &Context, name: &str) -> Result<(), Failure
             false,
         ),
         Some(application)
-            if application.active != Some(host_name()) || application.state == "disabled" =>
+            if application.active != Some(host_name())
+                || application.state == ApplicationState::Disabled =>
         {
             ("", None, false)
         }
@@ -243,7 +249,7 @@ pub(super) async fn disable(context: &Context, name: &str) -> Result<(), Failure
 }
 
 /// The application as the leader reports it; `None` without a leader.
-async fn find_application(client: &Client, name: &str) -> Option<Application> {
+async fn find_application(client: &Client, name: &str) -> Option<ApplicationStatus> {
     let cluster = cluster::survey(client).await.ok()?;
     applications::list(&cluster).into_iter().find(|application| application.name == name)
 }
@@ -253,17 +259,19 @@ fn host_name() -> String {
 }
 
 /// This machine's role; `None` while it is not listed, or while the application is about to work here.
-fn own_role(application: &Application) -> Option<Role> {
+fn own_role(application: &ApplicationStatus) -> Option<Role> {
     let host = host_name();
     if let Some((_, fault)) = application.faults.iter().find(|(name, _)| *name == host) {
         return Some(Role::Faulty(fault.clone()));
     }
-    let detail = match (&application.active, application.state.as_str()) {
-        (_, "disabled") => "is stopped until rqctl app start".to_owned(),
-        (Some(active), "running") if *active == host => return Some(Role::Active),
+    let detail = match (&application.active, application.state) {
+        (_, ApplicationState::Disabled) => "is stopped until rqctl app start".to_owned(),
+        (Some(active), ApplicationState::Running) if *active == host => return Some(Role::Active),
         (Some(active), _) if *active == host => return None,
         (Some(active), _) => format!("is active on {active}"),
-        (None, state @ ("waiting" | "restoring")) => format!("is {state} (see rqctl status)"),
+        (None, state @ (ApplicationState::Waiting | ApplicationState::Restoring)) => {
+            format!("is {state} (see rqctl status)")
+        }
         (None, _) => return None,
     };
     application.standbys.contains(&host).then_some(Role::Standby(detail))

@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use rq_terminal::failure::{Exit, Failure};
 use rq_admin::{files, unit_file::word};
+use rq_terminal::failure::{Exit, Failure};
 
 /// Begins every unit that `app enable` has written.
 const MARKER: &str =

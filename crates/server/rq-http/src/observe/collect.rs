@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use rq_api::metrics::{Family, Metric, Sample, SampleValue};
-use rq_node::{ApplicationState, Impairment, MountRole, Node, Role, Status, Times};
+use rq_node::{ApplicationState, MountRole, Node, Role, Status, Times};
 use rq_security::ServerTls;
 
-use super::{catalog, debug, latency, process, transactions::Summary};
+use super::{catalog, debug, impairment, latency, process, transactions::Summary};
 use crate::server::service::Service;
 
 /// The metrics that are counters of `/debug/vars`, with their map and key there.
@@ -119,8 +119,8 @@ fn applications(out: &mut Families, node: &Node) {
         // A cluster has either mounts or directories, so the names cannot collide.
         let name =
             ("application", if application.name.is_empty() { "mount" } else { &application.name });
-        let state = serde_json::json!(application.state);
-        out.add(catalog::APP_STATE, &[name, ("state", state.as_str().unwrap_or_default())], true);
+        let state = application.state.to_string();
+        out.add(catalog::APP_STATE, &[name, ("state", state.as_str())], true);
         if !matches!(application.state, ApplicationState::Disabled | ApplicationState::Forgotten) {
             out.add(catalog::APP_UP, &[name], application.state == ApplicationState::Running);
         }
@@ -184,41 +184,9 @@ fn storage(out: &mut Families, status: &Status) {
 }
 
 fn impairments(out: &mut Families, status: &Status) {
-    const KINDS: [&str; 14] = [
-        "disk_full",
-        "log_waits",
-        "apply_stalled",
-        "slow_entry",
-        "log_grows",
-        "removed",
-        "settings_differ",
-        "excluded",
-        "stopped",
-        "diverged",
-        "wal_held",
-        "possible_damage",
-        "upgrading",
-        "awaits_cluster",
-    ];
-    let position = |impairment: &Impairment| match impairment {
-        Impairment::DiskFull { .. } => 0,
-        Impairment::LogWaitsForSpace => 1,
-        Impairment::ApplyStalled { .. } => 2,
-        Impairment::SlowEntry { .. } | Impairment::SlowTransaction { .. } => 3,
-        Impairment::LogGrows { .. } => 4,
-        Impairment::Removed { .. } => 5,
-        Impairment::SettingsDiffer { .. } => 6,
-        Impairment::Excluded { .. } => 7,
-        Impairment::Stopped { .. } => 8,
-        Impairment::Diverged { .. } => 9,
-        Impairment::WalHeld { .. } => 10,
-        Impairment::PossibleDamage { .. } => 11,
-        Impairment::Upgrading { .. } => 12,
-        Impairment::AwaitsCluster { .. } => 13,
-    };
-    let present: Vec<_> = status.impairments.iter().map(position).collect();
-    for (index, kind) in KINDS.iter().enumerate() {
-        out.add(catalog::IMPAIRED, &[("kind", kind)], present.contains(&index));
+    let present: Vec<_> = status.impairments.iter().map(impairment::kind).collect();
+    for kind in impairment::KINDS {
+        out.add(catalog::IMPAIRED, &[("kind", &kind.to_string())], present.contains(kind));
     }
 }
 

@@ -3,6 +3,7 @@
 mod catalog;
 pub(crate) mod collect;
 pub(crate) mod debug;
+mod impairment;
 pub(crate) mod latency;
 pub(crate) mod metrics;
 pub(crate) mod process;

@@ -15,17 +15,14 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
-    status::{
-        self as shown, EXCLUDED, LOG_WAITS, NOT_APPLIED, REMOVED, SLOW_TRANSACTION,
-        VERIFIES_CLIENTS, WRITES_REFUSED, WRITES_WAIT, friendly_bytes as friendly,
-    },
+    status::{self as shown, REMOVED, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
-use rq_node::{Impairment, Member, Node, Role, Status, TransferStatus};
+use rq_node::{Member, Node, Role, Status, TransferStatus};
 use rq_security::{CertificateFacts, ClientCertificates, ServerTls};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    observe::{process, transactions},
+    observe::{impairment, process, transactions},
     options::Cluster,
     server::{
         respond::Reply,
@@ -338,12 +335,14 @@ fn store(service: &Service, status: &Status) -> shown::Store {
     if let Some(path) = &status.replaced_database {
         other.insert("replaced_database".to_owned(), json!(path.display().to_string()));
     }
+    let details: Vec<_> = status.impairments.iter().map(impairment::details).collect();
+    other.insert(rq_health::Impairment::STATUS_KEY.to_owned(), json!(details));
     shown::Store {
         open: json!({}),
         node_id: status.node_id.clone(),
         cluster_id: service.slot.get().and_then(Node::cluster_id),
         ready: Some(status.ready),
-        impairments: status.impairments.iter().map(impairment).collect(),
+        impairments: status.impairments.iter().map(impairment::message).collect(),
         dir_free: status.free_bytes,
         raft: raft(status, service.options.cluster.compress),
         sqlite3: sqlite(status),
@@ -445,68 +444,6 @@ pub(crate) fn removal_warning(at_ms: i64) -> String {
         "{REMOVED}{}; to add it again, move its data directory aside, and start it with an empty data directory and -join",
         time(at_ms)
     )
-}
-
-fn impairment(impairment: &Impairment) -> String {
-    match impairment {
-        Impairment::DiskFull { free, floor } => {
-            format!("{WRITES_REFUSED}{} free on disk, {} needed", friendly(*free), friendly(*floor))
-        }
-        Impairment::LogWaitsForSpace => LOG_WAITS.to_owned(),
-        Impairment::ApplyStalled { index, reason } => {
-            format!("entry {index}{NOT_APPLIED}{reason}")
-        }
-        Impairment::SlowEntry { index, seconds, statement, client } => {
-            let statement = statement.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
-            let client = client.as_ref().map(|it| format!(" from {it}")).unwrap_or_default();
-            format!(
-                "entry {index}{client} has been running for {seconds} s{statement}{WRITES_WAIT}"
-            )
-        }
-        Impairment::SlowTransaction { id, seconds, statement, client } => {
-            let statement = statement.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
-            format!(
-                "{SLOW_TRANSACTION}{id:016x} from {client} has been running a statement for {seconds} s{statement}{WRITES_WAIT}"
-            )
-        }
-        Impairment::LogGrows { bytes, max } => format!(
-            "the Raft log is {} (limit: {}) and cannot be purged while no entries are applied: it grows until \
-             the disk is full",
-            friendly(*bytes),
-            friendly(*max)
-        ),
-        Impairment::AwaitsCluster { sentence } => format!("{}{sentence}", shown::AWAITS_CLUSTER),
-        Impairment::Removed { at_ms } => removal_warning(*at_ms),
-        Impairment::Diverged { index, is_outvoted: true } => {
-            format!(
-                "the database differs from that of most voters after entry {index}, and is being repaired"
-            )
-        }
-        Impairment::Diverged { index, is_outvoted: false } => {
-            format!(
-                "members hold different databases after entry {index}, and none has a majority. To give all of them \
-                 the database of one node: rqctl recover repair --from NODE"
-            )
-        }
-        Impairment::PossibleDamage { index, reason } => format!(
-            "entry {index} was skipped ({reason}), so the database may be damaged: run PRAGMA integrity_check. A \
-             restart clears this report"
-        ),
-        Impairment::SettingsDiffer { sentence } | Impairment::WalHeld { sentence } => {
-            sentence.clone()
-        }
-        Impairment::Upgrading { sentence, blocks_writes } => {
-            let prefix =
-                if *blocks_writes { shown::UPGRADE_BLOCKS_WRITES } else { shown::UPGRADING };
-            format!("{prefix}{sentence}")
-        }
-        Impairment::Excluded { reason } => {
-            format!("{EXCLUDED}{reason}")
-        }
-        Impairment::Stopped { reason } => {
-            format!("the node has stopped and must be restarted: {reason}")
-        }
-    }
 }
 
 /// The voters, and which of them were reachable at the last probe. Contacts no node while there is a leader.

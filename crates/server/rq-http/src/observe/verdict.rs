@@ -1,7 +1,7 @@
 //! The health verdict in `/status?members`.
 
 use rq_api::status::read;
-use rq_health::{Cluster, Member, MemberStatus, Verdict};
+use rq_health::{Cluster, Impairment, Member, MemberStatus, Verdict};
 use serde_json::Value;
 
 use crate::handlers::nodes::describe;
@@ -18,7 +18,7 @@ pub(super) fn verdict(node_id: &str, contacts: Vec<rq_node::Contact>, document: 
     });
     let mut cluster = Cluster { members: members.collect() };
     cluster.members.sort_by(|a, b| a.node.id.cmp(&b.node.id));
-    let impairments: Vec<String> = read(document["store"]["impairments"].clone());
+    let impairments = Impairment::list(&read(document["store"].clone()));
     Verdict::of_outsider(node_id, &impairments)
         .filter(|_| cluster.leader().is_none())
         .unwrap_or_else(|| Verdict::of(&cluster, Vec::new()))

@@ -142,6 +142,8 @@ pub(crate) struct Stall {
     pub(crate) index: u64,
     /// Why the entry cannot be applied.
     pub(crate) reason: String,
+    /// The end of `reason`, if that names a decision for the operator.
+    pub(crate) remedy: Option<String>,
     /// Whether a full disk causes the stall.
     pub(crate) disk_full: bool,
 }
@@ -548,8 +550,8 @@ impl Progress {
         if health.log_waits_for_space {
             impairments.push(Impairment::LogWaitsForSpace);
         }
-        if let Some(Stall { index, reason, .. }) = &health.apply_stalled {
-            impairments.push(Impairment::ApplyStalled { index: *index, reason: reason.clone() });
+        if let Some(Stall { index, reason, remedy, .. }) = health.apply_stalled.clone() {
+            impairments.push(Impairment::ApplyStalled { index, reason, remedy });
         }
         if health.apply_stalled.is_none()
             && let Some((entry, time)) = self.slow_entry()

@@ -32,6 +32,7 @@ impl ScratchDirectory {
         Ok(Self { _lock: mark_in_use(directory.path())?, directory })
     }
 
+    /// The path of the directory.
     pub fn path(&self) -> &Path {
         self.directory.path()
     }

@@ -28,6 +28,25 @@ pub enum Role {
     Shutdown,
 }
 
+/// Why a node waits.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Explanation {
+    /// The whole text, including the remedy.
+    pub(crate) text: String,
+    /// The decision with which the operator can end the wait.
+    pub(crate) remedy: Option<String>,
+}
+
+impl Explanation {
+    pub(crate) fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), remedy: None }
+    }
+
+    pub(crate) fn with_remedy(cause: &str, remedy: String) -> Self {
+        Self { text: format!("{cause}. {remedy}"), remedy: Some(remedy) }
+    }
+}
+
 /// A condition that prevents an open node from serving some requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Impairment {
@@ -46,6 +65,8 @@ pub enum Impairment {
         index: u64,
         /// Why the entry could not be applied.
         reason: String,
+        /// The end of `reason`, if that names a decision for the operator.
+        remedy: Option<String>,
     },
     /// An entry takes long to be applied; later ones wait for it.
     SlowEntry {
@@ -102,6 +123,8 @@ pub enum Impairment {
         sentence: String,
         /// Whether this node is the leader, so that all writes wait too.
         blocks_writes: bool,
+        /// The end of `sentence`, if that names a decision for the operator.
+        remedy: Option<String>,
     },
     /// The node is empty, and creates no cluster because a member of an existing one has data.
     AwaitsCluster {

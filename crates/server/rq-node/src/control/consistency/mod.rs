@@ -26,7 +26,7 @@ use tokio::{
 
 use self::verdict::{Verdict, verdict};
 use crate::{
-    base::BaseLayer,
+    base::{BaseLayer, observe::status::Explanation},
     control::consistency::repair::RepairInbox,
     replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
     state_machine::{StateLayer, engine::Engine},
@@ -60,7 +60,7 @@ pub(crate) struct Copies {
     /// Whether the leader is too old to send a copy.
     pub(crate) is_unavailable: bool,
     /// What the node waits for.
-    pub(crate) status: String,
+    pub(crate) status: Explanation,
 }
 
 /// Runs checks until the node stops.

@@ -35,6 +35,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::decision::{Report, Reports, SkipDecision, decide};
 use crate::{
+    base::observe::status::Explanation,
     control::{consistency::Checks, upgrading},
     replication::{
         raft::membership::{self, ListedMember},
@@ -101,7 +102,7 @@ pub(crate) async fn watch(node: Weak<Checks>) {
                     "store",
                     &format!("entry {} is still not applied: {error}", case.parked.index),
                 );
-                case.report_stall(&node, &error).await;
+                case.report_stall(&node, Explanation::new(error)).await;
             }
             pause = case.since.elapsed().clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
         }
@@ -186,7 +187,7 @@ impl Case {
             self.reports.insert(id, report);
         }
         if self.since.elapsed() >= GRACE {
-            self.report_stall(node, &self.advice(node)).await;
+            self.report_stall(node, self.advice(node)).await;
         }
         Ok(())
     }
@@ -226,7 +227,7 @@ impl Case {
             SkipDecision::Repair(id) => {
                 self.report_stall(
                     node,
-                    "most voters have applied it, so this node is being repaired",
+                    Explanation::new("most voters have applied it, so this node is being repaired"),
                 )
                 .await;
                 let source =
@@ -253,7 +254,8 @@ impl Case {
     }
 
     /// Refuses writes, and shows the failure and `advice` in the status, until the applier continues.
-    async fn report_stall(&self, node: &Checks, advice: &str) {
+    async fn report_stall(&self, node: &Checks, advice: Explanation) {
+        let Explanation { text: advice, remedy } = advice;
         let reason = match &self.parked.obstacle {
             Obstacle::OtherSqlite(_) => return,
             Obstacle::NotDecider => format!("this node was not a member at that entry; {advice}"),
@@ -261,7 +263,7 @@ impl Case {
                 format!("{failure}; {advice}")
             }
         };
-        let stall = Stall { index: self.parked.index, reason, disk_full: false };
+        let stall = Stall { index: self.parked.index, reason, remedy, disk_full: false };
         let progress = Arc::clone(&node.state.progress);
         let show = move |_: &Parking, _: &mut Writer| {
             progress.set_apply_stalled(Some(stall));
@@ -272,21 +274,23 @@ impl Case {
     }
 
     /// What the operator can do about an entry that is not decided.
-    fn advice(&self, node: &Checks) -> String {
+    fn advice(&self, node: &Checks) -> Explanation {
         let ParkedEntry { index, obstacle, skippable, .. } = &self.parked;
         if let Some((id, _)) = self.reports.iter().find(|(_, it)| it.applied_index >= *index) {
             let name = self.name_of(node, *id);
-            return format!(
-                "node {name} has applied it, but most voters have not. To give all nodes its database: rqctl recover \
-                 repair --from {name}"
+            return Explanation::with_remedy(
+                &format!("node {name} has applied it, but most voters have not"),
+                format!("To give all nodes its database: rqctl recover repair --from {name}"),
             );
         }
         match (obstacle, skippable) {
             (Obstacle::NotDecider | Obstacle::OtherSqlite(_), _) => {
-                return "no reachable node has applied it yet".to_owned();
+                return Explanation::new("no reachable node has applied it yet");
             }
             (Obstacle::FailedAlone(_), _) | (_, Skippable::Never) => {
-                return "start a node that has applied it, or restore a backup: rqctl runbook lost-cluster".to_owned();
+                return Explanation::new(
+                    "start a node that has applied it, or restore a backup: rqctl runbook lost-cluster",
+                );
             }
             (Obstacle::Failed(_), _) => {}
         }
@@ -301,9 +305,11 @@ impl Case {
                 None => Some(format!("node {name} is unreachable")),
             }
         });
-        format!(
-            "{}. To skip it and lose its writes, even if they were acknowledged: rqctl recover skip {index}",
-            missing.collect::<Vec<_>>().join(", ")
+        Explanation::with_remedy(
+            &missing.collect::<Vec<_>>().join(", "),
+            format!(
+                "To skip it and lose its writes, even if they were acknowledged: rqctl recover skip {index}"
+            ),
         )
     }
 

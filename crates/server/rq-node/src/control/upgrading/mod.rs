@@ -25,7 +25,7 @@ use rq_sync::lock;
 use tokio::time::Instant;
 
 use crate::{
-    base::{disk_state::DiskState, sqlite_version::SqliteVersion},
+    base::{disk_state::DiskState, observe::status::Explanation, sqlite_version::SqliteVersion},
     control::consistency::{Checks, PAUSE_FACTOR},
     replication::{
         raft::{Peer, membership},
@@ -104,7 +104,8 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
         last.map(|(at, took)| at + (took * PAUSE_FACTOR).clamp(COPY_PAUSE_MIN, COPY_PAUSE_MAX));
     if let Some(due) = due.filter(|due| !is_urgent && *due > Instant::now()) {
         let seconds = (due - Instant::now()).as_secs() + 1;
-        lock(&node.copies).status = format!("the next copy starts within {seconds} s");
+        lock(&node.copies).status =
+            Explanation::new(format!("the next copy starts within {seconds} s"));
         return;
     }
     // Read before the poll, so that the reports cover every entry up to this one.
@@ -123,17 +124,20 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
     lock(&node.copies).status = if let Some(other) =
         others.iter().find(|it| it.will_pass(index, version))
     {
-        format!("node {} cannot send one yet", other.peer.name)
+        Explanation::new(format!("node {} cannot send one yet", other.peer.name))
     } else if consensus.sqlite_of(node.base.identity.raft_id).is_none() {
-        "this node is not a member".to_owned()
+        Explanation::new("this node is not a member")
     } else if missing.is_empty() {
         run_anyway(node, index, committed, version, "no member has applied them");
-        String::new()
+        Explanation::default()
     } else {
-        format!(
-            "no reachable node has applied that entry, so start node {}. To continue without that node, although \
-             acknowledged writes may get another effect: rqctl recover apply {index}, then rqctl node remove",
-            missing.join(" and node ")
+        let names = missing.join(" and node ");
+        Explanation::with_remedy(
+            &format!("no reachable node has applied that entry, so start node {names}"),
+            format!(
+                "To continue without that node, although acknowledged writes may get another effect: rqctl recover \
+                 apply {index}, then rqctl node remove"
+            ),
         )
     };
 }
@@ -190,14 +194,14 @@ fn source(others: &[Polled], index: u64) -> Option<&Polled> {
 
 async fn copy(node: &Checks, source: &Polled, index: u64) {
     let (name, began) = (&source.peer.name, Instant::now());
-    lock(&node.copies).status = format!("node {name} is sending one");
+    lock(&node.copies).status = Explanation::new(format!("node {name} is sending one"));
     match node.catch_up_from(source.raft_id, &source.peer, index).await {
         Ok(()) => lock(&node.copies).last = Some((Instant::now(), began.elapsed())),
         Err(error) => {
             let failure =
                 format!("copying the database of node {name} failed, and will be retried: {error}");
             node.base.log_limit.warn("store", &failure);
-            lock(&node.copies).status = failure;
+            lock(&node.copies).status = Explanation::new(failure);
         }
     }
 }

@@ -5,6 +5,7 @@ use rq_sync::lock;
 
 use crate::{
     Impairment,
+    base::observe::status::Explanation,
     control::consistency::Checks,
     replication::raft::consensus::View,
     state_machine::parking::{Obstacle, ParkedEntry},
@@ -37,11 +38,16 @@ impl Checks {
     /// What this node waits for because of the versions of SQLite.
     pub(crate) fn upgrade_impairments(&self) -> impl Iterator<Item = Impairment> {
         let blocks_writes = self.replication.consensus.leads();
-        let sentences = self.awaited_copy().into_iter().chain(self.awaited_upgrade());
-        sentences.map(move |sentence| Impairment::Upgrading { sentence, blocks_writes })
+        let explanations =
+            self.awaited_copy().into_iter().chain(self.awaited_upgrade().map(Explanation::new));
+        explanations.map(move |Explanation { text, remedy }| Impairment::Upgrading {
+            sentence: text,
+            blocks_writes,
+            remedy,
+        })
     }
 
-    fn awaited_copy(&self) -> Option<String> {
+    fn awaited_copy(&self) -> Option<Explanation> {
         let ParkedEntry { index, obstacle: Obstacle::OtherSqlite(version), .. } =
             self.state.engine.parking.parked()?
         else {
@@ -52,13 +58,14 @@ impl Checks {
             || "about 10 s per GB".to_owned(),
             |(_, took)| format!("the last took {:.1} s", took.as_secs_f64()),
         );
-        let separator = if copies.status.is_empty() { "" } else { "; " };
-        Some(format!(
+        let separator = if copies.status.text.is_empty() { "" } else { "; " };
+        let text = format!(
             "waiting for a copy of the database ({duration}), because entry {index} was proposed under SQLite \
              {version} and this node runs {}{separator}{}",
             self.base.environment.sqlite(),
-            copies.status
-        ))
+            copies.status.text
+        );
+        Some(Explanation { text, remedy: copies.status.remedy.clone() })
     }
 
     fn awaited_upgrade(&self) -> Option<String> {

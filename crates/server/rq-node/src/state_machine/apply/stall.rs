@@ -43,6 +43,7 @@ impl StallGuard {
         self.progress.set_apply_stalled(Some(Stall {
             index,
             reason: fault.to_string(),
+            remedy: None,
             disk_full: fault.kind == LocalKind::DiskFull,
         }));
         if self.progress.is_stopping() {

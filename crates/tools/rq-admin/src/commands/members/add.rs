@@ -160,7 +160,7 @@ async fn stage(
             .lag(member)
             .map(|lag| format!(", {lag} {} behind", if lag == 1 { "entry" } else { "entries" }));
         let stage = match member.state.as_ref().ok().and_then(|state| state.impairments.first()) {
-            Some(trouble) => format!("node {name} has joined, but {trouble}"),
+            Some(impairment) => format!("node {name} has joined, but {}", impairment.message),
             None => format!("node {name} has joined and is catching up"),
         };
         return Ok(Some((stage, behind.unwrap_or_default())));

@@ -71,7 +71,9 @@ async fn on_stopped_node(
     let members = Cluster::survey(client).await.map(|cluster| cluster.members).unwrap_or_default();
     let stopped = members.iter().find(|member| {
         let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
-        impairments.any(|impairment| impairment.contains(command))
+        impairments.any(|impairment| {
+            impairment.remedy.as_ref().is_some_and(|remedy| remedy.contains(command))
+        })
     });
     Ok(decide(&stopped.ok_or(refusal)?.client(client)?).await?)
 }

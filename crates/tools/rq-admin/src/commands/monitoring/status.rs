@@ -3,11 +3,11 @@
 use std::{fmt::Write as _, time::Duration};
 
 use jiff::Timestamp;
-use rq_api::status::{AWAITS_CLUSTER, EXCLUDED, REMOVED, friendly_bytes};
+use rq_api::status::friendly_bytes;
 use rq_client::{Client, Request};
 use rq_health::{
-    ArchiveState, Problem, Verdict,
-    applications::{self, Application},
+    ArchiveState, Impairment, ImpairmentKind, Problem, Verdict,
+    applications::{self, ApplicationStatus},
     latency,
     mounts::{self, Mount},
 };
@@ -96,12 +96,12 @@ async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
 /// Returns an error if the responding node was removed, has excluded itself or waits for its cluster, since it cannot report
 /// on the others.
 async fn outside_cluster(client: &Client) -> Option<Failure> {
-    let impairments = client.status().await.ok()?.store?.impairments;
+    let impairments = Impairment::list(&client.status().await.ok()?.store?);
     let host = client.preferred_host();
-    let what = impairments.iter().find_map(|said| match said {
-        _ if said.starts_with(REMOVED) => Some(format!("the node at {host} was {said}")),
-        _ if said.starts_with(EXCLUDED) || said.starts_with(AWAITS_CLUSTER) => {
-            Some(format!("{host}: {said}"))
+    let what = impairments.iter().find_map(|Impairment { kind, message, .. }| match kind {
+        ImpairmentKind::Removed => Some(format!("the node at {host} was {message}")),
+        ImpairmentKind::Excluded | ImpairmentKind::AwaitsCluster => {
+            Some(format!("{host}: {message}"))
         }
         _ => None,
     })?;
@@ -169,7 +169,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
 }
 
 /// The table of applications, which `app list` shows too.
-pub fn application_table(applications: &[Application]) -> String {
+pub fn application_table(applications: &[ApplicationStatus]) -> String {
     let header =
         ["APPLICATION", "STATE", "ACTIVE", "STANDBYS", "USED", "LIMIT", "TAKEOVER", "ADDRESS"];
     let has_addresses = applications.iter().any(|application| !application.addresses.is_empty());
@@ -178,7 +178,7 @@ pub fn application_table(applications: &[Application]) -> String {
         let takeover = it.last_takeover_ms.and_then(|time| Timestamp::from_millisecond(time).ok());
         let cells = [
             Some(if it.name.is_empty() { "(mount)".to_owned() } else { it.name }),
-            Some(it.state),
+            Some(it.state.to_string()),
             it.active,
             Some(it.standbys.join(", ")).filter(|hosts| !hosts.is_empty()),
             it.used_bytes.map(friendly_bytes),

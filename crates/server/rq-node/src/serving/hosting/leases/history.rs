@@ -8,12 +8,12 @@
 //!
 //! Such writes block every new grant until the next [`DataChoice`]: a restore by the operator, or an accepted loss.
 
-use rq_mount_protocol::KnownWrites;
+use rq_mount_protocol::{KnownWrites, MissingWrites};
 use rq_sqlite::EntryId;
 
 use super::{
     hosts::stored_text,
-    registry::{DataChoice, MOUNTED, MissingWrites, Predecessor},
+    registry::{DataChoice, MOUNTED, Predecessor},
     table::LeaseTable,
 };
 
@@ -190,9 +190,9 @@ fn newest(first: Option<MissingWrites>, second: Option<MissingWrites>) -> Option
 
 #[cfg(test)]
 mod tests {
-    use rq_mount_protocol::{Position, Renewal};
+    use rq_mount_protocol::{ApplicationState, Position, Renewal};
 
-    use super::{super::status::ApplicationState, *};
+    use super::*;
 
     #[test]
     fn an_inherited_application_is_down_before_its_record_is_applied() {

@@ -41,8 +41,8 @@ use tokio::{
 
 pub use self::{
     history::ArchiveComparison,
-    registry::{MissingWrites, Predecessor},
-    status::{ApplicationState, ApplicationStatus, MountRole, MountStatus},
+    registry::Predecessor,
+    status::{MountRole, MountStatus},
 };
 pub(crate) use self::{
     registry::{MOUNTED, Registry},

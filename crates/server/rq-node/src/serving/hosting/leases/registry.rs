@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
+use rq_mount_protocol::MissingWrites;
 use rq_sqlite::MountState;
 
 use super::lineage::Lineage;
@@ -148,27 +149,6 @@ pub struct Predecessor {
     /// The index of the last entry.
     #[prost(uint64, tag = "3")]
     pub index: u64,
-}
-
-/// Acknowledged writes that the cluster may lack.
-#[derive(Clone, PartialEq, Eq, Message, serde::Serialize)]
-pub struct MissingWrites {
-    /// The host that has seen the writes; empty for the archive.
-    #[prost(string, tag = "1")]
-    pub host: String,
-    /// The path of the host's copy, or the URL of the archive; empty if the host keeps no copy.
-    #[prost(string, tag = "2")]
-    pub source: String,
-    /// The archive's restore point.
-    #[prost(uint64, optional, tag = "3")]
-    pub txid: Option<u64>,
-    /// The log index that the writes reach.
-    #[prost(uint64, tag = "4")]
-    pub index: u64,
-    /// If the writes are from a cluster that is not known to precede this one, when their term began. Their index then
-    /// says nothing about their age.
-    #[prost(int64, optional, tag = "5")]
-    pub unrelated_since_ms: Option<i64>,
 }
 
 impl Registry {

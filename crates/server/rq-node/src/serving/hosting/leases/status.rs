@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use rq_mount_protocol::Renewal;
+use rq_mount_protocol::{ApplicationState, ApplicationStatus, Renewal};
 
 use super::{
     hosts::{Hosts, UNREACHABLE_AFTER, recovery_ms, stored_text},
-    registry::{Application, Grant, Intent, MissingWrites},
+    registry::{Application, Grant, Intent},
     table::{LeaseTable, MountRecord},
 };
 
@@ -53,69 +53,6 @@ pub enum MountRole {
     CatchingUp,
     /// The mount has missed its renewals.
     Unreachable,
-}
-
-/// An application, as the leader sees it.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct ApplicationStatus {
-    /// The name of the directory; empty for the application of the exclusive mounts.
-    pub name: String,
-    /// Whether the application runs.
-    pub state: ApplicationState,
-    /// Why the application does not work, if a host or the leader knows.
-    pub cause: String,
-    /// The name of the host that holds the lease.
-    pub active: Option<String>,
-    /// The random ID of that host, in hexadecimal.
-    pub active_id: Option<String>,
-    /// The names of the hosts that can take over.
-    pub standbys: Vec<String>,
-    /// The other hosts that report a fault, each with its fault.
-    pub faults: Vec<(String, String)>,
-    /// The time of the last grant, in milliseconds since 1970.
-    pub last_takeover_ms: Option<i64>,
-    /// The floating IP addresses.
-    pub addresses: Vec<String>,
-    /// Problems that do not stop the application, each with its remedy.
-    pub warnings: Vec<(String, String)>,
-    /// The time of the last takeover that no operator had requested, in milliseconds since 1970.
-    pub last_failover_ms: Option<i64>,
-    /// Why the lease last ended; empty after the first start.
-    pub reason: String,
-    /// The writes about which the operator must decide before the next start.
-    pub missing_writes: Option<MissingWrites>,
-    /// The space that the directory uses.
-    pub used_bytes: Option<u64>,
-    /// The size limit of the directory.
-    pub limit_bytes: Option<u64>,
-}
-
-/// Whether an application runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ApplicationState {
-    /// The command runs, and its host reports no trouble.
-    Running,
-    /// The command is about to start, or has yet to pass its first health check.
-    Starting,
-    /// The command has been asked to exit.
-    Stopping,
-    /// The command runs, but fails its health check or cannot commit.
-    Failing,
-    /// The command keeps exiting.
-    Restarting,
-    /// No host runs the command, after a failure.
-    Down,
-    /// The cluster lacks writes, and the operator must decide.
-    Waiting,
-    /// A restore of the directory has stopped the command.
-    Restoring,
-    /// The last host has stopped in an orderly way, or no host has appeared yet.
-    Stopped,
-    /// The operator has stopped the application.
-    Disabled,
-    /// The operator does not expect the application to run.
-    Forgotten,
 }
 
 impl LeaseTable {

@@ -26,11 +26,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether no member is known to run rqlite, or a release that would ignore the mark.
 pub(super) fn is_supported(cluster: &Cluster) -> bool {
-    let earlier = ["rq 0.1.", "rq 0.2.", "rq 0.3.", "rq 0.4."];
-    cluster.members.iter().flat_map(|member| &member.state).all(|state| {
-        state.version.starts_with("rq ")
-            && !earlier.iter().any(|release| state.version.starts_with(release))
-    })
+    let mut states = cluster.members.iter().flat_map(|member| &member.state);
+    states.all(|state| state.release >= Some(rq_api::status::Release::new(0, 5)))
 }
 
 /// A hold on writes, which is renewed until it is released or dropped.

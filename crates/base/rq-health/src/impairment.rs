@@ -1,0 +1,102 @@
+//! The problems that a member reports about itself. Decisions depend on their fields, never on their messages.
+
+use std::fmt;
+
+use rq_api::status::Store;
+use serde::{Deserialize, Serialize};
+
+/// One problem of a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Impairment {
+    /// What is wrong.
+    pub kind: ImpairmentKind,
+    /// The description, as in `store.impairments`.
+    pub message: String,
+    /// Whether writes wait while this member is the leader.
+    pub blocks_writes: bool,
+    /// Advice for this very case, which replaces the advice for the kind. The message may end with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+}
+
+/// What is wrong with a member. The kinds that a node sends are also the labels of the metric `rq_impaired`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImpairmentKind {
+    /// Free space is below the minimum, so the node refuses writes.
+    DiskFull,
+    /// The log waits for disk space, so the node stores nothing.
+    LogWaits,
+    /// An entry cannot be applied.
+    ApplyStalled,
+    /// An entry or a transaction takes long, and later writes wait.
+    SlowEntry,
+    /// The log exceeds its limit, and cannot be purged.
+    LogGrows,
+    /// The node was removed from its cluster.
+    Removed,
+    /// Settings that affect SQL differ from the leader's.
+    SettingsDiffer,
+    /// The node has excluded itself from its cluster.
+    Excluded,
+    /// The node has stopped, and must be restarted.
+    Stopped,
+    /// The database differs from those of other voters.
+    Diverged,
+    /// Another program's read transaction makes the WAL grow.
+    WalHeld,
+    /// An entry was skipped, and the database may be damaged.
+    PossibleDamage,
+    /// The node waits because the members run different versions of SQLite.
+    Upgrading,
+    /// The node is empty, and has met a member with data.
+    AwaitsCluster,
+    /// An operation on the archive or on the automatic backups fails.
+    StoreFailing,
+    /// The archive has lost files, or has failed its restore test.
+    ArchiveDamaged,
+    /// The archive has writes that the cluster has lost.
+    RolledBack,
+    /// A later release has reported a kind that this one does not know.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl Impairment {
+    /// The key of the list in the `store` of `/status`.
+    pub const STATUS_KEY: &str = "impairment_details";
+
+    /// Reads a node's impairments from its status.
+    pub fn list(store: &Store) -> Vec<Self> {
+        let details =
+            store.other.get(Self::STATUS_KEY).and_then(|list| Vec::deserialize(list).ok());
+        details.unwrap_or_else(|| {
+            store.impairments.iter().map(|message| Self::of_older_node(message)).collect()
+        })
+    }
+
+    /// The remedy for a transaction that keeps other writes waiting.
+    pub fn slow_transaction_remedy(id: &str) -> String {
+        format!("wait, or roll it back: rqctl transaction abort {id}")
+    }
+
+    /// Whether the member rejects writes while it is the leader.
+    pub(crate) fn refuses_writes(&self) -> bool {
+        matches!(self.kind, ImpairmentKind::DiskFull | ImpairmentKind::LogWaits)
+    }
+
+    /// The message without the remedy.
+    pub(crate) fn cause(&self) -> &str {
+        let cause = self.remedy.as_deref().and_then(|remedy| self.message.strip_suffix(remedy));
+        cause.map_or(&self.message, |cause| cause.trim_end_matches(". "))
+    }
+}
+
+/// The name of the kind, as in JSON.
+impl fmt::Display for ImpairmentKind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(formatter)
+    }
+}
