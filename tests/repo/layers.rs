@@ -512,11 +512,18 @@ fn no_test_is_switched_off() {
     }
 }
 
+fn readme_of(folder: &Path) -> String {
+    fs::read_to_string(folder.join("README.md")).unwrap()
+}
+
 #[test]
 fn the_map_shows_every_crate() {
-    let map = fs::read_to_string(workspace_root().join("crates/README.md")).unwrap();
+    let others = ["crates", "bins"].map(|name| readme_of(&workspace_root().join(name))).concat();
+    let pages: Vec<_> = crate_folders().map(|folder| readme_of(&folder)).chain([others]).collect();
+    let map = pages.concat();
     for name in workspace_packages().keys() {
-        assert!(map.contains(&format!("`{name}`")), "crates/README.md does not mention `{name}`");
+        let is_listed = pages[folder_rank(name)].contains(&format!("`{name}`"));
+        assert!(is_listed, "the README of its folder does not mention `{name}`");
     }
     let is_name = |word: &&str| {
         let mut letters = word.strip_prefix("rq-").unwrap_or_default().chars();
@@ -526,16 +533,18 @@ fn the_map_shows_every_crate() {
     };
     for word in map.split('`').filter(is_name) {
         let exists = workspace_packages().contains_key(word);
-        assert!(exists, "crates/README.md mentions {word}, which does not exist");
+        assert!(exists, "a README mentions {word}, which does not exist");
     }
 }
 
 #[test]
 fn each_invariant_names_code_that_enforces_it() {
-    let map = fs::read_to_string(workspace_root().join("crates/README.md")).unwrap();
-    let section = map.split("\n## ").find(|it| it.starts_with("Invariants")).unwrap();
+    let pages: Vec<_> = crate_folders().map(|folder| readme_of(&folder)).collect();
+    let sections = pages
+        .iter()
+        .map(|page| page.split("\n## ").find(|section| section.starts_with("Invariants")).unwrap());
     let code: String = sources().iter().map(|path| fs::read_to_string(path).unwrap()).collect();
-    for invariant in section.split("\n- ").skip(1) {
+    for invariant in sections.flat_map(|section| section.split("\n- ").skip(1)) {
         let (_, means) = invariant.split_once("Enforced by").expect(invariant);
         for name in means.split('`').skip(1).step_by(2) {
             let is_file = crate_folders().any(|folder| folder.join(name).exists());
