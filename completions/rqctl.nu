@@ -399,8 +399,8 @@ module completions {
     --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
-    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
-    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
+    --stop-command: string    # Shell command that stops the application. SIGTERM follows
+    --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; no limit after a signal to the mount]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -888,7 +888,7 @@ module completions {
     --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
-    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
+    --stop-command: string    # Shell command that stops the application. SIGTERM follows
     --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -947,7 +947,7 @@ module completions {
     --restart-on: string      # Exit code after which the command is started again on the same host. Repeatable
     --health-command: string  # Shell command that checks the application every 2 seconds. Three failures in a row move or restart it
     --health-grace: string    # How long the application may take to pass its first health check
-    --stop-command: string    # Shell command that stops the application, such as a container. SIGTERM follows
+    --stop-command: string    # Shell command that stops the application. SIGTERM follows
     --stop-timeout: string    # How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -5148,7 +5148,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "apps" "hosting" "compose" "mount" "connecting" "production" "kubernetes" "multi-region" "clusters" "discovery" "backups" "archive" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "troubleshooting" "recovery" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "production" "backups" "archive" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {

@@ -42,6 +42,10 @@ Examples:
   rqctl backup create /backups/today.sqlite
   rqctl status -o json | jq '.nodes[].behind'
 
+In a systemd unit for mount or app run:
+  ExecStopPost=rqctl --finish-stop CACHE_DIR
+  runs the --stop-command, or stops the containers, if rqctl was killed
+
 Environment variables (flags take precedence):
   RQ_HOST RQ_USER RQ_PASSWORD RQ_PASSWORD_FILE RQ_CA RQ_CERT RQ_KEY
   RQ_SERVER_NAME RQ_IDENTITY NO_COLOR FORCE_COLOR

@@ -85,7 +85,7 @@ fn outage(application: &ApplicationStatus) -> Option<Problem> {
         ApplicationState::Stopped => ("is stopped", start, Severity::Warning),
         ApplicationState::Restoring => {
             let advice = format!(
-                "wait for the restore. If it was interrupted: {}",
+                "wait for the restore. If it was interrupted, the application resumes after 20 s; with rq 0.4.0, run {}",
                 command(application, "start")
             );
             ("is stopped for a restore", advice, Severity::Warning)

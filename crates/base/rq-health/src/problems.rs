@@ -41,7 +41,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     }));
     problems.extend(cluster.last_old_voter().map(|id| {
         let what = format!("requests wait while node {id} is down, because it is the last voter with the old SQLite");
-        Problem::new(what, "upgrade that node now, without draining it: rqctl runbook upgrade").rated(Check::Versions, Severity::Warning)
+        Problem::new(what, "upgrade that node now, without draining it: rqctl manual changelog").rated(Check::Versions, Severity::Warning)
     }));
     problems.extend(warnings(cluster));
     problems.extend(minor);

@@ -5,10 +5,15 @@ use std::{ffi::OsString, net::IpAddr, path::PathBuf, time::Duration};
 use clap::{ArgGroup, Args, ValueHint, builder::NonEmptyStringValueParser};
 use rq_terminal::settings::duration;
 
+/// A mount has other defaults than `app run`.
+const MOUNT_STOP_TIMEOUT_HELP: &str = "How long a stop may take before SIGKILL, while the lease is renewed \
+    [default: 30s; no limit after a signal to the mount]";
+
 /// The arguments of `rqctl mount`.
 #[derive(Args, Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(group = ArgGroup::new("supervised").args(["health_command", "stop_command", "stop_timeout", "address", "takeover_command", "restart_on"]).multiple(true).requires("exclusive"))]
+#[command(mut_arg("stop_timeout", |flag| flag.help(MOUNT_STOP_TIMEOUT_HELP)))]
 pub struct Mount {
     /// Empty directory in which the database appears; created if absent
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -74,7 +79,7 @@ pub struct Supervision {
     /// How long the application may take to pass its first health check
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration, requires = "health_command")]
     pub health_grace: Duration,
-    /// Shell command that stops the application, such as a container. SIGTERM follows
+    /// Shell command that stops the application. SIGTERM follows
     #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString, value_parser = NonEmptyStringValueParser::new())]
     pub stop_command: Option<String>,
     /// How long a stop may take before SIGKILL, while the lease is renewed [default: 30s; 15m for a Compose project]
