@@ -464,6 +464,10 @@ fn each_layer_of_the_node_uses_only_lower_layers() {
     for (from, to) in imports::at_depth(&edges, 1) {
         assert!(rank(&from[0]) > rank(&to[0]), "{from:?} may not use {to:?}");
     }
+    // `hosting` only groups modules: writes wait for its leases, and its mounts and directories use writes.
+    let ungroup =
+        |path: imports::ItemPath| path.into_iter().filter(|name| name != "hosting").collect();
+    let edges = edges.into_iter().map(|(from, to)| (ungroup(from), ungroup(to))).collect();
     assert_eq!(imports::in_cycles(imports::at_depth(&edges, 2)), [""; 0]);
 }
 
