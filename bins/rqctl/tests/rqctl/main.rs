@@ -155,7 +155,7 @@ impl MockCluster {
     }
 }
 
-const STATUS: &str = r#"{"build":{"rq":"v0.1.0"},"node":{"uptime":"1h2m3.5s"},"store":{"raft":{"term":4,"applied_index":77},
+const STATUS: &str = r#"{"build":{"rq":"v0.5.0"},"node":{"uptime":"1h2m3.5s"},"store":{"raft":{"term":4,"applied_index":77},
     "sqlite3":{"db_size":8192},"impairments":["entry 7 is tried again: \u001b[2J"]}}"#;
 
 #[test]
