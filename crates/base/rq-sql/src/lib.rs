@@ -10,6 +10,7 @@
 //!   and to recognise the few kinds that need special treatment. Never used to judge whether
 //!   SQL is valid: that is SQLite's business.
 //! - [`access`]: whether a statement writes.
+//! - [`export`]: the statements with which other programs export a database.
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
 mod change;
@@ -23,6 +24,7 @@ pub mod token;
 
 pub mod access;
 pub mod classify;
+pub mod export;
 pub mod split;
 
 pub mod tables;

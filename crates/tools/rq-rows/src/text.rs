@@ -37,8 +37,17 @@ pub(crate) fn detect(head: &[u8]) -> Result<(Encoding, bool), &'static str> {
         (0, 0) => Ok((UTF_8, false)),
         (0, odd) if odd * 4 > head.len() => Ok((UTF_16LE, false)),
         (even, 0) if even * 4 > head.len() => Ok((UTF_16BE, false)),
+        _ if has_only_stray_nuls(head) => Ok((UTF_8, false)),
         _ => Err("this is not a text file: it contains NUL bytes"),
     }
+}
+
+/// Whether the NULs are characters within values. A binary file has one in its first line, and UTF-16 has one next to
+/// every line end.
+fn has_only_stray_nuls(head: &[u8]) -> bool {
+    let mut lines = head.split(|byte| matches!(byte, b'\n' | b'\r'));
+    lines.next().is_some_and(|first| !first.contains(&0))
+        && lines.any(|line| !line.starts_with(&[0]))
 }
 
 /// Opens a file in this encoding as UTF-8.

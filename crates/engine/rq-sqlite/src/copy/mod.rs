@@ -6,6 +6,7 @@ pub(crate) mod export;
 mod indexes;
 pub(crate) mod integrity;
 pub(crate) mod missing;
+mod postponed_keys;
 mod read_ahead;
 pub(crate) mod script;
 pub(crate) mod stored_state;

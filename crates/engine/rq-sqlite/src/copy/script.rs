@@ -7,6 +7,7 @@ use std::{io::Read, path::Path};
 
 use rq_sql::{
     classify::{Kind, kind},
+    export::{RECOVER_PREAMBLE, StorageSetting, creates_internal_table, storage_setting},
     split::{Segment, Splitter},
     token::{Token, tokens},
 };
@@ -20,6 +21,7 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, VfsConnection, open_copy},
+    copy::postponed_keys::PostponedKeys,
     error::{LocalKind, OpenError, SqliteError},
     hooks,
     library::prepare_library,
@@ -90,7 +92,8 @@ impl ScriptError {
     }
 }
 
-/// Runs a script. `foreign_keys` sets whether foreign keys are enforced, unless the script changes that.
+/// Runs a script. `foreign_keys` sets whether foreign keys are enforced, unless the script changes that. The tables
+/// that the script creates may be filled in any order.
 ///
 /// # Errors
 /// See [`ScriptError`].
@@ -108,7 +111,8 @@ pub fn run_script(
 
 fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(), ScriptError> {
     let connection = open(database, foreign_keys)?;
-    let mut position = ScriptPosition::default();
+    let mut position =
+        ScriptPosition { lines: 0, is_rolled_back: false, keys: PostponedKeys::new(foreign_keys) };
     let (mut splitter, mut rest) = (Splitter::new(), Vec::new());
     let mut buffer = vec![0; CHUNK_BYTES];
     let mut is_first = true;
@@ -157,18 +161,49 @@ fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(
     if let Some(statement) = splitter.finish() {
         run(&connection, &statement, &mut position)?;
     }
+    finish(&connection, database, position)
+}
+
+/// Checks the state in which the script has left the database.
+fn finish(
+    connection: &Connection,
+    database: &Path,
+    mut position: ScriptPosition,
+) -> Result<(), ScriptError> {
     if position.is_rolled_back {
         return Err(ScriptError::RolledBack);
     }
-    if connection.is_autocommit() { Ok(()) } else { Err(ScriptError::Unfinished) }
+    if !connection.is_autocommit() {
+        return Err(ScriptError::Unfinished);
+    }
+    // SQLite writes the header of a new file only with the first change, which the dump of an empty database lacks.
+    if database.metadata().is_ok_and(|file| file.len() == 0) {
+        let written = connection.pragma_update(None, "user_version", 0);
+        written.map_err(|error| {
+            SqliteError::from(error).into_open_error(database, "writing the header")
+        })?;
+    }
+    check_foreign_keys(connection, &mut position.keys)
+}
+
+fn check_foreign_keys(
+    connection: &Connection,
+    keys: &mut PostponedKeys,
+) -> Result<(), ScriptError> {
+    match keys.find_violation(connection) {
+        Some((table, message)) => {
+            Err(ScriptError::in_statement(table.line, &table.definition, message))
+        }
+        None => Ok(()),
+    }
 }
 
 /// How far the script has run.
-#[derive(Default)]
 struct ScriptPosition {
     lines: usize,
     /// Whether the last statement was a ROLLBACK.
     is_rolled_back: bool,
+    keys: PostponedKeys,
 }
 
 fn run(
@@ -176,10 +211,25 @@ fn run(
     statement: &Segment<'_>,
     position: &mut ScriptPosition,
 ) -> Result<(), ScriptError> {
+    let text = statement.text.strip_prefix(RECOVER_PREAMBLE).unwrap_or(statement.text);
+    let line = position.lines + 1;
+    // SQLite would ignore the rest of the statement.
+    if text.contains('\0') {
+        return Err(ScriptError::in_statement(
+            line,
+            text,
+            "the statement has a NUL character".to_owned(),
+        ));
+    }
+    if position.keys.are_due_before(connection, text) {
+        check_foreign_keys(connection, &mut position.keys)?;
+    }
     if !statement.is_empty
-        && let Err(error) = connection.execute_batch(statement.text)
+        && storage_setting(text) != Some(StorageSetting::Tuning)
+        && let Err(error) = position.keys.execute(connection, text, line).map_err(SqliteError::from)
+        // The name of an internal table is reserved, or SQLite has already created the table.
+        && !(error.local_kind().is_none() && creates_internal_table(text))
     {
-        let (error, line) = (SqliteError::from(error), position.lines + 1);
         return Err(match error.local_kind() {
             Some(LocalKind::DiskFull) => ScriptError::DiskFull(line),
             // A failing disk is not the fault of the script.

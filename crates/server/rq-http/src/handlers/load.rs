@@ -56,7 +56,9 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     let limit = call.service.limits().text_bytes_max();
     if early.is_none() && !is_sqlite(&body.beginning) && is_one_write(&node, body.bytes, limit) {
         match one_transaction(call, &body) {
-            Ok(Some(script)) => return run(call, &body, script, mark).await,
+            // A failed write would invalidate the mark, so the script could not be repeated on a copy.
+            Ok(Some(script)) if mark.is_some() && script.creates_child_tables() => {}
+            Ok(Some(script)) => return run(call, body, script, mark).await,
             Ok(None) => {}
             Err(refusal) => return *refusal,
         }
@@ -69,7 +71,11 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     if progress::is_wanted(call) {
         return progress::replace(call, &node, replacement, mark);
     }
-    match replace(call, replacement, mark).await {
+    load_reply(call, replace(call, replacement, mark).await)
+}
+
+fn load_reply(call: &HttpCall<'_>, replaced: Result<ExecutionSummary, ReplacementError>) -> Reply {
+    match replaced {
         Ok(done) => results::reply(call, results::encoder(call, RequestKind::Execute), done),
         Err(ReplacementError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) => failure_reply(call, &error, StatusCode::INTERNAL_SERVER_ERROR),
@@ -114,6 +120,12 @@ struct Script {
     vacuums: bool,
 }
 
+impl Script {
+    fn creates_child_tables(&self) -> bool {
+        self.statements.iter().any(|statement| text::creates_child_tables(&statement.sql))
+    }
+}
+
 /// Reads a script and turns it into one transaction. Returns `None` if that is impossible: it must then run on a copy,
 /// or an error would leave it half applied.
 fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Script>, Box<Reply>> {
@@ -140,7 +152,7 @@ fn one_transaction(call: &HttpCall<'_>, body: &SpooledBody) -> Result<Option<Scr
 /// Runs a script as one write.
 async fn run(
     call: &mut HttpCall<'_>,
-    body: &SpooledBody,
+    body: SpooledBody,
     script: Script,
     unless_changed: Option<u64>,
 ) -> Reply {
@@ -163,10 +175,17 @@ async fn run(
         Ok((mut written, served)) => {
             if let Some(result) = written.last_mut()
                 && matches!(result.outcome, Outcome::Error(_))
-                && let Ok(Some(sent)) = one_transaction(call, body)
+                && let Ok(Some(sent)) = one_transaction(call, &body)
                 && let Some(sent) = sent.statements.first()
             {
+                let may_be_unordered = text::may_be_unordered(result, &sent.sql);
                 text::add_error_position(result, &sent.sql);
+                if may_be_unordered
+                    && let Some(reply) =
+                        repeat_on_copy(call, body, unless_changed, &mut result.outcome).await
+                {
+                    return reply;
+                }
             }
             if vacuums && !written.iter().any(|result| matches!(result.outcome, Outcome::Error(_)))
             {
@@ -194,6 +213,27 @@ async fn run(
             )
         }
         Err(error) => error::text_reply(call, &error, ""),
+    }
+}
+
+/// Repeats a failed script on a copy of the database, where children may precede their parents. If a statement fails there
+/// too, its error replaces the one in `outcome`, and no reply is returned.
+async fn repeat_on_copy(
+    call: &HttpCall<'_>,
+    body: SpooledBody,
+    mark: Option<u64>,
+    outcome: &mut Outcome,
+) -> Option<Reply> {
+    let replacement = Replacement::Script(body.file, call.params.db_timeout.positive(), None);
+    match (replace(call, replacement, mark).await, outcome) {
+        (
+            Err(ReplacementError::Script(cause @ ScriptError::Statement { .. })),
+            Outcome::Error(error),
+        ) => {
+            error.message = cause.to_string();
+            None
+        }
+        (replaced, _) => Some(load_reply(call, replaced)),
     }
 }
 

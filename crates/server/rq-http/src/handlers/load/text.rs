@@ -6,8 +6,11 @@ use rq_node::{ScriptError, TimedOutcome};
 use rq_sql::{
     Outcome,
     classify::{Kind, kind},
+    export::{
+        RECOVER_PREAMBLE, creates_internal_table, has_keyword, is_missing_parent, name_after,
+        storage_setting,
+    },
     split::statements,
-    token::{Token, tokens},
 };
 
 /// The first lines by which dumps of other databases are recognized.
@@ -31,12 +34,15 @@ pub(super) fn take_vacuum(text: &mut String) -> bool {
     start.inspect(|start| text.truncate(*start)).is_some()
 }
 
-/// Turns a script into one transaction, by blanking its own BEGIN and COMMIT. `None` if it holds a statement that
-/// cannot run in one.
+/// Turns a script into one transaction, by blanking its own BEGIN and COMMIT and its storage settings. `None` if it
+/// holds a statement that cannot run in one.
 ///
 /// # Errors
 /// The script ends with a ROLLBACK, or is incomplete.
 pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static str> {
+    if text.starts_with(RECOVER_PREAMBLE) {
+        return Ok(None);
+    }
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
     let (mut is_open, mut needs_copy, mut last) = (false, false, Kind::Empty);
@@ -49,16 +55,18 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         needs_copy |= defers && ends_deferring;
         defers |= sets("defer_foreign_keys");
         // `.schema` of sqlite3 lists the shadow tables after their virtual table. A write may not name them.
-        let table = created_name(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
+        let table = name_after(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
         let owner = table.as_deref().and_then(|name| name.rsplit_once('_'));
         needs_copy |= owner.is_some_and(|(owner, _)| virtual_tables.contains(owner));
         virtual_tables.extend(
-            created_name(span.text, &["CREATE", "VIRTUAL", "TABLE", "IF", "NOT", "EXISTS"])
-                .or_else(|| created_name(span.text, &["CREATE", "VIRTUAL", "TABLE"])),
+            name_after(span.text, &["CREATE", "VIRTUAL", "TABLE", "IF", "NOT", "EXISTS"])
+                .or_else(|| name_after(span.text, &["CREATE", "VIRTUAL", "TABLE"])),
         );
+        needs_copy |= creates_internal_table(span.text);
         let is_blank = match kind {
             Kind::Begin if !is_open => true,
             Kind::Commit if is_open => true,
+            Kind::Pragma { .. } if storage_setting(span.text).is_some() => true,
             // SQLite ignores `PRAGMA foreign_keys` within a transaction. With the BEGIN blanked, it would take effect.
             Kind::Pragma { .. } => is_open && sets("foreign_keys"),
             // A savepoint needs the real COMMIT, which releases it.
@@ -95,16 +103,15 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     }
 }
 
-/// The name that follows these keywords at the start of a statement, in lower case and without its schema.
-fn created_name(statement: &str, keywords: &[&str]) -> Option<String> {
-    let mut tokens = tokens(statement).filter(Token::is_significant);
-    if !keywords.iter().all(|keyword| tokens.next().is_some_and(|token| token.is_word(keyword))) {
-        return None;
-    }
-    let first = tokens.next()?;
-    let is_qualified = tokens.next().is_some_and(|token| token.text == ".");
-    let name = if is_qualified { tokens.next()? } else { first };
-    Some(name.name()?.to_ascii_lowercase())
+/// Whether a script creates tables with foreign keys, and leaves their enforcement to the node.
+pub(super) fn creates_child_tables(text: &str) -> bool {
+    has_keyword(text, "REFERENCES") && !has_keyword(text, "foreign_keys")
+}
+
+/// Whether a script may have failed only because it fills its own tables in the wrong order.
+pub(super) fn may_be_unordered(result: &TimedOutcome, text: &str) -> bool {
+    matches!(&result.outcome, Outcome::Error(error) if is_missing_parent(&error.message))
+        && text.get(..result.failed_at).is_some_and(creates_child_tables)
 }
 
 /// Adds the position in the text to an error.
