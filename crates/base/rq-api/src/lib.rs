@@ -28,6 +28,7 @@ pub mod nodes;
 pub mod ready;
 pub mod status;
 
+pub mod abort_notice;
 pub mod error;
 
 pub use rq_text::duration;

@@ -59,6 +59,7 @@ pub(crate) async fn exchange(
         let Some(target) = target else {
             return Ok(Response {
                 inner: response,
+                read_ahead: None,
                 host: host.clone(),
                 user: client
                     .options

@@ -8,7 +8,7 @@ use reqwest::{
     header::{CONTENT_TYPE, HeaderMap},
 };
 use rq_api::error::{Code, Outcome, read_header};
-use rq_api::headers;
+use rq_api::{abort_notice, headers};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{Effect, Error, Host, error::seconds, options::Deadline};
@@ -23,6 +23,8 @@ const REFUSAL_BYTES_MAX: usize = 64 << 10;
 #[derive(Debug)]
 pub struct Response {
     pub(crate) inner: reqwest::Response,
+    /// A chunk that was received, and not yet returned.
+    pub(crate) read_ahead: Option<Bytes>,
     pub(crate) host: Host,
     /// The user whose credentials were sent.
     pub(crate) user: Option<String>,
@@ -51,8 +53,26 @@ impl Response {
     /// Returns the next chunk of the body, or `None` at its end.
     ///
     /// # Errors
-    /// The body was truncated, or timed out.
+    /// The body was truncated or timed out, or the node has aborted a backup.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
+        let chunk = match self.read_ahead.take() {
+            None => self.receive().await?,
+            chunk => chunk,
+        };
+        let is_backup = self.headers().contains_key(headers::INDEX);
+        if is_backup && let Some(cause) = chunk.as_deref().and_then(abort_notice::decode) {
+            self.read_ahead = self.receive().await.map_err(|_| Error::Refused {
+                host: self.host.to_string(),
+                status: StatusCode::INTERNAL_SERVER_ERROR.as_u16(),
+                code: Some(Code::Internal),
+                outcome: Outcome::NotDone,
+                message: format!("the backup failed: {cause}"),
+            })?;
+        }
+        Ok(chunk)
+    }
+
+    async fn receive(&mut self) -> Result<Option<Bytes>, Error> {
         let idle_deadline = Instant::now() + self.silence;
         let until = self.deadline.map_or(idle_deadline, |deadline| deadline.at.min(idle_deadline));
         let reason = match timeout_at(until, self.inner.chunk()).await {

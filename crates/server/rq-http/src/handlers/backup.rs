@@ -8,6 +8,7 @@ use std::{
 use http::{HeaderMap, HeaderValue, StatusCode, Version};
 use jiff::{Timestamp, fmt::rfc2822::DateTimePrinter};
 use rq_api::{
+    abort_notice,
     error::Code,
     params::{self, BackupFormat},
 };
@@ -83,7 +84,9 @@ async fn send(call: &HttpCall<'_>, copy: Backup, cluster: Option<String>) -> Rep
     let (index, made_at) = (Some(copy.applied.index), http_time(copy.made_at_ms));
     let write_timeout = call.service.limits().request_time_max;
     let stream = outgoing::start("backup", length, write_timeout, move |outlet| {
-        let sum = copy.write_out(&content, compression, outlet)?;
+        let sum = copy.write_out(&content, compression, outlet).inspect_err(|error| {
+            outlet.announce_abort(abort_notice::encode(&error.to_string()));
+        })?;
         let value = HeaderValue::try_from(hex(&sum)).map_err(io::Error::other)?;
         Ok(HeaderMap::from_iter([(X_RQ_SHA256, value)]))
     });

@@ -36,6 +36,9 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// How many chunks may be buffered for the client.
 const CHUNKS_BUFFERED: usize = 4;
 
+/// How long a response stays open before it is aborted, so that its last chunk reaches the client.
+const ABORT_DELAY: Duration = Duration::from_secs(1);
+
 /// The body of a response.
 #[derive(Debug)]
 pub(crate) enum ResponseBody {
@@ -130,6 +133,20 @@ pub(crate) fn start(
 }
 
 impl StreamWriter {
+    /// Replaces the unsent data with the reason for which the caller is about to abort the response.
+    pub(crate) fn announce_abort(&mut self, notice: String) {
+        self.buffer = notice.into_bytes();
+        self.flush_before_abort();
+    }
+
+    /// Gives the client time to receive what was written. The HTTP library discards its buffer at an abort.
+    pub(crate) fn flush_before_abort(&mut self) {
+        self.write_timeout = ABORT_DELAY;
+        if self.flush().is_ok() {
+            std::thread::sleep(ABORT_DELAY);
+        }
+    }
+
     fn send(&self, chunk: Chunk) -> io::Result<()> {
         let write_timeout = match self.write_timeout {
             Duration::ZERO => Duration::MAX,

@@ -457,7 +457,11 @@ fn step(rows: &mut PreparedStatement, what: &str) -> Result<bool, LocalError> {
     rows.step().map_err(|error| unreadable(error, what))
 }
 
-fn unreadable(error: SqliteError, what: &str) -> LocalError {
+fn unreadable(mut error: SqliteError, what: &str) -> LocalError {
+    // SQLite says this if an index that holds the rows has an unknown collation.
+    if error.message.starts_with("no query solution") {
+        error.message.push_str(", because a collation of the application is missing; back up the database as a SQLite file");
+    }
     error.into_local(format!("reading {what} to write it as SQL"))
 }
 

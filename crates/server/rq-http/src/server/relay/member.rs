@@ -99,6 +99,10 @@ impl RelayServer {
                 break Some(self.keep(response));
             }
             let Some(frame) = response.body.frame().await else { break None };
+            if frame.is_err() && !data.is_empty() {
+                // The data may end with the cause. The body fails again when the next chunk is requested.
+                break Some(self.keep(response));
+            }
             let frame = frame.map_err(|error| Error::OutcomeUnknown(error.to_string()))?;
             trailers = frame.trailers_ref().map(headers::encode).unwrap_or_default();
             response.unsent = frame.into_data().unwrap_or_default();

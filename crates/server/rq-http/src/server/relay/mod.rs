@@ -153,7 +153,7 @@ async fn exchange(service: &Service, id: &str, request: RelayedRequest) -> Resul
     }
     let (node, id, timeout) = (node.clone(), id.to_owned(), service.limits().request_time_max);
     let stream = outgoing::start("relayed response", first.length, timeout, move |output| {
-        copy_chunks(&node, &id, first, output)
+        copy_chunks(&node, &id, first, output).inspect_err(|_| output.flush_before_abort())
     });
     Ok(Reply { streamed: Some(StreamedBody::new(stream)), ..reply })
 }
