@@ -55,6 +55,14 @@ const KNOWN: &[(&[&str], &str)] = &[
         "the store is overloaded or throttling requests, and all retries failed",
     ),
     (&["latest/api/token", "latest/meta-data"], NO_CREDENTIALS),
+    (
+        &["computeMetadata/v1"],
+        "no credentials were given, and this machine has no service account; name a key file with GOOGLE_APPLICATION_CREDENTIALS or the setting credentials-path",
+    ),
+    (
+        &["metadata/identity/oauth2"],
+        "no credentials were given, and this machine has no managed identity; set AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN",
+    ),
     (&[TLS_FAILURES[0]], "the endpoint does not use TLS; begin it with http://"),
     (
         &["HTTP request to an HTTPS server", "sent to HTTPS port"],
@@ -90,19 +98,22 @@ pub(crate) fn explain(error: &object_store::Error) -> String {
         _ if is_retained(error) => format!(
             "the bucket's retention policy or an object lock protects the object; it cannot be replaced or deleted until that \
              expires ({})",
-            code.map_or_else(
-                || text.clone(),
-                |code| format!("{code}: {}", element(&text, "Message").unwrap_or_default())
-            )
+            code.map_or_else(|| text.clone(), |code| format!("{code}: {}", store_message(&text)))
         ),
         (Some((_, meaning)), Some(code)) => {
-            let message = element(&text, "Message").unwrap_or_default();
+            let message = store_message(&text);
             format!("{meaning} ({code}: {message})")
         }
         (Some((_, meaning)), None) => format!("{meaning} ({text})"),
         (None, _) => text,
     };
     message.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The store's own message. Google names the account and the missing permission only in `<Details>`.
+fn store_message(text: &str) -> String {
+    let parts = ["Message", "Details"].into_iter().filter_map(|name| element(text, name));
+    parts.collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a retention policy, a hold or an object lock caused the error.
@@ -151,6 +162,29 @@ mod tests {
             error(r#"Error performing token request: 400: {"error": "invalid_grant"}"#)
                 .is_unauthorized()
         );
+    }
+
+    #[test]
+    fn details_and_missing_credentials_are_explained() {
+        for (message, expected) in [
+            (
+                "<Code>AccessDenied</Code><Message>Denied.</Message><Details>No scope</Details>",
+                "(AccessDenied: Denied. No scope)",
+            ),
+            ("<Code>ObjectUnderActiveHold</Code><Details>Held by ada</Details>", "Held by ada)"),
+            (
+                "GET http://host/computeMetadata/v1/instance: dns error",
+                "GOOGLE_APPLICATION_CREDENTIALS",
+            ),
+            (
+                "GET http://host/metadata/identity/oauth2/token: Connection refused",
+                "AZURE_STORAGE_KEY",
+            ),
+        ] {
+            let text =
+                explain(&object_store::Error::Generic { store: "store", source: message.into() });
+            assert!(text.contains(expected), "{text}");
+        }
     }
 
     #[test]
