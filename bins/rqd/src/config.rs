@@ -86,7 +86,7 @@ pub struct Config {
     pub strict_infinity: bool,
     /// The log format and levels.
     pub log: LogConfig,
-    /// Warnings to log at start about settings that are accepted but have no effect.
+    /// Warnings to log at start about settings that are accepted, but have no effect or an unexpected one.
     pub warnings: Vec<String>,
 }
 
@@ -240,7 +240,8 @@ impl Config {
             limits: Limits::check(&cli.own, memory::available())?,
             strict_infinity: cli.own.compat_strict_infinity.0,
             log: log(cli)?,
-            warnings: [cluster::warnings(cli), profiles::warnings(cli)].concat(),
+            warnings: [cluster::warnings(cli), profiles::warnings(cli), archive::warnings(cli)]
+                .concat(),
             // Last, as rqlited notices these only when it opens its store.
             raft: raft(cli)?,
         })

@@ -123,3 +123,11 @@ impl ArchiveConfig {
         }
     }
 }
+
+/// Warns about a retention that may be shorter than the operator intends.
+pub(super) fn warnings(cli: &Cli) -> Vec<String> {
+    Vec::from_iter(rq_text::duration::ambiguous_minutes_warning(
+        "-archive-keep",
+        &cli.own.archive_keep,
+    ))
+}

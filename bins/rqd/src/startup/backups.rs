@@ -34,6 +34,9 @@ pub(super) fn read_with(
     for key in &read.unknown_keys {
         tracing::warn!(component = "uploader", "{source}: {key}");
     }
+    if let Some(warning) = &read.retention_warning {
+        tracing::warn!(component = "uploader", "{source}: {warning}");
+    }
     read.recipients = config.archive.recipients.clone();
     Ok(Some(read))
 }

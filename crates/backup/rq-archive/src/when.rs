@@ -22,7 +22,9 @@ impl FromStr for Tiers {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let times: Option<Vec<_>> = text.split(',').map(duration).collect();
         let times = times.filter(|times| times.is_sorted()).and_then(|times| times.try_into().ok());
-        times.map(Self).ok_or("use three durations in ascending order, such as 30m,12h,7d")
+        times
+            .map(Self)
+            .ok_or("use three durations in ascending order, such as 30min,7d,6mo (m means minutes)")
     }
 }
 
@@ -62,7 +64,9 @@ impl FromStr for At {
 fn time(text: &str, now: Timestamp, local: impl Fn() -> TimeZone) -> Option<Timestamp> {
     if let Some(amount) = text.strip_suffix("ago") {
         let in_words = || now.to_zoned(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok();
+        // The months of a recovery target are calendar months.
         return duration(amount)
+            .filter(|_| !amount.contains("mo"))
             .map_or_else(|| Some(in_words()?.timestamp()), |it| now.checked_sub(it).ok());
     }
     if let Ok(logged) = DateTime::strptime("%Y/%m/%d %H:%M:%S", text) {
@@ -105,6 +109,7 @@ mod tests {
             let local = || TimeZone::fixed(jiff::tz::offset(2));
             assert_eq!(time(text, now, local), "2026-12-26T21:05:00Z".parse().ok(), "{text}");
         }
+        assert_eq!(time("1mo ago", now, || TimeZone::UTC), "2026-11-26T21:15:00Z".parse().ok());
         for text in ["2026-12-26 21:05:00", "2026-12-26T21:05", "2026-12-26"] {
             assert!(text.parse::<At>().unwrap_err().contains("time zone"), "{text}");
         }

@@ -34,7 +34,7 @@ use rq_blob::{
     encryption::{Identities, Recipients},
 };
 use rq_text::{
-    duration::GoDuration,
+    duration::{GoDuration, ambiguous_minutes_warning},
     json::{Document, Parsed, UnknownKey},
 };
 use serde::{
@@ -89,6 +89,8 @@ pub struct BackupConfig {
     pub(crate) store: Destination,
     /// The keys to which backups are encrypted. The file does not set them.
     pub recipients: Recipients,
+    /// A warning if the retention may be shorter than the user intends.
+    pub retention_warning: Option<String>,
     /// Keys of the file that were ignored.
     pub unknown_keys: Vec<UnknownKey>,
 }
@@ -130,6 +132,13 @@ struct BackupKeys {
     verify: bool,
     /// Read by [`read_sub`] once the type is known.
     sub: IgnoredAny,
+}
+
+/// The `keep_within` key as the user has spelled it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RetentionText {
+    keep_within: String,
 }
 
 /// The keys of the restore file.
@@ -269,6 +278,7 @@ impl BackupConfig {
             verify,
             store,
             recipients,
+            retention_warning: retention_warning(&document),
             unknown_keys,
         })
     }
@@ -277,6 +287,11 @@ impl BackupConfig {
     pub fn destination(&self) -> String {
         self.store.to_string()
     }
+}
+
+fn retention_warning(document: &Document) -> Option<String> {
+    let text = document.read::<RetentionText>().ok()?.value;
+    ambiguous_minutes_warning("keep_within", &text.keep_within)
 }
 
 impl RestoreConfig {

@@ -1,5 +1,5 @@
 //! Durations as Go writes and reads them: `1m30s`, `378.2µs`, `-1.5h`, `0`. Unlike in Go, input may also count days of 24
-//! hours: `7d`.
+//! hours (`7d`) and months of 31 days (`6mo`), and may spell minutes as `min`.
 //!
 //! Used in query parameters, flags, configuration files and status documents. A duration is a signed number of
 //! nanoseconds in 64 bits, about ±292 years; a longer one is an error.
@@ -39,6 +39,8 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
+/// The longest calendar month, so that a retention period is never shorter than the user expects.
+const MONTH: u64 = 31 * DAY;
 
 /// The magnitude of the most negative duration, in nanoseconds.
 const MAGNITUDE_MAX: u64 = 1 << 63;
@@ -124,6 +126,22 @@ impl FromStr for GoDuration {
     }
 }
 
+/// Returns a warning if the value of a retention `setting` has an `m` that could mean months, as it does in restic.
+/// `value` is one valid duration, or several separated by commas. The `m` in `1h30m` or `5m30s` is not ambiguous.
+pub fn ambiguous_minutes_warning(setting: &str, value: &str) -> Option<String> {
+    let is_ambiguous = |duration: &&str| {
+        let units = || duration.split(|c: char| !c.is_alphabetic());
+        units().find(|unit| matches!(*unit, "m" | "h")) == Some("m")
+            && units().all(|unit| matches!(unit, "" | "m" | "h" | "d"))
+    };
+    let duration = value.split(',').map(str::trim).find(is_ambiguous)?;
+    let [minutes, months] = ["min", "mo"].map(|unit| duration.replace('m', unit));
+    Some(format!(
+        "{setting}: the m in {duration} means minutes, and older data is deleted. Write {months} for months, or \
+         {minutes} for minutes"
+    ))
+}
+
 /// Parses one number with its unit. Returns its nanoseconds and the remaining text.
 fn leading_part<'a>(text: &str, rest: &'a str) -> Result<(u64, &'a str), DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
@@ -146,9 +164,10 @@ fn leading_part<'a>(text: &str, rest: &'a str) -> Result<(u64, &'a str), Duratio
         "us" | "\u{b5}s" | "\u{3bc}s" => MICROSECOND,
         "ms" => MILLISECOND,
         "s" => SECOND,
-        "m" => MINUTE,
+        "m" | "min" => MINUTE,
         "h" => HOUR,
         "d" => DAY,
+        "mo" => MONTH,
         _ => {
             return Err(DurationError::UnknownUnit {
                 unit: unit.to_owned(),
@@ -333,6 +352,18 @@ mod tests {
         ] {
             let parsed = text.parse::<GoDuration>().map(GoDuration::nanoseconds);
             assert_eq!(parsed, Ok(nanoseconds), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn minutes_and_months_have_unambiguous_units() {
+        assert_eq!("6min".parse::<GoDuration>(), "6m".parse());
+        assert_eq!("2mo1d".parse::<GoDuration>(), "63d".parse());
+        for value in ["6m", "1m15d", "6m12h", "1s, 3m,1d"] {
+            assert!(ambiguous_minutes_warning("keep", value).is_some(), "{value}");
+        }
+        for value in ["6min", "6mo", "6ms", "1h30m", "5m30s", "1mo5m", "1d,7d,30d"] {
+            assert_eq!(ambiguous_minutes_warning("keep", value), None, "{value}");
         }
     }
 
