@@ -5,7 +5,7 @@ use std::{env, error::Error, fs, time::Duration};
 use rq_archive::{Archive, Catalog, Pace};
 use rq_backup::RestoreConfig;
 use rq_http::NodeSlot;
-use rq_node::{Node, Predecessor, RecoveryBase, ScratchFile};
+use rq_node::{Node, Predecessor, RecoveryBase, ReplacementError, ScratchFile};
 use serde_json::json;
 
 use super::ErrorChain;
@@ -98,11 +98,16 @@ pub(super) async fn from_archive(
     let (source, at, path) = (archive.clone(), config.archive.at, directory.join("database"));
     let restoring = tokio::task::spawn_blocking(move || {
         let mut catalog = source.catalog()?;
+        if catalog.highest() == 0
+            && let Some(data) = source.find_unknown_data()?
+        {
+            return Ok(Err(format!("nothing is archived there, but {data}")));
+        }
         let plan = catalog.plan(at.unwrap_or_default())?;
         if at.is_none()
             && let Some(objection) = catalog.restore_objection(&plan)?
         {
-            return Ok(Err(objection));
+            return Ok(Err(format!("{objection}. Choose one with -archive-at")));
         }
         if let Some(warning) = plan.warning() {
             tracing::warn!(component = "archive", "{warning}");
@@ -117,16 +122,7 @@ pub(super) async fn from_archive(
         Ok(Ok((catalog, point.txid, path)))
     });
     match restoring.await.map_err(|error| error.to_string())? {
-        Ok(Err(objection)) => {
-            let objection = Some(format!("{archive}: {objection}. Choose one with -archive-at"));
-            Ok(Some(Restore {
-                objection,
-                file: node.scratch_file(),
-                continue_on_failure: false,
-                is_chosen: false,
-                continues: None,
-            }))
-        }
+        Ok(Err(objection)) => Ok(Some(Restore::refused(node, format!("{archive}: {objection}")))),
         Ok(Ok((catalog, txid, path))) => {
             let file = node.scratch_file();
             fs::rename(path, file.path())
@@ -169,12 +165,13 @@ pub(super) async fn fetch(
         json!({ "num_downloads_ok": done, "num_downloads_fail": 1 - done, "download_bytes": bytes }),
     );
     match downloaded {
-        Ok(_) => {
+        Ok(downloaded) => {
             tracing::info!(
                 "auto-restore: downloaded {} in {:?}",
                 rq_http::friendly_bytes(bytes),
                 began.elapsed()
             );
+            let file = if downloaded.is_sql_dump { run_dump(file, node).await? } else { file };
             let objection = rq_backup::restore_objection(&config, file.path()).await;
             // Credentials that may read one object, but not list, are enough for a restore.
             let objection = objection.unwrap_or_else(|error| {
@@ -197,6 +194,9 @@ pub(super) async fn fetch(
             | rq_backup::Error::Key(_)
             | rq_backup::Error::Incomplete(_)),
         ) => Err(format!("failed to preload auto-restore data: {error}")),
+        Err(error @ (rq_backup::Error::Undecodable(_) | rq_backup::Error::UnknownFormat(_))) => {
+            Ok(Some(Restore::refused(node, error.to_string())))
+        }
         Err(error) if config.continue_on_failure => {
             tracing::warn!(
                 "failed to download auto-restore file: {}, continuing with node startup anyway",
@@ -209,7 +209,30 @@ pub(super) async fn fetch(
     }
 }
 
+/// Builds the database that a SQL dump describes.
+async fn run_dump(dump: ScratchFile, node: &Node) -> Result<ScratchFile, String> {
+    let database = node.scratch_file();
+    let running = tokio::task::spawn_blocking(move || {
+        fs::File::create(database.path())?;
+        rq_node::run_script(database.path(), false, &mut fs::File::open(dump.path())?)?;
+        Ok::<_, Box<dyn Error + Send + Sync>>(database)
+    });
+    let result = running.await.map_err(|error| error.to_string())?;
+    result.map_err(|error| format!("auto-restore failed: the SQL dump cannot be run: {error}"))
+}
+
 impl Restore {
+    /// A restore that stops the node, unless its cluster turns out to have data.
+    fn refused(node: &Node, objection: String) -> Self {
+        Self {
+            objection: Some(objection),
+            file: node.scratch_file(),
+            continue_on_failure: false,
+            is_chosen: false,
+            continues: None,
+        }
+    }
+
     /// Makes the backup the cluster's initial database once this node is the leader.
     ///
     /// # Errors
@@ -241,7 +264,10 @@ impl Restore {
                 }
             }
             Ok(false) => tracing::info!("the cluster has data: auto-restore is skipped"),
-            Err(error) if self.continue_on_failure => {
+            // A backup that exists but is damaged never leads to an empty start.
+            Err(error)
+                if self.continue_on_failure && !matches!(error, ReplacementError::Adopt(_)) =>
+            {
                 tracing::error!("auto-restore failed, the database stays empty: {error}");
                 node.set_awaits_initial_database(false);
             }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_blob::Version;
+use rq_blob::{UnknownData, Version};
 use serde::Serialize;
 
 use crate::{
@@ -125,6 +125,18 @@ impl Archive {
             catalog.complete = catalog.complete.max(newest);
         }
         Ok(catalog)
+    }
+
+    /// Finds other data in a location where nothing is archived.
+    ///
+    /// # Errors
+    /// The location cannot be listed.
+    pub fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error> {
+        match self.store.find_unknown_data()? {
+            // Another node may have archived its first restore point meanwhile.
+            Some(data) if self.catalog()?.highest() == 0 => Ok(Some(data)),
+            _ => Ok(None),
+        }
     }
 
     fn list_once(&self) -> Result<Catalog, Error> {

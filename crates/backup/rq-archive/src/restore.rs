@@ -13,6 +13,7 @@ use std::{
 
 use rq_sqlite::Sums;
 use serde::{Deserialize, Serialize};
+use tempfile::TempPath;
 
 use crate::{
     Archive, At, Catalog, Error, File, Plan,
@@ -30,6 +31,9 @@ const RUN_BYTES: usize = 1 << 20;
 const SAVE_INTERVAL_BYTES: usize = 64 << 20;
 /// This many bytes are downloaded to measure the store's throughput.
 const SAMPLE_BYTES: u64 = 32 << 20;
+
+/// Gives a complete file its final name.
+type Rename = fn(&Path, &Path) -> io::Result<()>;
 
 /// How a restore treats the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +67,32 @@ impl Catalog {
         pace: Pace,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Sums, Error> {
+        self.restore_with(txid, to, pace, progress, |from, to| fs::rename(from, to))
+    }
+
+    /// Like [`Self::restore`], but never replaces a file, not even one that appears during the download.
+    ///
+    /// # Errors
+    /// On any error, `to` is unchanged.
+    pub fn restore_new(
+        &mut self,
+        txid: u64,
+        to: &Path,
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<Sums, Error> {
+        self.restore_with(txid, to, Pace::Fast, progress, |from, to| {
+            Ok(TempPath::try_from_path(from)?.persist_noclobber(to)?)
+        })
+    }
+
+    fn restore_with(
+        &mut self,
+        txid: u64,
+        to: &Path,
+        pace: Pace,
+        progress: &mut dyn FnMut(u64),
+        rename: Rename,
+    ) -> Result<Sums, Error> {
         let mut partial = PartialFile::open(to, pace)?;
         let restored = self.skipping_damaged(|this| {
             let plan = this.try_plan(At::Txid(txid))?;
@@ -77,7 +107,11 @@ impl Catalog {
             )))
         });
         match &restored {
-            Ok(_) => partial.commit(to).map_err(Error::file(to))?,
+            Ok(_) => {
+                // A failed rename may remove the partial file, which must then not be resumed.
+                drop(fs::remove_file(&partial.saved));
+                partial.commit(to, rename).map_err(Error::file(to))?;
+            }
             Err(Error::Store(_) | Error::Key(_)) if partial.saved.exists() => return restored,
             Err(_) => drop(fs::remove_file(&partial.path)),
         }
@@ -225,10 +259,10 @@ impl PartialFile {
         Ok(sums)
     }
 
-    fn commit(&self, to: &Path) -> io::Result<()> {
+    fn commit(&self, to: &Path, rename: Rename) -> io::Result<()> {
         self.file.sync_all()?;
         rq_blob::keep_directory_owner(&self.file, to);
-        fs::rename(&self.path, to)?;
+        rename(&self.path, to)?;
         fs::File::open(to.with_file_name("."))?.sync_all()
     }
 }

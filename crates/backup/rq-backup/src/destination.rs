@@ -208,6 +208,19 @@ impl Destination {
         Ok(blobs.into_iter().map(|blob| format!("{prefix}{}", blob.name)).collect())
     }
 
+    /// Finds a replica of Litestream 0.3 under the configured name, or directly next to that name.
+    pub(crate) async fn find_old_litestream(&self) -> Option<rq_blob::UnknownData> {
+        for prefix in [self.name.as_str(), name::split(&self.name).0] {
+            if let Ok(Some(data)) = self.store.child(prefix).ok()?.find_unknown_data().await
+                && data.is_old_litestream()
+                && data.name.starts_with("generations/")
+            {
+                return Some(data);
+            }
+        }
+        None
+    }
+
     /// The backups that have a time in their name, oldest first.
     pub(crate) async fn stamped(&self) -> Result<Vec<String>, Error> {
         let mut names = self.names().await?;

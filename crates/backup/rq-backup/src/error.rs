@@ -82,8 +82,14 @@ pub enum Error {
     /// A local database has a journal, without which it is not the committed data.
     #[error("{0}")]
     Incomplete(String),
-    /// The download is not an SQLite database.
-    #[error("file {0} is not a valid SQLite file")]
+    /// The download cannot be decrypted or decompressed.
+    #[error("the backup cannot be restored: {0}")]
+    Undecodable(io::Error),
+    /// The location has a backup in the format of another program.
+    #[error("{0}")]
+    UnknownFormat(rq_blob::UnknownData),
+    /// The download is neither a SQLite database nor a SQL dump.
+    #[error("file {0} is not a valid SQLite file or SQL dump")]
     NotSqlite(PathBuf),
 }
 

@@ -39,5 +39,5 @@ pub use keep::{Keep, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
 pub use newest::{SCHEMA_PROBE_BYTES, has_empty_schema, restore_objection, split_preserved_name};
 pub use restore::{Downloaded, download};
-pub use source::{SQLITE_MAGIC, SourceError, SourceFile, copy_advice};
+pub use source::{SQLITE_MAGIC, SourceError, SourceFile, copy_advice, is_sql_dump};
 pub use succession::{NewestBackup, OtherBackup};

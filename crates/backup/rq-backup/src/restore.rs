@@ -14,13 +14,17 @@ use rq_blob::{
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
 
-use crate::{SQLITE_MAGIC, SourceError, SourceFile, config::RestoreConfig, error::Error};
+use crate::{
+    SQLITE_MAGIC, SourceError, SourceFile, config::RestoreConfig, error::Error, is_sql_dump,
+};
 
 /// The result of a download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Downloaded {
     /// Bytes that were downloaded.
     pub bytes: u64,
+    /// Whether the file is a SQL dump instead of a database.
+    pub is_sql_dump: bool,
 }
 
 /// Downloads the backup, and decrypts and decompresses it to `path`, whose directory must exist. On failure, no file is created.
@@ -35,20 +39,28 @@ pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded,
     };
     let (downloaded, uncompressed) = (temporary()?, temporary()?);
     let fetched = tokio::time::timeout(config.timeout, fetch(config, &downloaded));
-    let bytes = fetched.await.map_err(|_| Error::Timeout(config.timeout))??;
+    let fetched = fetched.await.map_err(|_| Error::Timeout(config.timeout))?;
+    if let Err(Error::Store(error)) = &fetched
+        && (error.is_missing() || matches!(error, rq_blob::Error::File { .. }))
+        && let Some(replica) = config.store.find_old_litestream().await
+    {
+        return Err(Error::UnknownFormat(replica));
+    }
+    let bytes = fetched?;
     let identities = config.identities.clone();
     let decompressing =
         tokio::task::spawn_blocking(move || decode(downloaded, uncompressed, &identities));
     let file = decompressing.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
     let failed = |error: io::Error| match DecryptError::of_key(&error) {
         Some(error) => Error::Key(error.clone()),
-        None => Error::file(path)(error),
+        None => Error::Undecodable(error),
     };
     let Some(file) = file.map_err(failed)? else {
         return Err(Error::NotSqlite(path.to_owned()));
     };
+    let is_sql_dump = is_sql_dump(&read_head(file.path()).map_err(Error::file(path))?);
     file.persist(path).map_err(|error| error.error).map_err(Error::file(path))?;
-    Ok(Downloaded { bytes })
+    Ok(Downloaded { bytes, is_sql_dump })
 }
 
 async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Error> {
@@ -81,7 +93,7 @@ async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Erro
     Ok(bytes)
 }
 
-/// Returns the file that holds the uncompressed database; `None` if the content is not a database.
+/// Returns the file that holds the uncompressed database or dump; `None` if the content is neither.
 fn decode(
     downloaded: NamedTempFile,
     mut uncompressed: NamedTempFile,
@@ -99,12 +111,15 @@ fn decode(
             io::copy(&mut plain, &mut uncompressed)?;
             uncompressed
         };
-    Ok(read_head(database.path())?.starts_with(SQLITE_MAGIC).then_some(database))
+    let head = read_head(database.path())?;
+    Ok((head.starts_with(SQLITE_MAGIC) || is_sql_dump(&head)).then_some(database))
 }
 
 /// Reads enough bytes to detect the format, or fewer if the file is shorter.
 fn read_head(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
-    File::open(path)?.take(encryption::MAGIC_BYTES as u64).read_to_end(&mut head)?;
+    File::open(path)?
+        .take(encryption::MAGIC_BYTES.max(crate::SCHEMA_PROBE_BYTES) as u64)
+        .read_to_end(&mut head)?;
     Ok(head)
 }

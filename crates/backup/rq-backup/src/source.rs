@@ -15,6 +15,19 @@ use rq_text::command_line;
 /// The first bytes of a SQLite file.
 pub const SQLITE_MAGIC: &[u8; 16] = b"SQLite format 3\0";
 
+/// Whether a text begins like the SQL dumps of rq, rqlite and `sqlite3`.
+pub fn is_sql_dump(head: &[u8]) -> bool {
+    let mut lines =
+        rq_text::without_mark(head).split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
+    match lines.next() {
+        Some(b"PRAGMA foreign_keys=OFF;") => matches!(lines.next(), Some(b"BEGIN TRANSACTION;")),
+        // `sqlite3` puts this comment first if the database has virtual tables.
+        first => first.is_some_and(|line| {
+            line.starts_with(b"/* WARNING: Script requires that SQLITE_DBCONFIG")
+        }),
+    }
+}
+
 /// The first bytes of a rollback journal whose transaction may have changed the database. A commit erases them.
 const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
 

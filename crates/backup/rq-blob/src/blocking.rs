@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Support, Version, local, split_query,
+    Blob, BlobInfo, BlobStore, Error, Operation, Provider, Support, UnknownData, Version, local,
+    split_query,
 };
 
 /// Drives the connections of blocking calls, separately from the threads that serve clients.
@@ -26,6 +27,9 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
 
     /// Lists the blobs directly below `prefix`, from the name `first` on.
     fn list(&self, prefix: &str, first: &str) -> Result<Vec<BlobInfo>, Error>;
+
+    /// See [`BlobStore::find_unknown_data`].
+    fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error>;
 
     /// See [`Blob::read_range`].
     fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, Error>;
@@ -90,6 +94,10 @@ impl BlockingStore for Blocking {
             Err(error @ Error::File { .. }) if error.is_missing() => Ok(Vec::new()),
             listed => listed,
         }
+    }
+
+    fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error> {
+        RUNTIME.block_on(self.0.find_unknown_data())
     }
 
     fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, Error> {

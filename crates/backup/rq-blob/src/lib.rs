@@ -30,6 +30,7 @@ pub mod encryption;
 mod error;
 mod local;
 mod store;
+mod unknown_data;
 mod upload;
 
 pub use atomic_file::{AtomicFile, TemporaryName, keep_directory_owner};
@@ -42,6 +43,7 @@ pub use cloud::settings::{
 };
 pub use error::{Error, OpenError};
 pub use store::BlobStore;
+pub use unknown_data::UnknownData;
 pub use upload::{Upload, UploadOptions};
 
 #[cfg(test)]

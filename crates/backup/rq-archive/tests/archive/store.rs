@@ -72,6 +72,10 @@ impl BlockingStore for FaultyStore {
         )
     }
 
+    fn find_unknown_data(&self) -> Result<Option<rq_blob::UnknownData>, Error> {
+        self.request("list", || self.inner.find_unknown_data())
+    }
+
     fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, Error> {
         self.request("read", || self.inner.read_range(name, range))
     }

@@ -326,3 +326,14 @@ fn a_large_wal_is_truncated_once_it_is_archived() {
     assert_eq!(fixture.restored(At::Latest).unwrap(), expected);
     assert_eq!((service.status().failures, service.status().snapshots), (0, 1));
 }
+
+#[test]
+fn a_file_that_appears_during_a_restore_is_not_replaced() {
+    let fixture = Fixture::new("");
+    let (txid, _) = fixture.write(&fixture.start(), INSERT);
+    let file = fixture.path("new.db");
+    let mut create = |_| fs::write(&file, "of the application").unwrap();
+    assert!(fixture.catalog().restore_new(txid, &file, &mut create).is_err());
+    assert_eq!(fs::read(&file).unwrap(), b"of the application");
+    assert!(!fixture.path("new.db.partial").exists());
+}

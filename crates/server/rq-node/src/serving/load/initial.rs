@@ -84,7 +84,9 @@ impl Loads {
         let route = Route { credentials: None, forward: true, timeout: STEP_TIMEOUT, retries: 0 };
         let mark = self.step(ReplacementStep::new(0, Part::ChangeMark), &route).await?;
         let condition = Some(LoadCondition { mark, is_restore: false });
-        if !self.state.engine.readers.is_untouched().unwrap_or(true) {
+        // After a failover the mark is the new leader's, and covers writes that this node may not have applied yet.
+        self.reads.sync(SYNC_TIMEOUT).await.map_err(|_| Error::NotReady)?;
+        if !self.is_untouched().map_err(|_| Error::NotReady)? {
             return Ok(false);
         }
         self.send(adopted, condition, &route, &LoadProgress::default()).await.map(|_| true)
