@@ -256,7 +256,7 @@ fn every_restore_can_be_undone() {
         if !has_archive {
             desk.expect("HOME= TMPDIR=old.db rqctl restore run old.db", 11, "CANNOT BE UNDONE");
             desk.expect(
-                "XDG_STATE_HOME=old.db rqctl restore run old.db --confirm 1",
+                "XDG_STATE_HOME=old.db rqctl restore run old.db --confirm 1-without-undo",
                 0,
                 "CANNOT BE UNDONE",
             );

@@ -258,6 +258,10 @@ fn a_start_up_script_restores_only_what_is_missing_and_exists() {
             "{source}"
         );
     }
+    let snapshots = server.object("old/generations/0123456789abcdef/snapshots");
+    fs::create_dir_all(&snapshots).unwrap();
+    fs::write(snapshots.join("00000000.snapshot.lz4"), "data").unwrap();
+    home.assert_fails(&restore(&bucket("backups/old/"), "--to app.db"), 8, "Litestream 0.3");
     home.assert_fails(&restore(&bucket("typo/db"), "--to app.db"), 9, "no such bucket");
 
     node.execute(r#"["CREATE TABLE t AS SELECT 'good' AS a"]"#);

@@ -15,6 +15,15 @@ use crate::desk::{Desk, after};
 /// Starts a relay to the node, and returns its address. The relay creates the file `pause` at each request that keeps the
 /// current data, and forwards the request when that file is gone.
 fn start_relay(node: &Node, pause: PathBuf) -> String {
+    start_relay_at(node, pause, |bytes| {
+        let awaits_archive =
+            bytes.starts_with(b"POST /db/") && bytes.windows(8).any(|word| word == b"archived");
+        bytes.starts_with(b"GET /db/backup") || awaits_archive
+    })
+}
+
+/// Like [`start_relay`], for the requests that `pauses` selects.
+fn start_relay_at(node: &Node, pause: PathBuf, pauses: fn(&[u8]) -> bool) -> String {
     let (listener, target) =
         (TcpListener::bind("127.0.0.1:0").unwrap(), node.http_addr().to_owned());
     let address = listener.local_addr().unwrap().to_string();
@@ -24,7 +33,7 @@ fn start_relay(node: &Node, pause: PathBuf) -> String {
             thread::spawn(move || {
                 thread::scope(|scope| {
                     scope.spawn(|| io::copy(&mut &server, &mut &client));
-                    drop(forward_requests(&client, &server, &pause));
+                    drop(forward_requests(&client, &server, &pause, pauses));
                     drop(server.shutdown(Shutdown::Both));
                 });
             });
@@ -37,13 +46,12 @@ fn forward_requests(
     mut client: &TcpStream,
     mut server: &TcpStream,
     pause: &Path,
+    pauses: fn(&[u8]) -> bool,
 ) -> io::Result<()> {
     let mut buffer = [0; 8192];
     while let length @ 1.. = client.read(&mut buffer)? {
         let bytes = &buffer[..length];
-        let awaits_archive =
-            bytes.starts_with(b"POST /db/") && bytes.windows(8).any(|word| word == b"archived");
-        if bytes.starts_with(b"GET /db/backup") || awaits_archive {
+        if pauses(bytes) {
             fs::write(pause, "")?;
             wait_until("the test ends the pause", || !pause.exists());
         }
@@ -287,4 +295,68 @@ fn every_command_takes_the_name_of_a_hold() {
     desk.expect("rqctl restore run copy.db --at good", 2, "neither a hold");
     desk.expect("rqctl restore run missing --at good", 2, "no archive at missing");
     desk.expect("rqctl archive hold archive 20261120", 0, "will not select this hold");
+}
+
+#[test]
+fn a_restore_into_an_empty_database_never_erases_what_arrives_meanwhile() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    desk.ok("rqctl backup create old.sql --format sql");
+    let before_load = start_relay_at(&node, desk.path("pause"), |bytes| {
+        bytes.starts_with(b"POST /db/load") || bytes.starts_with(b"POST /boot")
+    });
+    let before_hold =
+        start_relay_at(&node, desk.path("pause"), |bytes| bytes.starts_with(b"POST /db/hold"));
+    let overtake = "rqctl restore run old.db --if-missing; rqsh -c 'INSERT INTO t VALUES (7)'; \
+                    while kill -0 $! 2>/dev/null; do rm -f pause; sleep 0.05; done; rm -f pause; wait $!";
+    for (relay, command, code, text) in [
+        (&before_load, "restore run old.db --if-missing --confirm 1", 0, "nothing to do"),
+        (&before_load, "restore run old.sql --if-missing", 0, "nothing to do"),
+        (&before_load, "boot old.db", 11, "another client"),
+        (&before_load, "load old.db", 11, "another client"),
+        (&before_load, "restore run old.db --table t", 3, "nothing was loaded"),
+        (&before_hold, "load old.db", 11, "another client"),
+        (&before_hold, "restore run old.db --table t", 11, "another client"),
+    ] {
+        desk.ok("rqsh -c 'DROP TABLE t'");
+        desk.expect(&paused(relay, command, overtake), code, text);
+        assert_eq!(node.value("SELECT sum(a) FROM t"), 7, "{command}");
+    }
+}
+
+#[test]
+fn without_a_place_for_the_undo_only_the_explicit_confirmation_proceeds() {
+    let mut desk = Desk::new();
+    let node = start_with_backup(&mut desk, false);
+    for command in ["restore run", "boot", "load", "restore run --table t"] {
+        let restore = format!("XDG_STATE_HOME=old.db rqctl {command} old.db");
+        desk.expect(&format!("{restore} --dry-run"), 0, "-without-undo");
+        desk.expect(&format!("{restore} --confirm 2-without-undo"), 11, "nothing was changed");
+        let output = desk.expect(&format!("{restore} --yes --confirm 1"), 11, "XDG_STATE_HOME");
+        assert_eq!(node.value(COUNT), 1);
+        desk.ok(&format!("{restore} {}", after(&output, "discard the data with ")));
+        assert_eq!(node.value(COUNT), 0);
+        desk.ok("rqsh -c 'INSERT INTO t VALUES (1)'");
+    }
+}
+
+#[test]
+fn a_failed_restore_leaves_and_prints_no_undo() {
+    for has_archive in [false, true] {
+        let mut desk = Desk::new();
+        let node = start_with_backup(&mut desk, has_archive);
+        let mut damaged = fs::read(desk.path("old.db")).unwrap();
+        damaged[4096..].fill(0xff);
+        fs::write(desk.path("damaged.db"), damaged).unwrap();
+        for flags in ["", "--quiet"] {
+            let output = desk.expect(
+                &format!("rqctl restore run damaged.db --confirm 1 {flags}"),
+                8,
+                "damaged",
+            );
+            assert!(!output.contains("undo") && !output.contains("is kept"), "{output}");
+            assert_eq!(desk.ok("find . -path '*/undo/*' -o -name 'before-restore*'"), "");
+        }
+        assert_eq!(node.value(COUNT), 1);
+    }
 }

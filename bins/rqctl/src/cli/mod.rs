@@ -323,7 +323,11 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
             command().error(ErrorKind::MissingRequiredArgument, "--exit-code requires --dry-run")
         }
         Ok(cli) => return Ok(cli),
-        Err(error) => error,
+        Err(error) if error.use_stderr() => error,
+        Err(help) => match rq_admin::cli::unless_accidental_help(help, command(), &words) {
+            mistake if mistake.use_stderr() => return Err(mistake),
+            help => help,
+        },
     };
     Err(match (error.kind(), words.iter().find(|word| asks_for_help(word))) {
         (ErrorKind::InvalidSubcommand, _) => suggest::with_suggestions(error, &command(), &words),

@@ -163,11 +163,20 @@ fn find_certificates(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
     let directories = [directory.to_owned()].into_iter().chain(files::host_directories(directory));
     let is_renewable = |path: &PathBuf| {
         path.extension().is_some_and(|extension| extension == "pem")
-            && path.with_extension("key").is_file()
             && !read_certificates(path).is_ok_and(|chain| chain[0].is_ca)
     };
-    let found: Vec<_> =
-        directories.flat_map(|it| files::entries(&it)).filter(is_renewable).collect();
+    let candidates =
+        directories.flat_map(|directory| files::entries(&directory)).filter(is_renewable);
+    let (found, keyless): (Vec<_>, Vec<_>) =
+        candidates.partition(|path| path.with_extension("key").is_file());
+    for path in keyless.iter().filter(|path| read_certificates(path).is_ok()) {
+        let key = path.with_extension("key");
+        rq_terminal::terminal::warn(&format!(
+            "{} is not renewed, because {} is missing",
+            path.display(),
+            key.display()
+        ));
+    }
     if found.is_empty() {
         let directory = command_line(&[directory.display().to_string()]);
         let message = format!(

@@ -125,7 +125,12 @@ fn compression_follows_the_flag_or_the_file_name() {
         let ended = run(&home, &[&["restore", "run", path][..], &host].concat());
         assert_eq!(ended.code, Some(0), "{ended:?}");
         assert_eq!(
-            server.seen().iter().rfind(|seen| seen.line == "POST /db/load").unwrap().body,
+            server
+                .seen()
+                .iter()
+                .rfind(|seen| seen.line == "POST /db/load?unless_changed=7")
+                .unwrap()
+                .body,
             file
         );
     }

@@ -47,7 +47,7 @@ impl Consent {
     /// The user declines, or there is no terminal to ask on.
     pub fn ask(&self, change: &str, danger: &Danger) -> Result<(), Failure> {
         let refused = |reason: String| Failure::new(Exit::Refused, reason);
-        let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
+        let can_ask = can_ask();
         match danger {
             // `--confirm NAME` implies `--yes`.
             Danger::Moderate if self.yes || self.confirm.is_some() => Ok(()),
@@ -78,6 +78,11 @@ impl Consent {
     }
 }
 
+/// Whether there is a terminal on which the user can answer a question.
+pub fn can_ask() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
 fn question(text: &str) -> Result<String, Failure> {
     let terminal = Term::stderr();
     // Read key by key, so that Ctrl-C cancels the prompt even where the signal is caught.
@@ -100,7 +105,7 @@ pub fn ask_password(user: &str) -> Result<String, Failure> {
         let text = format!("no password for {user}: use --password-file or RQ_PASSWORD");
         Failure::new(Exit::Unauthorized, text)
     };
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+    if !can_ask() {
         return Err(no_password());
     }
     let terminal = Term::stderr();

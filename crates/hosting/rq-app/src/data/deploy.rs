@@ -6,7 +6,11 @@
 
 use std::path::{Path, PathBuf};
 
-use rq_admin::{Context, commands::restore::undo::UndoPlan, signals::unless_stopped};
+use rq_admin::{
+    Context,
+    commands::restore::undo::{SavedData, UndoPlan},
+    signals::unless_stopped,
+};
 use rq_client::{Effect, Request, StatusCode};
 use rq_compose::{
     Deployment, Docker, Instance, Project,
@@ -179,17 +183,16 @@ async fn commit(
             Box::pin(suspension::keep(context, remote, undo_plan, &WORDING)).await?,
         ))
     };
-    let (base, undo) = match unless_stopped(preparing, WORDING.nothing_done).await {
+    let (base, saved) = match unless_stopped(preparing, WORDING.nothing_done).await {
         Ok(kept) => kept,
         Err(failure) => return Err(suspension::resume(context, remote, failure).await),
     };
-    match remote.administer(AdminAction::Deploy(DeploymentChange { record, base })).await {
-        Ok(_) => Ok(undo),
-        Err(failure) => {
-            let undo = undo.filter(|_| failure.exit == Exit::OutcomeUnknown);
-            Err(with_undo(suspension::resume(context, remote, failure).await, undo.as_deref()))
-        }
-    }
+    let deployed =
+        match remote.administer(AdminAction::Deploy(DeploymentChange { record, base })).await {
+            Ok(_) => Ok(()),
+            Err(failure) => Err(suspension::resume(context, remote, failure).await),
+        };
+    SavedData::conclude(saved, context, deployed).await
 }
 
 fn with_undo(mut failure: Failure, undo: Option<&str>) -> Failure {

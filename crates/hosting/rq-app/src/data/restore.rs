@@ -1,6 +1,10 @@
 //! `app restore`: stages an earlier state, stops the application, keeps its current state, and swaps the two.
 
-use rq_admin::{Context, signals::unless_stopped};
+use rq_admin::{
+    Context,
+    commands::restore::undo::{SavedData, UndoPlan},
+    signals::unless_stopped,
+};
 use rq_mount_protocol::directory::{AdminAction, Publication};
 use rq_terminal::{failure::Failure, terminal::Danger};
 use serde_json::json;
@@ -38,7 +42,9 @@ pub(super) async fn restore(
     let shell_advice = rollout::shell_advice(name);
     let images = if stored.deployment.is_some() { " and the images" } else { "" };
     let what = format!("{}{images} of {}", stored.tree.summary(), stored.origin);
-    let danger = Danger::Severe(name.to_owned());
+    let confirmation =
+        |plan: &UndoPlan| plan.confirmation(context, Danger::Severe(name.to_owned()));
+    let danger = plan.as_ref().map(confirmation).transpose()?;
     let change = match &plan {
         Some(plan) => format!(
             "This replaces all files of {name} with {what}, and restarts the application. {}",
@@ -46,7 +52,7 @@ pub(super) async fn restore(
         ),
         None => format!("This creates {name} with {what}"),
     };
-    if !context.agree(&change, plan.as_ref().map(|_| &danger), &remote.requests())? {
+    if !context.agree(&change, danger.as_ref(), &remote.requests())? {
         return Ok(());
     }
     let limit = current
@@ -61,8 +67,7 @@ pub(super) async fn restore(
             rollout::prepare_restore(context, &remote, &stored, current.as_ref()).await?;
         let copy = staged.upload(limit, stored.local_patterns.clone(), deployment).await?;
         let Some(plan) = plan else {
-            let undo = context.command(&["app", "remove", name]);
-            return Ok((Publication { copy, replaces: None }, Some(undo)));
+            return Ok((Publication { copy, replaces: None }, None));
         };
         is_suspended = true;
         let replaces = Some(stop(context, &remote).await?.version);
@@ -72,21 +77,31 @@ pub(super) async fn restore(
         ))
     };
     let result = match unless_stopped(Box::pin(preparing), WORDING.nothing_done).await {
-        Ok((publication, undo)) => {
-            remote.administer(AdminAction::Publish(publication)).await.map(|_| undo)
+        Ok((publication, saved)) => {
+            let published = remote.administer(AdminAction::Publish(publication)).await;
+            SavedData::conclude(saved, context, published.map(drop)).await
         }
         Err(failure) => Err(failure),
     };
     let undo = match staged.discard_if_failed(result).await {
         Err(failure) if is_suspended => return Err(resume(context, &remote, failure).await),
+        Ok(_) if current.is_none() => Some(context.command(&["app", "remove", name])),
         result => result?,
     };
     remote.warn_about_space().await;
     shell_advice.inspect(|advice| context.say(advice));
-    let (text, data) = (
-        format!("restored {name} with {what}"),
-        json!({ "name": name, "source": stored.origin, "restored": true }),
-    );
+    report(context, name, &what, &stored.origin, undo)
+}
+
+fn report(
+    context: &Context,
+    name: &str,
+    what: &str,
+    origin: &str,
+    undo: Option<String>,
+) -> Result<(), Failure> {
+    let text = format!("restored {name} with {what}");
+    let data = json!({ "name": name, "source": origin, "restored": true });
     match undo {
         Some(undo) => context.changed(&text, name, data, &undo),
         None => context.done(&text, name, data),

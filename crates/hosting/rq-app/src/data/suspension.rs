@@ -2,7 +2,11 @@
 
 use std::{pin::pin, time::Duration};
 
-use rq_admin::{Context, cluster::survey, commands::restore::undo::UndoPlan};
+use rq_admin::{
+    Context,
+    cluster::survey,
+    commands::restore::undo::{SavedData, UndoPlan},
+};
 use rq_mount_protocol::directory::{AdminAction, Description, DirectoryOutcome};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -54,13 +58,13 @@ pub(super) async fn stop(context: &Context, remote: &Remote<'_>) -> Result<Descr
     remote.existing().await
 }
 
-/// Keeps the current files, and returns the command that restores them. `None` if the user has agreed to lose them.
+/// Keeps the current files. Returns `None` if the user has agreed to lose them.
 pub(super) async fn keep(
     context: &Context,
     remote: &Remote<'_>,
     mut plan: UndoPlan,
     wording: &Wording,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<SavedData>, Failure> {
     if !plan.is_possible() {
         warn(&plan.describe());
         return Ok(None);

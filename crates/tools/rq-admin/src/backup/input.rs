@@ -45,6 +45,8 @@ pub(crate) struct BackupInput {
     pub(crate) is_empty: bool,
     /// Whether the source is a SQLite file that stores the directories of applications.
     pub(crate) stores_directories: bool,
+    /// How much of a database the source describes.
+    pub(crate) coverage: Coverage,
     /// When the backup was taken, if known.
     pub(crate) time: Option<Timestamp>,
     /// The path at which SQLite can read the database in place, if there is one.
@@ -53,6 +55,37 @@ pub(crate) struct BackupInput {
     pub(crate) position: Option<LogPosition>,
     /// The directory of the copy that is read instead, if the source has a WAL.
     pub(crate) recovered: Option<ScratchDirectory>,
+}
+
+/// How much of a database a source describes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    /// The source is a SQLite file, or a dump that is not known to be partial.
+    Database,
+    /// The source's manifest says that only these tables were dumped.
+    Tables(Vec<String>),
+    /// The source is a script that may depend on the current data.
+    Unknown,
+}
+
+impl Coverage {
+    fn of(head: &[u8]) -> Self {
+        if head.starts_with(SQLITE_MAGIC) || rq_backup::is_sql_dump(head) {
+            Self::Database
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// Refines what the content suggests with the manifest of its backup.
+    pub(crate) fn with_manifest_of(self, backup: Option<&BackupFile>) -> Self {
+        match backup.map(|backup| &backup.manifest) {
+            Some(Ok(manifest)) if !manifest.tables.is_empty() => {
+                Self::Tables(manifest.tables.clone())
+            }
+            _ => self,
+        }
+    }
 }
 
 impl BackupInput {
@@ -69,7 +102,13 @@ impl BackupInput {
         let backup = compare(path, downloaded.as_ref()).await?;
         let time = backup.as_ref().map(BackupFile::time);
         let position = backup.as_ref().and_then(BackupFile::position);
-        Ok(Self { time, position, ..Self::examine(path, downloaded, &identities)? })
+        let input = Self::examine(path, downloaded, &identities)?;
+        Ok(Self {
+            time,
+            position,
+            coverage: input.coverage.with_manifest_of(backup.as_ref()),
+            ..input
+        })
     }
 
     /// Detects and validates the format of a file. `downloaded` is the local copy if `path` is a URL.
@@ -130,17 +169,7 @@ impl BackupInput {
             return Err(Failure::new(Exit::Invalid, message));
         }
         if kind == Kind::Sqlite {
-            check_header(&head, length).map_err(|reason| {
-                // Some applications preallocate space after the last page. A truncated file gets no advice, because
-                // a copy would fill its last page with zeros and hide the damage.
-                let is_padded = length.is_some_and(|length| has_trailing_bytes(&head, length));
-                let intact = database
-                    .as_deref()
-                    .filter(|path| is_padded && rq_sqlite::list_definitions(path).is_ok());
-                let advice =
-                    intact.map(|path| format!(". {}", copy_advice(path))).unwrap_or_default();
-                Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}{advice}"))
-            })?;
+            check_length(&name, &head, length, database.as_deref())?;
         }
         Ok(Self {
             reader,
@@ -149,6 +178,7 @@ impl BackupInput {
             name,
             is_empty: catalog::is_empty_database(&head),
             stores_directories: stores_directories(&head),
+            coverage: Coverage::of(&head),
             time: None,
             database,
             position: None,
@@ -163,6 +193,23 @@ impl BackupInput {
         let wal = if self.recovered.is_some() { ", with the commits in its WAL" } else { "" };
         format!("{}{wal}{empty}", describe_source(&self.name, self.time, self.length))
     }
+}
+
+/// Checks the header of a SQLite file against its length. `database` is its local path, if it has one.
+fn check_length(
+    name: &str,
+    head: &[u8],
+    length: Option<u64>,
+    database: Option<&Path>,
+) -> Result<(), Failure> {
+    check_header(head, length).map_err(|reason| {
+        // Some applications preallocate space after the last page. A truncated file gets no advice, because a copy would
+        // fill its last page with zeros and hide the damage.
+        let is_padded = length.is_some_and(|length| has_trailing_bytes(head, length));
+        let intact = database.filter(|path| is_padded && rq_sqlite::list_definitions(path).is_ok());
+        let advice = intact.map(|path| format!(". {}", copy_advice(path))).unwrap_or_default();
+        Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}{advice}"))
+    })
 }
 
 /// Describes a backup or a restore point by its name, time, age and size.

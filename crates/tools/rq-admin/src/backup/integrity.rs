@@ -20,7 +20,7 @@ use crate::{
     backup::{
         catalog::BackupFile,
         cloud,
-        input::BackupInput,
+        input::{BackupInput, Coverage},
         inspector::{Digest, Kind},
         leftovers::ScratchDirectory,
     },
@@ -36,6 +36,8 @@ pub(crate) struct VerifiedBackup {
     pub(crate) database: PathBuf,
     /// Its format after decompression.
     pub(crate) kind: Kind,
+    /// How much of a database the backup describes.
+    pub(crate) coverage: Coverage,
     /// The size and SHA-256 of the stored file.
     pub(crate) checksum: Digest,
     /// Holds the downloaded, decompressed or generated files; deleted on drop.
@@ -78,8 +80,9 @@ pub(crate) async fn examine(
         checking.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
     };
     match unless_stopped(work, "the backup was not read completely").await {
-        Ok((database, kind, checksum)) => {
-            Ok(VerifiedBackup { database, kind, checksum, _scratch: scratch })
+        Ok((database, BackupInput { kind, coverage, .. }, checksum)) => {
+            let coverage = coverage.with_manifest_of(Some(copy));
+            Ok(VerifiedBackup { database, kind, coverage, checksum, _scratch: scratch })
         }
         Err(failure) => Err(copy.with_advice(failure).await),
     }
@@ -143,7 +146,7 @@ fn verify_stored(
     folder: &Path,
     identities: &Identities,
     shown: ProgressMode,
-) -> Result<(PathBuf, Kind, Digest), Failure> {
+) -> Result<(PathBuf, BackupInput, Digest), Failure> {
     let name = &copy.path;
     let damaged =
         |reason: &str| Failure::new(Exit::Invalid, format!("{name} is damaged: {reason}"));
@@ -160,12 +163,12 @@ fn verify_stored(
     let mut source = BackupInput::examine(Path::new(name), downloaded, identities)?;
     if source.kind == Kind::Sqlite && source.length.is_some() && source.recovered.is_none() {
         check(name, stored)?;
-        return Ok((stored.to_owned(), source.kind, checksum));
+        return Ok((stored.to_owned(), source, checksum));
     }
     let database = folder.join("database");
     write_database(name, source.kind, &mut source.reader, &database)?;
     check(name, &database)?;
-    Ok((database, source.kind, checksum))
+    Ok((database, source, checksum))
 }
 
 /// Writes the database that the decoded content of the backup `name` holds, into a new or empty file.
@@ -193,7 +196,7 @@ pub(crate) fn write_database(
         return rq_sqlite::run_script(database, false, content).map_err(|error| match error {
             ScriptError::Open(error) => Failure::new(Exit::Failed, error.to_string()),
             ScriptError::Statement { message, .. } if needs_extension(&message) => {
-                let advice = "A node with that extension can restore it. To verify backups without it, use --format=sqlite";
+                let advice = "A node with that extension can restore it into an empty database. To verify backups without it, use --format=sqlite";
                 Failure::new(Exit::Failed, format!("{name} cannot be checked without a SQLite extension: {message}. {advice}"))
             }
             error => damaged(&error.to_string()),

@@ -6,7 +6,10 @@ use clap::{Args, Subcommand, ValueHint};
 use rq_archive::Tiers;
 use rq_terminal::settings::duration;
 
-use super::target::{RecoveryTarget, hold_name};
+use super::{
+    retention::{Retention, keep_tiers},
+    target::{RecoveryTarget, hold_name},
+};
 
 /// The arguments of `rqctl archive`.
 #[derive(Clone, Debug, Subcommand)]
@@ -56,8 +59,8 @@ pub enum Archive {
         #[command(flatten)]
         archive: ArchiveUrl,
         /// Retention for all restore points, for level 2, and for level 3 and snapshots, like 1d,7d,30d
-        #[arg(long, value_name = "TIMES")]
-        keep: Tiers,
+        #[arg(long, value_name = "TIMES", value_parser = keep_tiers)]
+        keep: Retention<Tiers>,
     },
     /// Protect one restore point, or all, from pruning
     #[command(allow_missing_positional = true)]
@@ -154,8 +157,8 @@ pub struct ArchiveWatch {
     #[arg(long, value_name = "TIMES", default_value = Tiers::LEVELS)]
     pub levels: Tiers,
     /// Retention for all restore points, for level 2, and for level 3 and snapshots
-    #[arg(long, value_name = "TIMES", default_value = Tiers::KEEP)]
-    pub keep: Tiers,
+    #[arg(long, value_name = "TIMES", default_value = Tiers::KEEP, value_parser = keep_tiers)]
+    pub keep: Retention<Tiers>,
     /// Interval between restore tests, which restore and check the newest restore point
     #[arg(long, value_name = "TIME", default_value = "6h", value_parser = duration)]
     pub proof_interval: Duration,

@@ -10,7 +10,10 @@ use rq_blob::codec::Compression;
 use rq_terminal::settings::duration;
 use serde::{Deserialize, Serialize};
 
-use super::target::RecoveryTarget;
+use super::{
+    retention::{Retention, keep_within},
+    target::RecoveryTarget,
+};
 
 /// The arguments of `rqctl backup`.
 #[derive(Clone, Debug, Subcommand)]
@@ -160,9 +163,9 @@ pub struct BackupPrune {
     /// Keep one backup per month, for this many months that have backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_monthly: Option<usize>,
-    /// Keep all backups from this long before the newest one, like 36h or 7d
-    #[arg(long, value_name = "TIME", value_parser = duration, group = "rules")]
-    pub keep_within: Option<Duration>,
+    /// Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
+    #[arg(long, value_name = "TIME", value_parser = keep_within, group = "rules")]
+    pub keep_within: Option<Retention<Duration>>,
 }
 
 /// The arguments of `rqctl backup drill`.
@@ -246,7 +249,7 @@ pub struct RestoreFrom {
     /// Do nothing if the file of --to exists, or if the cluster's database has data
     #[arg(long)]
     pub if_missing: bool,
-    /// Exit with code 0 if the source has neither a backup nor an archive
+    /// Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
     #[arg(long)]
     pub if_backup_exists: bool,
 }

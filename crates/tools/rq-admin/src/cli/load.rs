@@ -10,7 +10,7 @@ use super::{backup::place, target::RecoveryTarget};
 /// The arguments of `rqctl boot`.
 #[derive(Args, Clone, Debug)]
 pub struct Boot {
-    /// SQLite file (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an
+    /// SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an
     /// archive to use its newest restore point
     #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
     pub file: PathBuf,

@@ -7,6 +7,7 @@ mod doctor;
 mod global;
 mod load;
 mod parsing;
+mod retention;
 mod target;
 
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
@@ -21,6 +22,7 @@ pub use self::{
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},
     load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
-    parsing::{attach_compress_value, reason},
+    parsing::{attach_compress_value, reason, unless_accidental_help},
+    retention::Retention,
     target::RecoveryTarget,
 };

@@ -15,6 +15,46 @@ pub fn attach_compress_value(words: &mut Vec<OsString>) {
     }
 }
 
+/// Turns a request for the help or the version into a usage error if the user meant something else. clap reads `-host` as
+/// `-h -o st`, and ignores what follows `-h`, so a script would do nothing and exit with code 0.
+pub fn unless_accidental_help(
+    error: clap::Error,
+    mut command: clap::Command,
+    words: &[OsString],
+) -> clap::Error {
+    if error.use_stderr() {
+        return error;
+    }
+    let is_request = |last: &usize| {
+        command.try_get_matches_from_mut(&words[..=*last]).is_err_and(|error| !error.use_stderr())
+    };
+    let Some(position) = (0..words.len()).find(is_request) else { return error };
+    let is_value = |word: &OsString| {
+        !word.to_string_lossy().starts_with('-') && !has_subcommand(&command, word)
+    };
+    let message = match &*words[position].to_string_lossy() {
+        "-h" if words.get(position + 1).is_some_and(is_value) => {
+            "-h prints the help, and takes no value; to name a host, use --host".to_owned()
+        }
+        "-help" | "-version" => return error,
+        flag if flag.len() > 2 && flag.starts_with('-') && !flag.starts_with("--") => {
+            // The value may be a URL with a password.
+            let name = flag.split('=').next().unwrap_or(flag);
+            format!(
+                "unexpected argument '{name}' found; long flags begin with two dashes, as in --host"
+            )
+        }
+        _ => return error,
+    };
+    command.error(ErrorKind::UnknownArgument, message)
+}
+
+/// Whether a subcommand at any depth has this name.
+fn has_subcommand(command: &clap::Command, name: &OsString) -> bool {
+    command.find_subcommand(name).is_some()
+        || command.get_subcommands().any(|child| has_subcommand(child, name))
+}
+
 /// Describes a command-line error in one line.
 pub fn reason(error: &clap::Error) -> String {
     if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {

@@ -11,7 +11,7 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
-use rq_blob::{AtomicFile, Blob, BlobStore, Error};
+use rq_blob::{AtomicFile, Blob, BlobStore, Error, UnknownData};
 use rq_terminal::failure::{Exit, Failure};
 
 use crate::backup::cloud;
@@ -164,6 +164,14 @@ impl Directory {
             modified: timestamp(blob.modified),
         });
         Ok(entries.collect())
+    }
+
+    /// Finds a file that may hold data, in a directory without backups.
+    ///
+    /// # Errors
+    /// The directory cannot be read.
+    pub(crate) async fn find_unknown_data(&self) -> Result<Option<UnknownData>, Failure> {
+        self.0.find_unknown_data().await.map_err(|error| read_failure(&self.0, &error))
     }
 
     /// The file with this name in the directory.

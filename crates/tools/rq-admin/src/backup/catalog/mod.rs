@@ -185,19 +185,28 @@ async fn resolve_among(
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
     }
-    newest.map(|copy| copy.path.clone().into()).ok_or_else(|| {
-        let message = match oldest {
-            None => no_backups_message(path),
-            Some(oldest) => format!("the oldest backup in {} is from {oldest}", path.display()),
-        };
-        Failure::new(Exit::NotFound, message)
-    })
+    match (newest, oldest) {
+        (Some(newest), _) => Ok(newest.path.clone().into()),
+        (None, Some(oldest)) => {
+            let message = format!("the oldest backup in {} is from {oldest}", path.display());
+            Err(Failure::new(Exit::NotFound, message))
+        }
+        (None, None) => Err(no_backups(path).await),
+    }
 }
 
-/// The message for a directory without backups. The usual reason is that it contains an archive.
-pub(crate) fn no_backups_message(path: &Path) -> String {
-    format!(
-        "no backups in {}; if it is an archive, use rqctl archive points and rqctl restore run",
-        path.display()
-    )
+/// Explains why a directory has no backups. The usual reason is that it contains an archive.
+pub(crate) async fn no_backups(path: &Path) -> Failure {
+    let name = path.display();
+    let content = match async { Directory::of(path)?.find_unknown_data().await }.await {
+        Ok(Some(data)) if data.is_old_litestream() => {
+            return Failure::new(Exit::Invalid, format!("{name}: {data}"));
+        }
+        Ok(Some(_)) => ", but it has other files",
+        Ok(None) | Err(_) => "",
+    };
+    let message = format!(
+        "no backups in {name}{content}; if it is an archive, use rqctl archive points and rqctl restore run"
+    );
+    Failure::new(Exit::NotFound, message)
 }

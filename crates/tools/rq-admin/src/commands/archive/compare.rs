@@ -46,19 +46,31 @@ pub async fn with_directory(
     ))
 }
 
-/// Exempts a restore point from retention. Returns the point's name and the command that ends the hold.
+/// A restore point that a command has exempted from retention.
+pub(crate) struct HeldPoint {
+    /// The name of the hold, which no other command shares.
+    pub(crate) name: String,
+    /// The point's name and the command that ends the hold.
+    pub(crate) description: String,
+}
+
+/// Exempts a restore point from retention.
 pub(crate) async fn hold_point(
     catalog: &Catalog,
     purpose: &str,
     txid: u64,
-) -> Result<String, Failure> {
-    let hold = Hold { name: format!("before-{purpose}-tx{txid}"), txid: Some(txid), placed: now() };
-    let unhold =
-        command_line(&["rqctl", "archive", "unhold", &catalog.archive.to_string(), &hold.name]);
+) -> Result<HeldPoint, Failure> {
+    let mut hold =
+        Hold { name: format!("before-{purpose}-tx{txid}"), txid: Some(txid), placed: now() };
     let placing = with(catalog, move |catalog| match catalog.archive.hold(&hold) {
-        // An earlier run has placed the same hold.
-        Err(Error::Fenced) => Ok(()),
-        result => result,
+        // Another run holds the same point, and removes its hold if it fails.
+        Err(Error::Fenced) => {
+            hold.name = format!("{}-{:x}", hold.name, fastrand::u32(..));
+            catalog.archive.hold(&hold).map(|()| hold.name)
+        }
+        result => result.map(|()| hold.name),
     });
-    placing.await.map(|()| format!("restore point tx{txid}, until you run {unhold}"))
+    let name = placing.await?;
+    let unhold = command_line(&["rqctl", "archive", "unhold", &catalog.archive.to_string(), &name]);
+    Ok(HeldPoint { name, description: format!("restore point tx{txid}, until you run {unhold}") })
 }

@@ -35,7 +35,8 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure
             show::verify(context, list(context, &archive).await?, quick).await
         }
         Command::Prune { archive, keep } => {
-            retention::prune(context, list(context, &archive).await?, keep).await
+            keep.warn_if_ambiguous();
+            retention::prune(context, list(context, &archive).await?, keep.period).await
         }
         Command::Hold { archive, name, at } => {
             let catalog = list(context, &archive).await?;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rq_api::status::friendly_bytes;
-use rq_archive::{At, Catalog, Pace, Plan};
+use rq_archive::{At, Catalog, Plan};
 use rq_blob::encryption::Identities;
 use rq_health::history::LogPosition;
 use rq_terminal::{
@@ -18,7 +18,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::store::{amount, list, with};
+use super::store::{amount, find_catalog, location, open_at, with};
 use crate::{
     Context,
     backup::{
@@ -27,7 +27,6 @@ use crate::{
         integrity::{check_integrity, scratch},
         leftovers::ScratchDirectory,
     },
-    cli::ArchiveUrl,
     commands::restore::file,
     signals::unless_stopped,
 };
@@ -63,10 +62,13 @@ pub(crate) async fn choose(
         }) => None,
         Err(failure) => return Err(failure),
     };
-    let mut catalog = match list(context, &ArchiveUrl { url: Some(url.to_owned()) }).await {
-        Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => return Ok(None),
+    let finding =
+        async { find_catalog(&open_at(context, &location(context, Some(url)).await?)?).await };
+    let mut catalog = match finding.await {
+        Ok(Some(catalog)) => catalog,
+        Ok(None) | Err(Failure { exit: Exit::NotFound | Exit::Usage, .. }) => return Ok(None),
         Err(_) if copy.is_some() => return Ok(None),
-        catalog => catalog?,
+        Err(failure) => return Err(failure),
     };
     let shortfall =
         Box::pin(super::shortfall::find(context, &mut catalog, at.unwrap_or_default())).await?;
@@ -172,6 +174,8 @@ impl ChosenPoint {
             return open_temporary(&self.fetch(context).await?.1);
         }
         let file = folder.join("database");
+        // A run that was killed may have left the file.
+        drop(fs::remove_file(&file));
         let restored = unless_stopped(self.restore(context, &file), "nothing was changed").await;
         let source = restored.and_then(|()| open_temporary(&file));
         // An open file stays readable after it is unlinked.
@@ -231,7 +235,7 @@ impl ChosenPoint {
         let (txid, to) = (self.plan.point.txid, to.to_owned());
         let mut progress = Progress::begin("fetching", Some(self.plan.bytes()), context.progress());
         let restoring = with(&self.catalog, move |catalog| {
-            catalog.restore(txid, &to, Pace::Fast, &mut |bytes| progress.add(bytes))?;
+            catalog.restore_new(txid, &to, &mut |bytes| progress.add(bytes))?;
             Ok(catalog.damaged.clone())
         });
         for (name, reason) in restoring.await? {

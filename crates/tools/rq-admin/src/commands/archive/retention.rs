@@ -137,7 +137,7 @@ pub(super) async fn release(context: &Context, catalog: Catalog) -> Result<(), F
     if !is_safe {
         context.say_despite_quiet(&format!(
             "the archived data is kept as {}",
-            hold_point(&catalog, "release", newest).await?
+            hold_point(&catalog, "release", newest).await?.description
         ));
     }
     let releasing = with(&catalog, |catalog| match catalog.release(None) {

@@ -179,6 +179,12 @@ pub(super) async fn verify(
     });
     let (losses, damaged, points) = reading.await?;
     let (url, is_valid) = (catalog.archive.to_string(), losses.is_empty() && damaged.is_empty());
+    if is_valid && points == 0 {
+        return Err(Failure::new(
+            Exit::NotFound,
+            format!("{url} has no restore point, so nothing was verified"),
+        ));
+    }
     let mut text: String =
         damaged.iter().map(|(name, why)| format!("{name} is damaged: {why}\n")).collect();
     text.extend(losses.iter().map(|loss| format!("{loss}\n")));

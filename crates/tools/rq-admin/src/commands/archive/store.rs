@@ -71,15 +71,22 @@ pub(in crate::commands) async fn list(
     context: &Context,
     ArchiveUrl { url }: &ArchiveUrl,
 ) -> Result<Catalog, Failure> {
-    blocking(&open_at(context, &location(context, url.as_deref()).await?)?, |archive| {
-        let catalog = archive.catalog()?;
-        if catalog.head.is_none() && catalog.files.is_empty() {
-            Err(Error::Empty)
-        } else {
-            Ok(catalog)
+    let archive = open_at(context, &location(context, url.as_deref()).await?)?;
+    if let Some(catalog) = find_catalog(&archive).await? {
+        return Ok(catalog);
+    }
+    Err(match blocking(&archive, Archive::find_unknown_data).await {
+        Ok(Some(data)) if data.is_old_litestream() => {
+            Failure::new(Exit::Invalid, format!("{archive}: {data}"))
         }
+        _ => failure(&archive, &Error::Empty),
     })
-    .await
+}
+
+/// Reads the catalog of an archive, if there is one.
+pub(super) async fn find_catalog(archive: &Archive) -> Result<Option<Catalog>, Failure> {
+    let catalog = blocking(archive, Archive::catalog).await?;
+    Ok((catalog.head.is_some() || !catalog.files.is_empty()).then_some(catalog))
 }
 
 /// Runs `work` on a clone of the catalog, on a blocking thread.

@@ -44,14 +44,16 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<(), 
         .map_err(|error| Failure::new(Exit::Invalid, format!("{name}: {error}")))?;
     // Fail at once on a wrong bucket or key. Later outages of the store are tolerated.
     blocking(&archive, rq_archive::Archive::proof).await?;
-    if !context.agree(&format!("This archives {name} to {archive}"), None, &[])? {
+    let asks = !args.once && args.keep.warn_if_ambiguous() && terminal::can_ask();
+    let danger = asks.then_some(&terminal::Danger::Moderate);
+    if !context.agree(&format!("This archives {name} to {archive}"), danger, &[])? {
         return Ok(());
     }
     let _scratch = Scratch::take(&folder)?;
     let settings = Settings {
         interval: args.interval,
         levels: args.levels,
-        keep: (!args.once).then_some(args.keep),
+        keep: (!args.once).then_some(args.keep.period),
         proof_interval: (!args.once).then_some(args.proof_interval),
         spool_bytes: SPOOL_BYTES,
         scratch: folder,

@@ -420,9 +420,16 @@ pub async fn find_tables(client: &Client, wanted: &[String]) -> Result<(), Failu
         return Ok(());
     }
     let received = client.query(&[Statement::new(LIST_TABLES)], &Params::default()).await;
-    let Ok(rows) = received.map_err(Failure::from).and_then(first_rows) else {
+    let rows = match received.map_err(Failure::from).and_then(first_rows) {
+        Ok(rows) => rows,
+        Err(Failure { exit: Exit::Unauthorized, .. }) => {
+            warn(
+                "the table names cannot be checked without the query permission; a misspelled table is left out",
+            );
+            return Ok(());
+        }
         // Let the backup request report the error.
-        return Ok(());
+        Err(_) => return Ok(()),
     };
     let names = first_column_texts(rows);
     match wanted.iter().find(|name| !names.contains(name)) {

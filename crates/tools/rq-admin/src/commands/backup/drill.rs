@@ -58,11 +58,14 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
                 "it was not checked",
             )
             .await?;
-            (fetched.name.clone(), open(&fetched.path)?)
+            let source = open(&fetched.path)?;
+            warn_if_empty(&fetched.name, &source);
+            (fetched.name.clone(), source)
         }
         // Only the node has the extensions that a complete check, or running a SQL dump, may need.
         RestoreSource::Backup(backup) if args.extensions_path.is_some() => {
             let source = backup.open(context).await?;
+            warn_if_empty(&source.name, &source);
             (source.name.clone(), source)
         }
         RestoreSource::Backup(backup) => {
@@ -86,6 +89,12 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
         unless_stopped(asking, "the temporary node was removed; the backup was not checked")
             .await?;
     report(context, &name, &checks, &responses)
+}
+
+fn warn_if_empty(name: &str, source: &BackupInput) {
+    if source.is_empty {
+        rq_terminal::terminal::warn(&format!("{name} is an empty database: it has no tables"));
+    }
 }
 
 /// Reads the statements of a file.

@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
-    failure::Failure,
+    failure::{Exit, Failure},
     report::{Report, table, table_without},
 };
 
@@ -18,7 +18,10 @@ use crate::{
 pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure> {
     let copies = catalog::inventory(&Directory::of(place)?).await?.with_warnings();
     if copies.is_empty() {
-        context.say(&catalog::no_backups_message(place));
+        match catalog::no_backups(place).await {
+            Failure { exit: Exit::NotFound, message } => context.say(&message),
+            unreadable => return Err(unreadable),
+        }
     }
     let now = catalog::now();
     let row = |copy: &BackupFile| {

@@ -31,6 +31,9 @@ struct RetentionDecision {
 pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), Failure> {
     let place = args.place.display();
     let copies = catalog::inventory(&Directory::of(&args.place)?).await?.with_warnings();
+    if copies.is_empty() {
+        terminal::warn(&catalog::no_backups(&args.place).await.message);
+    }
     let decisions = apply_rules(copies, args, catalog::now());
     if !context.global.dry_run {
         remove_partial_files(&args.place, None);
@@ -43,6 +46,9 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     if is_for_people && !context.global.quiet {
         // Show the list before asking for confirmation.
         terminal::print(terminal::printable(&report(&decisions, false).text).as_bytes())?;
+    }
+    if let Some(within) = &args.keep_within {
+        within.warn_if_ambiguous();
     }
     if !context.global.dry_run && !old.is_empty() {
         let change = format!("This permanently removes {count} ({bytes}) from {place}");
@@ -91,7 +97,7 @@ fn apply_rules(
         daily: args.keep_daily.unwrap_or_default(),
         weekly: args.keep_weekly.unwrap_or_default(),
         monthly: args.keep_monthly.unwrap_or_default(),
-        within: args.keep_within.unwrap_or_default(),
+        within: args.keep_within.as_ref().map(|within| within.period).unwrap_or_default(),
     };
     // Group by cluster, tables and emptiness, so that neither a partial backup nor one of a new, empty cluster
     // displaces a real one. Backups without a cluster ID belong to the oldest known cluster.

@@ -37,7 +37,12 @@ pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), 
         let (result, detail) = match support {
             Support::Full => ("ok", None),
             Support::Adapted(how) => ("ok", Some(how.clone())),
-            Support::Limited(why) => ("limited", Some(why.clone())),
+            Support::Limited(why) => {
+                if context.global.quiet {
+                    context.say_despite_quiet(&format!("warning: {}: {why}", operation.name()));
+                }
+                ("limited", Some(why.clone()))
+            }
             Support::Failed(error) => {
                 failure.get_or_insert_with(|| match error {
                     rq_blob::Error::File { source, .. } => {

@@ -48,7 +48,7 @@ pub(super) async fn several(
         backups = fastrand::choose_multiple(backups, count.into());
     }
     if backups.is_empty() && failures.is_empty() {
-        return Err(Failure::new(Exit::NotFound, catalog::no_backups_message(path)));
+        return Err(catalog::no_backups(path).await);
     }
     let (mut data, mut names, mut text) = (Vec::new(), Vec::new(), String::new());
     for copy in backups {

@@ -13,6 +13,9 @@ use crate::{
     commands::archive::store::{blocking, open_at},
 };
 
+/// The reason for which `--if-missing` leaves a cluster alone.
+pub(super) const HAS_DATA: &str = "the database has data";
+
 /// Whether a condition says that nothing is to be restored. That is then reported.
 pub(super) async fn is_skipped(context: &Context, from: &RestoreFrom) -> Result<bool, Failure> {
     let source = from.source.display().to_string();
@@ -21,19 +24,24 @@ pub(super) async fn is_skipped(context: &Context, from: &RestoreFrom) -> Result<
             format!("{} exists", to.display())
         }
         None if from.if_missing && count_objects(&context.client()?).await? > 0 => {
-            "the database has data".to_owned()
+            HAS_DATA.to_owned()
         }
         _ if from.if_backup_exists && has_nothing(context, &from.source).await? => {
             format!("there is no backup or archive at {source}")
         }
         _ => return Ok(false),
     };
-    let data = json!({ "source": source, "restored": false, "reason": reason });
-    context.done(&format!("nothing to do: {reason}"), &source, data).map(|()| true)
+    report_skipped(context, &source, &reason).map(|()| true)
 }
 
-/// Whether nothing was ever stored there. A missing bucket is an error, and so are damaged or unsuitable backups later:
-/// starting empty would hide them.
+/// Reports that a condition has prevented the restore.
+pub(super) fn report_skipped(context: &Context, source: &str, reason: &str) -> Result<(), Failure> {
+    let data = json!({ "source": source, "restored": false, "reason": reason });
+    context.done(&format!("nothing to do: {reason}"), source, data)
+}
+
+/// Whether nothing was ever stored there. A missing bucket and unrecognized data are errors, and so are damaged or
+/// unsuitable backups later: starting empty would hide them.
 async fn has_nothing(context: &Context, source: &Path) -> Result<bool, Failure> {
     let Some(url) = source.to_str() else { return Ok(false) };
     if url == "-" || (!url.contains("://") && !source.is_dir()) {
@@ -51,5 +59,12 @@ async fn has_nothing(context: &Context, source: &Path) -> Result<bool, Failure> 
             found => return found.map(|_| false),
         }
     }
-    Ok(catalog::list(&Directory::of(source)?).await?.is_empty())
+    let directory = Directory::of(source)?;
+    if !catalog::list(&directory).await?.is_empty() {
+        return Ok(false);
+    }
+    match directory.find_unknown_data().await? {
+        Some(data) => Err(Failure::new(Exit::Invalid, format!("{url}: {data}"))),
+        None => Ok(true),
+    }
 }

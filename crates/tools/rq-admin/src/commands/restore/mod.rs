@@ -1,6 +1,7 @@
 //! Plans and runs restores, and keeps the data that a restore replaces.
 
 mod conditions;
+mod dump;
 pub mod fetch;
 pub(crate) mod file;
 mod identity;

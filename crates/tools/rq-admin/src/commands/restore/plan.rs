@@ -22,7 +22,7 @@ use crate::{
     Context,
     backup::{
         catalog::{self, BackupFile},
-        input::BackupInput,
+        input::{BackupInput, Coverage},
         inspector::Kind,
         integrity::{VerifiedBackup, examine},
         schema_check::warn_about_schema,
@@ -105,7 +105,7 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
     };
     let identity = ClusterIdentity::query(context, &client).await;
     let confirm = identity.name(&leader.node.id);
-    let effect = effect(examined.kind, cluster.members.len(), in_cluster.len(), confirm);
+    let effect = effect(&examined.coverage, cluster.members.len(), in_cluster.len(), confirm);
     let time = catalog::whole_seconds(copy.time());
     let size = friendly_bytes(copy.bytes);
     let age = catalog::age(copy.time(), catalog::now());
@@ -161,15 +161,16 @@ fn append_changes(
 }
 
 /// Describes in one sentence what `restore run` would do.
-fn effect(kind: Kind, nodes: usize, tables: usize, confirm: &str) -> String {
+fn effect(coverage: &Coverage, nodes: usize, tables: usize, confirm: &str) -> String {
     let on = if nodes == 1 { "the only node".to_owned() } else { format!("all {nodes} nodes") };
-    match (kind, tables) {
-        (Kind::Sqlite, 0) => format!("A restore would fill the empty database on {on}"),
-        (Kind::Sqlite, _) => format!(
+    match (coverage, tables) {
+        (Coverage::Database, 0) => format!("A restore would fill the empty database on {on}"),
+        (Coverage::Database, _) => format!(
             "A restore would replace the whole database on {on}. rqctl restore run asks for confirmation: --confirm={confirm}"
         ),
-        (Kind::Sql, 0) => format!("A restore would run it on {on}, where the database is empty"),
-        (Kind::Sql, _) => "rqctl restore run would refuse it because the database is not empty; rqctl load would run it anyway".to_owned(),
+        (_, 0) => format!("A restore would run it on {on}, where the database is empty"),
+        (Coverage::Tables(_), _) => "rqctl restore run would refuse it because it has only some tables; name those with --table".to_owned(),
+        (Coverage::Unknown, _) => "rqctl restore run would refuse it because the database is not empty; rqctl load would run it anyway".to_owned(),
     }
 }
 

@@ -2,33 +2,50 @@
 
 use std::path::Path;
 
-use rq_api::{error::Code, paths, results::StatementResult};
+use rq_api::{
+    error::{Code, Outcome},
+    paths,
+    results::StatementResult,
+};
 use rq_client::{Client, Error, Upload};
 use rq_health::history::History;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
-    terminal::Danger,
+    terminal::{Danger, warn},
 };
 use serde_json::json;
 
 use super::{
-    conditions,
+    conditions, dump,
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
     source::RestoreSource,
     tables,
-    undo::{KeptData, UndoPlan},
+    undo::{UndoPlan, with_undo},
 };
 use crate::{
     Context,
-    backup::{input::BackupInput, inspector::Kind, schema_check::warn_about_schema},
+    backup::{
+        input::{BackupInput, Coverage},
+        inspector::Kind,
+        schema_check::warn_about_schema,
+    },
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _},
     commands::rows,
     signals::unless_stopped,
 };
+
+/// How a command replaces the database.
+#[derive(Clone, Copy, Default)]
+struct ReplaceOptions {
+    /// Whether a SQLite file goes to `/boot` instead of `/db/load`.
+    boots: bool,
+    /// Whether the command succeeds without a change if the database has data.
+    if_missing: bool,
+}
 
 /// `restore run`: boots a single node, and loads into a larger cluster.
 pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
@@ -47,32 +64,8 @@ pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failur
     let source = source.open(context).await?;
     let client = context.client()?;
     let cluster = Cluster::survey(&client).await?;
-    match source {
-        RestoreSource::Backup(script) if script.kind == Kind::Sql => {
-            restore_script(context, &client, script).await
-        }
-        source => replace(context, &client, &cluster, source, cluster.members.len() == 1).await,
-    }
-}
-
-/// Restores a SQL dump, which needs an empty database.
-async fn restore_script(
-    context: &Context,
-    client: &Client,
-    source: BackupInput,
-) -> Result<(), Failure> {
-    let objects = count_objects(client).await?;
-    if objects > 0 {
-        let message = format!(
-            "{} is a SQL script, and the database already has {}: restore into an empty database, or run the script anyway \
-             with {}",
-            source.name,
-            counted(objects),
-            context.load_command()
-        );
-        return Err(Failure::new(Exit::Refused, message));
-    }
-    run_script(context, client, source, None).await
+    let options = ReplaceOptions { boots: cluster.members.len() == 1, if_missing: from.if_missing };
+    replace(context, &client, &cluster, source, options).await
 }
 
 /// `boot`.
@@ -82,9 +75,9 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
     source.confirm_shortfall(context)?;
     let source = source.open(context).await?;
     let client = context.client()?;
-    if source.is_script() {
+    if matches!(&source, RestoreSource::Backup(input) if input.coverage != Coverage::Database) {
         let message = format!(
-            "{} is not a SQLite file; run a SQL script with {}",
+            "{} is not a SQLite file, or a dump of a whole database; run a SQL script with {}",
             source.name(),
             context.load_command()
         );
@@ -99,7 +92,8 @@ pub async fn boot(context: &Context, args: &Boot) -> Result<(), Failure> {
         );
         return Err(Failure::new(Exit::Refused, message));
     }
-    replace(context, &client, &cluster, source, true).await
+    replace(context, &client, &cluster, source, ReplaceOptions { boots: true, if_missing: false })
+        .await
 }
 
 /// `load`.
@@ -124,27 +118,39 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
         }
         Kind::Sqlite => {
             let cluster = Cluster::survey(&client).await?;
-            replace(context, &client, &cluster, RestoreSource::Backup(source), false).await
+            replace(
+                context,
+                &client,
+                &cluster,
+                RestoreSource::Backup(source),
+                ReplaceOptions::default(),
+            )
+            .await
         }
     }
 }
 
-/// Replaces the database with a SQLite file, and waits until all reachable nodes have it. A restore point is
+/// Replaces the database, and waits until all reachable nodes have it. A restore point is
 /// downloaded only after the confirmation.
 async fn replace(
     context: &Context,
     client: &Client,
     cluster: &Cluster,
     mut source: RestoreSource<BackupInput>,
-    boots: bool,
+    mut options: ReplaceOptions,
 ) -> Result<(), Failure> {
     let Some(leader) = cluster.leader() else {
         return Err(Failure::new(Exit::NotReady, "the cluster has no leader; see rqctl status"));
     };
     let objects = count_objects(client).await?;
+    if objects > 0 && options.if_missing {
+        return conditions::report_skipped(context, &source.name(), conditions::HAS_DATA);
+    }
     let had_directories = objects > 0 && stores_directories(client).await?;
     if let RestoreSource::Backup(input) = source {
-        source = RestoreSource::Backup(warn_about_schema(client, input).await?);
+        let input = prepare(context, client, input, objects == 0).await?;
+        options.boots &= input.kind == Kind::Sqlite;
+        source = RestoreSource::Backup(input);
     }
     let expects_directories = source.stores_directories().unwrap_or(had_directories);
     let file = source.described();
@@ -164,10 +170,10 @@ async fn replace(
             effect_on_kind(had_directories, expects_directories),
             undo_plan.describe_with_writes()
         );
-        (change, Some(UndoPlan::danger(identity.danger(&leader.node.id))))
+        (change, Some(undo_plan.confirmation(context, identity.danger(&leader.node.id))?))
     };
-    let path = if boots { paths::BOOT } else { paths::LOAD };
-    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(path, danger.is_some()))? {
+    let path = if options.boots { paths::BOOT } else { paths::LOAD };
+    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(path))? {
         return Ok(());
     }
     let name = source.name();
@@ -183,11 +189,30 @@ async fn replace(
         let effect = effect_on_kind(had_directories, input.stores_directories);
         context.consent.ask(effect.trim_end_matches(". "), danger)?;
     }
-    let kept = match &danger {
-        Some(danger) => undo_plan.execute(context, client, danger, &[]).await?,
-        None => KeptData::default(),
-    };
-    send_database(context, client, BackupInput { name, ..input }, boots, kept).await
+    let input = BackupInput { name, ..input };
+    Box::pin(commit(context, client, input, options, undo_plan, danger.as_ref())).await
+}
+
+/// Checks a backup, and converts it to the form in which it is sent.
+async fn prepare(
+    context: &Context,
+    client: &Client,
+    input: BackupInput,
+    is_target_empty: bool,
+) -> Result<BackupInput, Failure> {
+    match input.kind {
+        Kind::Sqlite => warn_about_schema(client, input).await,
+        // The cluster runs the script itself, because it may have extensions that the script needs.
+        Kind::Sql if is_target_empty => {
+            if let Coverage::Tables(tables) = &input.coverage {
+                warn(&format!("{} has only these tables: {}", input.name, tables.join(", ")));
+            }
+            Ok(input)
+        }
+        Kind::Sql => {
+            warn_about_schema(client, dump::into_database(context, client, input).await?).await
+        }
+    }
 }
 
 /// What a replacement means for applications, as a sentence of the confirmation.
@@ -204,38 +229,85 @@ fn effect_on_kind(had_directories: bool, gets_directories: bool) -> &'static str
     }
 }
 
-/// Sends the confirmed replacement, and reports the result.
+/// Sends the confirmed replacement, and reports the result. Without a `danger`, the database must still be empty.
+async fn commit(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+    options: ReplaceOptions,
+    undo_plan: UndoPlan,
+    danger: Option<&Danger>,
+) -> Result<(), Failure> {
+    let (name, kind) = (source.name.clone(), source.kind);
+    let kept = undo_plan.execute(context, client, danger, &[]).await?;
+    let is_overtaken =
+        async || Ok::<_, Failure>(danger.is_none() && count_objects(client).await? > 0);
+    let replacing = async {
+        if is_overtaken().await? {
+            return Ok(false);
+        }
+        let sent = match kind {
+            Kind::Sqlite => send_database(context, client, source, options.boots, kept.mark).await,
+            Kind::Sql => send_script(context, client, source, kept.mark).await,
+        };
+        // A conditional load that was rejected has changed nothing, so any data is another client's.
+        let is_rejected = kept.mark.is_some()
+            && matches!(sent, Err(Failure { exit: Exit::Invalid | Exit::Sql, .. }));
+        if is_rejected && matches!(is_overtaken().await, Ok(true)) {
+            Ok(false)
+        } else {
+            sent.map(|()| true)
+        }
+    };
+    let rest = "the database may still be replaced: wait, then check its contents";
+    let is_replaced = unless_stopped(replacing, rest).await;
+    let undo = kept.conclude(context, is_replaced.clone().map(drop)).await?;
+    match (is_replaced?, kind) {
+        (false, _) => report_overtaken(context, &name, options),
+        (true, Kind::Sql) => report_script(context, client, &name).await,
+        (true, Kind::Sqlite) => report_replaced(context, client, name, undo).await,
+    }
+}
+
 async fn send_database(
     context: &Context,
     client: &Client,
     source: BackupInput,
     boots: bool,
-    kept: KeptData,
+    mark: Option<u64>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
-    let upload = upload(context, source);
-    let without_default_timeout = context.without_default_timeout(client);
-    let replacing = async {
-        let replaced = if boots {
-            without_default_timeout.boot_unless_changed(upload, kept.mark).await
-        } else {
-            without_default_timeout.load_unless_changed(upload, kept.mark).await.map(drop)
-        };
-        replaced.map_err(|error| refusal(error, &name, Exit::Invalid))
+    let (client, upload) = (context.without_default_timeout(client), upload(context, source));
+    let replaced = if boots {
+        client.boot_unless_changed(upload, mark).await
+    } else {
+        client.load_unless_changed(upload, mark).await.map(drop)
     };
-    let rest = "the database may still be replaced: wait, then check its contents";
-    let replaced = unless_stopped(replacing, rest).await;
-    let undo = kept.release().await;
-    let with_undo = |mut failure: Failure| {
-        failure.message.extend(
-            undo.iter()
-                .map(|undo| format!("\nIf the database was replaced, this undoes it: {undo}")),
-        );
-        failure
-    };
-    replaced.map_err(
-        |failure| if failure.exit == Exit::Invalid { failure } else { with_undo(failure) },
-    )?;
+    replaced.map_err(|error| refusal(error, &name, Exit::Invalid))
+}
+
+/// Reports that a database which looked empty has received data from another client.
+fn report_overtaken(context: &Context, name: &str, options: ReplaceOptions) -> Result<(), Failure> {
+    let message = format!(
+        "{name} was not restored, because another client has filled the database meanwhile"
+    );
+    if !options.if_missing {
+        return Err(Failure::new(
+            Exit::Refused,
+            format!("{message}; to replace that data, run the command again"),
+        ));
+    }
+    warn(&message);
+    conditions::report_skipped(context, name, conditions::HAS_DATA)
+}
+
+async fn report_replaced(
+    context: &Context,
+    client: &Client,
+    name: String,
+    undo: Option<String>,
+) -> Result<(), Failure> {
+    let with_undo = |failure| with_undo(failure, undo.as_deref());
     let spread = wait_for_replication(client).await.map_err(with_undo)?;
     let objects = count_objects(client).await.map_err(with_undo)?;
     let text = format!("the database was replaced: {}, {}", counted(objects), spread.words());
@@ -258,13 +330,30 @@ async fn run_script(
     if !context.agree(&change, danger, &[format!("POST {}", paths::LOAD)])? {
         return Ok(());
     }
-    let without_default_timeout = context.without_default_timeout(client);
-    let running = async {
-        let loaded = without_default_timeout.load(upload(context, source)).await;
-        loaded.map_err(|error| refusal(error, &name, Exit::Sql))
-    };
     let rest = "the cluster may still run the script: wait, and check the result before you retry";
-    let received = unless_stopped(running, rest).await?;
+    let is_dump = source.coverage != Coverage::Unknown;
+    let sent = unless_stopped(send_script(context, client, source, None), rest).await;
+    sent.map_err(|mut failure| {
+        if is_dump && failure.message.contains("already exists") {
+            failure.message.push_str("\nTo replace the current data with this dump, use rqctl restore run");
+        } else if rq_sql::export::is_missing_parent(&failure.message) {
+            failure.message.push_str("\nTo load rows without checking their foreign keys, begin the script with PRAGMA foreign_keys=OFF;");
+        }
+        failure
+    })?;
+    report_script(context, client, &name).await
+}
+
+async fn send_script(
+    context: &Context,
+    client: &Client,
+    source: BackupInput,
+    mark: Option<u64>,
+) -> Result<(), Failure> {
+    let name = source.name.clone();
+    let client = context.without_default_timeout(client);
+    let loaded = client.load_unless_changed(upload(context, source), mark).await;
+    let received = loaded.map_err(|error| refusal(error, &name, Exit::Sql))?;
     for result in received.results {
         if let StatementResult::Error { message, .. } = result {
             // An error with a line number means that the server rolled back.
@@ -276,19 +365,26 @@ async fn run_script(
             return Err(Failure::new(Exit::Sql, format!("{name}: {message}. {stands}")));
         }
     }
+    Ok(())
+}
+
+async fn report_script(context: &Context, client: &Client, name: &str) -> Result<(), Failure> {
     let spread = wait_for_replication(client).await?;
     let data =
         json!({ "source": name, "replaced": false, "nodes": spread.have, "silent": spread.silent });
-    context.done(&format!("{name} was run {}", spread.words()), &name, data)
+    context.done(&format!("{name} was run {}", spread.words()), name, data)
 }
 
 /// Converts a client error. If the server rejected the file itself, the message names the file and has the given exit
 /// code.
 fn refusal(error: Error, name: &str, of_file: Exit) -> Failure {
     match error {
-        Error::Refused { code: Some(Code::InvalidRequest), message, .. } => {
-            Failure::new(of_file, format!("{name}: {message}"))
-        }
+        Error::Refused {
+            code: Some(Code::InvalidRequest),
+            outcome: Outcome::NotDone,
+            message,
+            ..
+        } => Failure::new(of_file, format!("{name}: {message}")),
         error => error.into(),
     }
 }

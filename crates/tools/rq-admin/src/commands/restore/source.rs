@@ -11,7 +11,6 @@ use crate::{
     backup::{
         catalog::{self, BackupFile},
         input::BackupInput,
-        inspector::Kind,
         integrity::{scratch, write_database},
         leftovers::ScratchDirectory,
         spool::in_thread,
@@ -98,21 +97,7 @@ impl RestoreSource {
 
     /// Writes the database to a temporary directory.
     pub(crate) async fn fetch(self, context: &Context) -> Result<FetchedDatabase, Failure> {
-        let source = self.open(context).await?;
-        let (name, description) = (source.name(), source.described());
-        let (directory, path) = match source {
-            RestoreSource::Point(point) => point.fetch(context).await?,
-            RestoreSource::Backup(mut input) => {
-                // Even a plain file is copied: only that read notices a program that writes to it.
-                let directory = scratch()?;
-                let path = directory.path().join("database");
-                let writing = in_thread(move |_| {
-                    write_database(&input.name, input.kind, &mut input.reader, &path).map(|()| path)
-                });
-                (directory, unless_stopped(writing, "nothing was changed").await??)
-            }
-        };
-        Ok(FetchedDatabase { name, description, path, directory })
+        self.open(context).await?.write_temporary(context).await
     }
 
     /// `restore run --to`.
@@ -162,8 +147,25 @@ impl RestoreSource<BackupInput> {
         }
     }
 
-    pub(crate) fn is_script(&self) -> bool {
-        matches!(self, Self::Backup(BackupInput { kind: Kind::Sql, .. }))
+    /// Writes the database to a temporary directory.
+    pub(crate) async fn write_temporary(
+        self,
+        context: &Context,
+    ) -> Result<FetchedDatabase, Failure> {
+        let (name, description) = (self.name(), self.described());
+        let (directory, path) = match self {
+            Self::Point(point) => point.fetch(context).await?,
+            Self::Backup(mut input) => {
+                // Even a plain file is copied: only that read notices a program that writes to it.
+                let directory = scratch()?;
+                let path = directory.path().join("database");
+                let writing = in_thread(move |_| {
+                    write_database(&input.name, input.kind, &mut input.reader, &path).map(|()| path)
+                });
+                (directory, unless_stopped(writing, "nothing was changed").await??)
+            }
+        };
+        Ok(FetchedDatabase { name, description, path, directory })
     }
 }
 

@@ -25,7 +25,7 @@ use super::{
     objects::definitions_of_cluster,
     replication::wait_for_replication,
     source::{FetchedDatabase, RestoreSource},
-    undo::{KeptData, UndoPlan},
+    undo::{UndoPlan, with_undo},
 };
 use crate::{
     Context,
@@ -49,6 +49,24 @@ struct Selection {
 }
 
 impl Selection {
+    /// Checks that the restore drops no table beyond those that the user has agreed to replace.
+    async fn expect_no_new_table(&self, client: &Client) -> Result<(), Failure> {
+        let schema = definitions_of_cluster(client).await?;
+        let exists = |table: &&String| {
+            schema.iter().any(|[kind, name, _]| kind == "table" && name.eq_ignore_ascii_case(table))
+        };
+        let mut added = self.restore.tables.iter().filter(|table| !self.replaced.contains(table));
+        match added.find(exists).filter(|_| self.restore.new_name.is_none()) {
+            None => Ok(()),
+            Some(table) => {
+                let message = format!(
+                    "nothing was restored, because another client has created table {table} meanwhile; to replace it, run the command again"
+                );
+                Err(Failure::new(Exit::Refused, message))
+            }
+        }
+    }
+
     fn impact(&self) -> Result<RestoreImpact, Failure> {
         RestoreImpact::of(&self.restore, &self.database)
             .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", self.source)))
@@ -119,7 +137,9 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     refuse_breakage(&impact)?;
     let identity = ClusterIdentity::query(context, &client).await;
     let undo_plan = UndoPlan::new(context, &cluster);
-    let danger = (!replaced.is_empty()).then(|| UndoPlan::danger(identity.danger(&leader.node.id)));
+    let danger = (!replaced.is_empty())
+        .then(|| undo_plan.confirmation(context, identity.danger(&leader.node.id)))
+        .transpose()?;
     let effect = if danger.is_some() {
         undo_plan.describe_with_writes()
     } else {
@@ -127,24 +147,22 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
     };
     let change =
         format!("This restores {summary} from {source} into {}. {effect}", identity.described());
-    if !context.agree(
-        &change,
-        danger.as_ref(),
-        &undo_plan.requests(paths::LOAD, danger.is_some()),
-    )? {
+    if !context.agree(&change, danger.as_ref(), &undo_plan.requests(paths::LOAD))? {
         return Ok(());
     }
     let replaced: Vec<_> = replaced.iter().map(String::as_str).collect();
-    let kept = match &danger {
-        Some(danger) => undo_plan.execute(context, &client, danger, &replaced).await?,
-        None => KeptData::default(),
-    };
+    let kept = undo_plan.execute(context, &client, danger.as_ref(), &replaced).await?;
     context.say(&format!("restoring {summary}; writes wait meanwhile"));
     let rest = "the tables may still be restored: wait, then check them";
-    let sent = unless_stopped(send(context, &client, &selection, kept.mark), rest).await;
-    let undo = kept.release().await;
-    sent?;
-    let spread = wait_for_replication(&client).await?;
+    let sending = async {
+        selection.expect_no_new_table(&client).await?;
+        send(context, &client, &selection, kept.mark).await
+    };
+    let sent = unless_stopped(sending, rest).await;
+    let undo = kept.conclude(context, sent).await?;
+    let spread = wait_for_replication(&client)
+        .await
+        .map_err(|failure| with_undo(failure, undo.as_deref()))?;
     let tables = restore.new_name.clone().map_or_else(|| restore.tables.clone(), |name| vec![name]);
     let violations = check_foreign_keys(&client, &tables).await;
     let violations = violations

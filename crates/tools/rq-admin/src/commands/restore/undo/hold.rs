@@ -5,6 +5,7 @@
 
 use std::{
     hash::{BuildHasher as _, RandomState},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -36,14 +37,17 @@ pub(super) struct WriteHold {
     /// The path and query of a renewal.
     pub(super) target: String,
     renewals: JoinHandle<()>,
+    /// The mark on which the replacement is conditional, once it is chosen.
+    condition: Arc<OnceLock<u64>>,
 }
 
 impl WriteHold {
     /// Starts the renewals. Writes are certain to be blocked once [`Self::mark`] has returned.
     pub(super) fn new(client: &Client) -> Self {
         let target = format!("{}?id={}", paths::HOLD, RandomState::new().hash_one(0_u8).max(1));
-        let renewals = tokio::spawn(renew(client.clone(), target.clone()));
-        Self { client: client.clone(), target, renewals }
+        let condition = Arc::default();
+        let renewals = tokio::spawn(renew(client.clone(), target.clone(), Arc::clone(&condition)));
+        Self { client: client.clone(), target, renewals, condition }
     }
 
     /// Waits for the writes in progress, and returns the mark; `None` if the node cannot hold writes.
@@ -52,9 +56,7 @@ impl WriteHold {
             Err(Failure { exit: Exit::NotFound, .. }) => return Ok(None),
             body => body?,
         };
-        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let mark = body["mark"].as_str().and_then(|mark| mark.parse().ok());
-        mark.map(Some).ok_or_else(|| {
+        parse_mark(&body).map(Some).ok_or_else(|| {
             Failure::new(
                 Exit::Failed,
                 format!("the response of {} has no mark; nothing was changed", paths::HOLD),
@@ -62,11 +64,16 @@ impl WriteHold {
         })
     }
 
+    /// Ends the hold as soon as `mark` is stale, as after a concurrent restore. The replacement can then only fail, so
+    /// writes need not wait for its upload.
+    pub(super) fn release_when_stale(&self, mark: u64) {
+        self.condition.get_or_init(|| mark);
+    }
+
     /// Lets writes continue. If the request fails, the hold expires.
     pub(super) async fn release(self) {
         self.renewals.abort();
-        let target = format!("{}&release", self.target);
-        drop(timeout(RESPONSE_TIMEOUT, post(&self.client, &target)).await);
+        release(&self.client, &self.target).await;
     }
 }
 
@@ -76,11 +83,25 @@ impl Drop for WriteHold {
     }
 }
 
-async fn renew(client: Client, target: String) {
+async fn renew(client: Client, target: String, condition: Arc<OnceLock<u64>>) {
     loop {
         sleep(RENEWAL_INTERVAL).await;
-        drop(timeout(RESPONSE_TIMEOUT, post(&client, &target)).await);
+        let expected = condition.get().copied();
+        if let Ok(Ok(body)) = timeout(RESPONSE_TIMEOUT, post(&client, &target)).await
+            && expected.is_some()
+            && parse_mark(&body) != expected
+        {
+            return release(&client, &target).await;
+        }
     }
+}
+
+async fn release(client: &Client, target: &str) {
+    drop(timeout(RESPONSE_TIMEOUT, post(client, &format!("{target}&release"))).await);
+}
+
+fn parse_mark(body: &[u8]) -> Option<u64> {
+    serde_json::from_slice::<Value>(body).ok()?["mark"].as_str()?.parse().ok()
 }
 
 async fn post(client: &Client, target: &str) -> Result<Vec<u8>, rq_client::Error> {

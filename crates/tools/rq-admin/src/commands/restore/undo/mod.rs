@@ -2,6 +2,7 @@
 
 mod directory;
 mod hold;
+mod saved;
 
 use std::time::Duration;
 
@@ -13,9 +14,12 @@ use rq_terminal::{
     terminal::{Danger, warn},
 };
 
+pub use self::saved::SavedData;
+pub(crate) use self::saved::with_undo;
 use self::{
     directory::{NoDirectory, UndoDirectory},
     hold::WriteHold,
+    saved::SavedPlace,
 };
 use crate::{
     Context,
@@ -41,24 +45,51 @@ const WITHOUT_HOLD: &str = "Stop the clients first: the undo lacks what they wri
 /// The ending of a confirmation that also covers a failure to keep the current data.
 const WITHOUT_UNDO: &str = "-without-undo";
 
-/// The data that a restore has kept. Writes are blocked until [`Self::release`].
-#[derive(Default)]
+/// The condition of a replacement, and the data that was kept for it. Writes are blocked until [`Self::conclude`].
 pub(crate) struct KeptData {
-    /// The command that restores the data.
-    undo: Option<String>,
-    /// The condition for the load.
+    saved: Option<SavedData>,
+    /// The condition for the load; `None` only if the cluster does not support one.
     pub(crate) mark: Option<u64>,
     hold: Option<WriteHold>,
 }
 
 impl KeptData {
-    /// Lets writes continue, and returns the command that undoes the restore.
-    pub(crate) async fn release(self) -> Option<String> {
-        if let Some(hold) = self.hold {
+    /// Lets writes continue after the attempt to replace the data. See [`SavedData::conclude`] for the result.
+    pub(crate) async fn conclude(
+        mut self,
+        context: &Context,
+        replaced: Result<(), Failure>,
+    ) -> Result<Option<String>, Failure> {
+        self.release().await;
+        SavedData::conclude(self.saved, context, replaced).await
+    }
+
+    async fn release(&mut self) {
+        if let Some(hold) = self.hold.take() {
             hold.release().await;
         }
-        self.undo
     }
+
+    async fn discard(&mut self) {
+        if let Some(saved) = self.saved.take() {
+            saved.discard().await;
+        }
+    }
+
+    async fn update_mark(&mut self) -> Result<(), Failure> {
+        if let Some(hold) = &self.hold {
+            self.mark = hold.mark().await?;
+        }
+        Ok(())
+    }
+}
+
+/// Why the current data was not kept.
+enum KeepError {
+    /// Writes cannot be held, so a load would fail too.
+    NotHeld(Failure),
+    /// Neither a restore point nor a backup could be saved. The user may choose to continue.
+    NotSaved(Failure),
 }
 
 /// Where the current database can be kept.
@@ -120,24 +151,40 @@ impl UndoPlan {
         }
     }
 
-    /// The requests that a dry run shows for a load to `path`, which keeps the current data if it `replaces` any.
-    pub(crate) fn requests(&self, path: &str, replaces: bool) -> Vec<String> {
-        if !(replaces && self.can_hold && self.is_possible()) {
+    /// The requests that a dry run shows for a load to `path`.
+    pub(crate) fn requests(&self, path: &str) -> Vec<String> {
+        if !self.can_hold {
             return vec![format!("POST {path}")];
         }
         let hold = format!("POST {}?id=ID", rq_api::paths::HOLD);
         vec![hold.clone(), format!("POST {path}?unless_changed=MARK"), format!("{hold}&release")]
     }
 
-    /// Extends a confirmation by the name that [`Self::execute`] asks for if the current data cannot be kept.
-    pub(crate) fn danger(mut danger: Danger) -> Danger {
-        if let Danger::SevereAnyOf { name, aliases } = &mut danger {
-            aliases.push(format!("{name}{WITHOUT_UNDO}"));
+    /// Adapts a confirmation: `NAME-without-undo` is always accepted, and is required if the data cannot be kept.
+    ///
+    /// # Errors
+    /// The data cannot be kept, and `--confirm` does not cover that.
+    pub fn confirmation(&self, context: &Context, danger: Danger) -> Result<Danger, Failure> {
+        let (name, mut aliases) = match danger {
+            Danger::Moderate => return Ok(danger),
+            Danger::Severe(name) => (name, Vec::new()),
+            Danger::SevereAnyOf { name, aliases } => (name, aliases),
+        };
+        let discarding: Vec<_> =
+            aliases.iter().chain([&name]).map(|name| format!("{name}{WITHOUT_UNDO}")).collect();
+        if let (None, Err(problem)) = (&self.archive, &self.directory) {
+            require_consent_to_discard(context, &name, &problem.reason)?;
+            return Ok(Danger::SevereAnyOf {
+                name: format!("{name}{WITHOUT_UNDO}"),
+                aliases: discarding,
+            });
         }
-        danger
+        aliases.extend(discarding);
+        Ok(Danger::SevereAnyOf { name, aliases })
     }
 
-    /// Blocks writes, and keeps the current database. The undo restores only these `tables`, if there are any.
+    /// Blocks writes, and keeps the current database if there is a `danger`. The undo restores only these `tables`, if
+    /// there are any. Whatever the caller has read about the database, it must read again before it sends the load.
     ///
     /// # Errors
     /// The user has interrupted the command, or has not agreed to continue without a way back.
@@ -145,61 +192,78 @@ impl UndoPlan {
         self,
         context: &Context,
         client: &Client,
-        danger: &Danger,
+        danger: Option<&Danger>,
         tables: &[&str],
     ) -> Result<KeptData, Failure> {
-        if !self.is_possible() {
-            warn(&self.describe());
-            return Ok(KeptData::default());
+        match danger {
+            Some(_) if !self.is_possible() => warn(&self.describe()),
+            Some(danger) => match self.hold_writes(context, client, Some(tables)).await {
+                Ok(kept) => return Ok(kept),
+                Err(KeepError::NotHeld(failure)) => return Err(failure),
+                Err(KeepError::NotSaved(failure)) => {
+                    confirm_without_undo(context, danger, failure)?;
+                }
+            },
+            None => {}
         }
-        let tables: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
-        let mut kept =
-            KeptData { hold: self.can_hold.then(|| WriteHold::new(client)), ..KeptData::default() };
-        let keeping = Box::pin(self.keep_all_writes(context, client, &tables, &mut kept));
-        let result = unless_stopped(keeping, "nothing was changed").await;
-        if matches!(result, Ok(None)) {
-            return Ok(kept);
-        }
-        kept.release().await;
-        if let Some(failure) = result? {
-            confirm_without_undo(context, danger, failure)?;
-        }
-        Ok(KeptData::default())
+        let held = self.hold_writes(context, client, None).await;
+        held.map_err(|(KeepError::NotHeld(failure) | KeepError::NotSaved(failure))| failure)
     }
 
-    /// Fills `kept`, or returns why the data cannot be kept.
-    ///
-    /// # Errors
-    /// Writes cannot be held, so a load would fail too.
+    /// Blocks writes, and saves the data if there are `undo_tables`. After an error, neither a hold nor saved data remains.
+    async fn hold_writes(
+        &self,
+        context: &Context,
+        client: &Client,
+        undo_tables: Option<&[&str]>,
+    ) -> Result<KeptData, KeepError> {
+        let hold = self.can_hold.then(|| WriteHold::new(client));
+        let mut kept = KeptData { saved: None, mark: None, hold };
+        let keeping = Box::pin(async {
+            kept.update_mark().await?;
+            Ok(match undo_tables {
+                Some(tables) => self.keep_all_writes(context, client, tables, &mut kept).await,
+                None => Ok(()),
+            })
+        });
+        let result = unless_stopped(keeping, "nothing was changed").await;
+        if let Err(error) = result.map_err(KeepError::NotHeld).flatten() {
+            kept.release().await;
+            kept.discard().await;
+            return Err(error);
+        }
+        if let Some((hold, mark)) = kept.hold.as_ref().zip(kept.mark) {
+            hold.release_when_stale(mark);
+        }
+        Ok(kept)
+    }
+
+    /// Saves the data in `kept`, again if a write slips through the hold.
     async fn keep_all_writes(
         &self,
         context: &Context,
         client: &Client,
         tables: &[&str],
         kept: &mut KeptData,
-    ) -> Result<Option<Failure>, Failure> {
-        if let Some(hold) = &kept.hold {
-            kept.mark = hold.mark().await?;
-        }
-        let hold = kept.hold.as_ref().filter(|_| kept.mark.is_some());
+    ) -> Result<(), KeepError> {
+        let flags: Vec<_> = tables.iter().flat_map(|table| ["--table", table]).collect();
         for _ in 0..KEEP_ATTEMPTS {
-            let source = match self.save(context, client, hold).await {
-                Ok(source) => source,
-                Err(failure) => return Ok(Some(failure)),
-            };
             let before = kept.mark;
-            match hold {
-                Some(hold) => kept.mark = hold.mark().await?,
+            let hold = kept.hold.as_ref().filter(|_| before.is_some());
+            let place = self.save(context, client, hold).await.map_err(KeepError::NotSaved)?;
+            kept.saved = Some(SavedData::new(context, place, &["restore", "run"], &flags));
+            match before {
+                Some(_) => kept.update_mark().await.map_err(KeepError::NotHeld)?,
                 None => context.say(WITHOUT_HOLD),
             }
             if kept.mark == before {
-                kept.undo = Some(undo_command(context, &["restore", "run"], &source, tables));
-                return Ok(None);
+                return Ok(());
             }
+            kept.discard().await;
             context.say("the hold on writes was interrupted; keeping the current data again");
         }
         let message = "nothing was changed, because the hold on writes was interrupted repeatedly; see rqctl status";
-        Err(Failure::new(Exit::NotReady, message))
+        Err(KeepError::NotHeld(Failure::new(Exit::NotReady, message)))
     }
 
     /// Why the current data cannot be kept, if choosing a writable directory is all that it takes.
@@ -213,7 +277,7 @@ impl UndoPlan {
         self.archive.is_some() || self.directory.is_ok()
     }
 
-    /// Keeps the current database, and returns `command` with its location. The caller has stopped the writer.
+    /// Keeps the current database, for an undo by `command`. The caller has stopped the writer.
     ///
     /// # Errors
     /// Neither a restore point nor a backup could be kept, or a signal has arrived.
@@ -222,17 +286,17 @@ impl UndoPlan {
         context: &Context,
         client: &Client,
         command: &[&str],
-    ) -> Result<String, Failure> {
-        Ok(undo_command(context, command, &self.save(context, client, None).await?, &[]))
+    ) -> Result<SavedData, Failure> {
+        Ok(SavedData::new(context, self.save(context, client, None).await?, command, &[]))
     }
 
-    /// Keeps a restore point or a backup, and returns the arguments that name it.
+    /// Keeps a restore point or a backup.
     async fn save(
         &self,
         context: &Context,
         client: &Client,
         hold: Option<&WriteHold>,
-    ) -> Result<Vec<String>, Failure> {
+    ) -> Result<SavedPlace, Failure> {
         if let Some((url, cluster)) = &self.archive {
             let keeping = Box::pin(async {
                 if !self.is_archived {
@@ -241,7 +305,7 @@ impl UndoPlan {
                 keep_restore_point(context, url, cluster).await
             });
             match unless_stopped(keeping, "nothing was changed").await {
-                Ok(txid) => return Ok(vec![url.clone(), "--at".to_owned(), format!("tx{txid}")]),
+                Ok(place) => return Ok(place),
                 Err(failure) if failure.exit.is_signal() => return Err(failure),
                 Err(failure) => {
                     context.say(&format!("no restore point was kept: {}", failure.message));
@@ -255,10 +319,7 @@ impl UndoPlan {
         directory
             .create()
             .map_err(|error| catalog::unreadable(directory.path.display(), &error))?;
-        let path =
-            save_unchecked(context, client, directory.path.clone()).await?.display().to_string();
-        context.say_despite_quiet(&format!("the current data is kept in {path}"));
-        Ok(vec![path])
+        save_unchecked(context, client, directory.path.clone()).await.map(SavedPlace::Backup)
     }
 }
 
@@ -266,15 +327,16 @@ fn cannot_undo(reason: &str) -> String {
     format!("This CANNOT BE UNDONE, because the current data cannot be backed up: {reason}")
 }
 
-/// Builds the command that restores `source`.
-fn undo_command(context: &Context, command: &[&str], source: &[String], flags: &[&str]) -> String {
-    let source: Vec<_> = source.iter().map(String::as_str).collect();
-    let undo = context.command(&[command, &source, flags].concat());
-    // `--quiet` hides the final report, but the way back must reach a script's log.
-    if context.global.quiet {
-        context.say_despite_quiet(&format!("To undo: {undo}"));
+/// Refuses a `--confirm` that does not cover the loss of the current data.
+fn require_consent_to_discard(context: &Context, name: &str, reason: &str) -> Result<(), Failure> {
+    if context.consent.confirm.as_ref().is_none_or(|typed| typed.ends_with(WITHOUT_UNDO)) {
+        return Ok(());
     }
-    undo
+    let message = format!(
+        "nothing was restored, because the current data could not be kept: {reason}; correct that, or discard the data with {}",
+        crate::command_line(&[format!("--confirm={name}{WITHOUT_UNDO}")])
+    );
+    Err(Failure::new(Exit::Refused, message))
 }
 
 /// Asks again after a promise to keep the current data was broken. The first confirmation does not cover that, except
@@ -287,16 +349,10 @@ fn confirm_without_undo(
     if failure.exit.is_signal() {
         return Err(failure);
     }
-    if let (Danger::SevereAnyOf { name, .. }, Some(typed)) = (danger, &context.consent.confirm)
+    if let Danger::SevereAnyOf { name, .. } = danger
         && failure.exit != Exit::Unauthorized
-        && !typed.ends_with(WITHOUT_UNDO)
     {
-        let message = format!(
-            "nothing was restored, because the current data could not be kept: {}; correct that, or discard the data with {}",
-            failure.message,
-            crate::command_line(&[format!("--confirm={name}{WITHOUT_UNDO}")])
-        );
-        return Err(Failure::new(Exit::Refused, message));
+        require_consent_to_discard(context, name, &failure.message)?;
     }
     warn(&cannot_undo(&failure.message));
     context.consent.ask("This replaces the data permanently", danger)
@@ -324,7 +380,11 @@ async fn await_archive(client: &Client, hold: Option<&WriteHold>) -> Result<(), 
 }
 
 /// Checks that this user can read the newest restore point, and holds that point.
-async fn keep_restore_point(context: &Context, url: &str, cluster: &str) -> Result<u64, Failure> {
+async fn keep_restore_point(
+    context: &Context,
+    url: &str,
+    cluster: &str,
+) -> Result<SavedPlace, Failure> {
     let catalog = list(context, &ArchiveUrl { url: Some(url.to_owned()) }).await?;
     let txid = catalog.highest();
     if catalog
@@ -342,9 +402,6 @@ async fn keep_restore_point(context: &Context, url: &str, cluster: &str) -> Resu
         catalog.plan(At::Txid(txid)).and_then(|plan| catalog.check_keys(&plan))
     })
     .await?;
-    context.say_despite_quiet(&format!(
-        "the current data is kept as {}",
-        hold_point(&catalog, "restore", txid).await?
-    ));
-    Ok(txid)
+    let hold = hold_point(&catalog, "restore", txid).await?;
+    Ok(SavedPlace::Point { archive: Box::new(catalog.archive), url: url.to_owned(), txid, hold })
 }

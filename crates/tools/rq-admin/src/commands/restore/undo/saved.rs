@@ -1,0 +1,131 @@
+//! The restore point or backup from which a restore can be undone.
+
+use std::path::PathBuf;
+
+use rq_archive::Archive;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::{say, warn},
+};
+
+use crate::{
+    Context,
+    backup::catalog::{self, BackupFile},
+    commands::archive::{compare::HeldPoint, store::blocking},
+};
+
+/// Introduces the undo of a replacement whose outcome is unknown.
+const UNDO_IN_DOUBT: &str = "If the data was replaced, this undoes it";
+
+/// The data that is about to be replaced. The user learns of it only if the replacement may have happened.
+pub struct SavedData {
+    place: SavedPlace,
+    /// The command that restores the data.
+    undo: String,
+    /// Whether the data was announced or discarded.
+    is_concluded: bool,
+}
+
+/// Where the data was saved.
+pub(super) enum SavedPlace {
+    Point { archive: Box<Archive>, url: String, txid: u64, hold: HeldPoint },
+    Backup(PathBuf),
+}
+
+impl SavedData {
+    /// The undo consists of `command`, the arguments that name `place`, and `flags`.
+    pub(super) fn new(
+        context: &Context,
+        place: SavedPlace,
+        command: &[&str],
+        flags: &[&str],
+    ) -> Self {
+        let source = match &place {
+            SavedPlace::Point { url, txid, .. } => {
+                vec![url.clone(), "--at".to_owned(), format!("tx{txid}")]
+            }
+            SavedPlace::Backup(path) => vec![path.display().to_string()],
+        };
+        let source: Vec<_> = source.iter().map(String::as_str).collect();
+        Self {
+            place,
+            is_concluded: false,
+            undo: context.command(&[command, &source, flags].concat()),
+        }
+    }
+
+    /// Returns the command that undoes a replacement. If the replacement has certainly failed, removes the saved data.
+    ///
+    /// # Errors
+    /// The error of the replacement, with the undo if its outcome is unknown.
+    pub async fn conclude(
+        saved: Option<Self>,
+        context: &Context,
+        replaced: Result<(), Failure>,
+    ) -> Result<Option<String>, Failure> {
+        let Some(saved) = saved else { return replaced.map(|()| None) };
+        match replaced {
+            Ok(()) => Ok(Some(saved.announce(context))),
+            Err(failure)
+                if failure.exit.is_signal()
+                    || matches!(failure.exit, Exit::OutcomeUnknown | Exit::TimedOut) =>
+            {
+                Err(with_undo(failure, Some(&saved.announce(context))))
+            }
+            Err(failure) => {
+                saved.discard().await;
+                Err(failure)
+            }
+        }
+    }
+
+    /// Removes the backup, or the hold on the restore point.
+    pub(super) async fn discard(mut self) {
+        self.is_concluded = true;
+        let removed = match &self.place {
+            SavedPlace::Point { archive, hold, .. } => {
+                let name = hold.name.clone();
+                blocking(archive, move |archive| archive.unhold(&name)).await
+            }
+            SavedPlace::Backup(path) => {
+                async { catalog::remove(&BackupFile::find(path).await?).await }.await
+            }
+        };
+        if let Err(failure) = removed {
+            warn(&format!(
+                "the saved data is not needed, but was not removed: {}",
+                failure.message
+            ));
+        }
+    }
+
+    fn announce(mut self, context: &Context) -> String {
+        self.is_concluded = true;
+        context.say_despite_quiet(&match &self.place {
+            SavedPlace::Point { hold, .. } => {
+                format!("the current data is kept as {}", hold.description)
+            }
+            SavedPlace::Backup(path) => format!("the current data is kept in {}", path.display()),
+        });
+        // `--quiet` hides the final report, but the way back must reach a script's log.
+        if context.global.quiet {
+            context.say_despite_quiet(&format!("To undo: {}", self.undo));
+        }
+        self.undo.clone()
+    }
+}
+
+/// The shell abandons a command at Ctrl-C, when the replacement may be under way.
+impl Drop for SavedData {
+    fn drop(&mut self) {
+        if !self.is_concluded {
+            say(&format!("{UNDO_IN_DOUBT}: {}", self.undo));
+        }
+    }
+}
+
+/// Adds the undo to a failure after which the data may have been replaced.
+pub(crate) fn with_undo(mut failure: Failure, undo: Option<&str>) -> Failure {
+    failure.message.extend(undo.map(|undo| format!("\n{UNDO_IN_DOUBT}: {undo}")));
+    failure
+}
