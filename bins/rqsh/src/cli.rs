@@ -6,6 +6,7 @@ use clap::{
     ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, ValueHint,
     error::{ContextKind, ContextValue, ErrorKind},
 };
+use rq_admin::cli::unless_accidental_help;
 use rq_client::Value;
 use rq_terminal::{
     level::ReadLevel,
@@ -13,7 +14,7 @@ use rq_terminal::{
     terminal::colours,
 };
 
-use crate::{catalog, output::mode::Mode, parameters::assignment};
+use crate::{catalog, output::mode::Mode, parameters::assignment, sqlite3_flags};
 
 /// The text of `--help` before the flags.
 const DESCRIPTION: &str = "\
@@ -32,6 +33,9 @@ Examples:
 
 A script stops at its first error, unless --keep-going is given. Its last
 statement needs no semicolon.
+
+These flags of sqlite3 work too: -header -noheader -batch -bail -echo -readonly
+-nullvalue -separator, and output modes such as -csv and -json.
 
 Files:
   $XDG_CONFIG_HOME/rq/config.toml  profiles, managed by rqctl profile
@@ -128,6 +132,15 @@ pub struct Cli {
     /// Text to print for NULL
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, help_heading = "Output")]
     pub null: Option<String>,
+    /// Field separator for the modes list and csv
+    #[arg(
+        long,
+        value_name = "TEXT",
+        allow_hyphen_values = true,
+        conflicts_with = "exact",
+        help_heading = "Output"
+    )]
+    pub separator: Option<String>,
     /// Write csv, tsv and json so that an import restores the type of every value
     #[arg(long, conflicts_with_all = ["no_header", "null"], help_heading = "Output")]
     pub exact: bool,
@@ -137,6 +150,9 @@ pub struct Cli {
     /// Print only data, errors and explicitly requested messages
     #[arg(short, long, help_heading = "Output")]
     pub quiet: bool,
+    /// Read standard input as a script, even on a terminal
+    #[arg(long, help_heading = "What to run")]
+    pub batch: bool,
     /// Do not run rqshrc before the prompt
     #[arg(long, help_heading = "What to run")]
     pub no_init: bool,
@@ -175,7 +191,10 @@ pub fn command() -> clap::Command {
 pub fn parse(
     words: impl IntoIterator<Item = OsString>,
 ) -> Result<(Cli, Vec<ScriptSource>), clap::Error> {
-    let matches = command().try_get_matches_from(words).map_err(with_tip)?;
+    let words = sqlite3_flags::translate(words);
+    let matches = command()
+        .try_get_matches_from(&words)
+        .map_err(|error| unless_accidental_help(with_tip(error), command(), &words))?;
     let cli = Cli::from_arg_matches(&matches)?;
     let texts = cli.command.iter().cloned().map(ScriptSource::Text);
     let files = cli.file.iter().cloned().map(ScriptSource::File);

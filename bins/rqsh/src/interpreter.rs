@@ -7,13 +7,14 @@ use std::{
 };
 
 use rq_rows::script::Script;
+use rq_sql::export::{RECOVER_PREAMBLE, storage_setting};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::{self, print},
 };
 
 use crate::{
-    catalog, history,
+    catalog, exports, history,
     log::Log,
     output::mode::Mode,
     script::{Item, ItemKind, ScriptParser},
@@ -151,11 +152,17 @@ impl Shell {
             }
             let line = std::str::from_utf8(&bytes);
             let line = line.map_err(|_| wrong("invalid UTF-8".to_owned()))?;
+            let is_idle = script.is_idle();
+            let line = if is_idle && line.trim() == RECOVER_PREAMBLE { "" } else { line };
             for item in script.push(line.strip_suffix('\n').unwrap_or(line)) {
                 self.run_item(outcome, &item);
                 if outcome.is_ended {
                     return Ok(());
                 }
+            }
+            if is_idle && line.trim() == exports::FAILED_DUMP_END {
+                let name = if outcome.name.is_empty() { "--command" } else { outcome.name };
+                return Err(exports::failed_dump(&format!("{name}:{number}")));
             }
         }
         if let Some(item) = script.finish() {
@@ -164,10 +171,25 @@ impl Shell {
         Ok(())
     }
 
+    /// Runs a statement of the file `name`, which another program may have exported.
+    fn run_from_file(&mut self, name: &str, item: &Item) -> Result<(), Failure> {
+        if storage_setting(&item.text).is_some() {
+            self.say(&format!(
+                "{name}:{}: skipped, because the cluster manages its storage: {}",
+                item.line, item.text
+            ));
+            return Ok(());
+        }
+        self.run(item).or_else(|failure| exports::judge_failure(&item.text, failure))
+    }
+
     /// Runs one item of a script, and records whether the script continues.
     fn run_item(&mut self, outcome: &mut ScriptProgress<'_>, item: &Item) {
         self.scripts.line = item.line;
-        let done = self.run(item);
+        let is_from_file =
+            item.kind == ItemKind::Statement && !outcome.name.is_empty() && !self.is_typed();
+        let done =
+            if is_from_file { self.run_from_file(outcome.name, item) } else { self.run(item) };
         self.scripts.line = 1;
         let done = done.and_then(|()| match self.connection.is_interrupted() {
             // Ctrl-C came during a write, which was allowed to finish.

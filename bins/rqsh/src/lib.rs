@@ -11,6 +11,7 @@
 // Text processing, without state.
 mod catalog;
 mod diagnostic;
+mod exports;
 mod keywords;
 mod output;
 mod parameters;
@@ -19,6 +20,7 @@ mod script;
 mod server;
 mod similar;
 mod sql;
+mod sqlite3_flags;
 mod units;
 
 // The parts of the shell's state.
@@ -87,7 +89,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     let words: Vec<_> = words.into_iter().collect();
     let is_rqlite = rqlite_flags::is_called(words.first());
     let parsed = if is_rqlite {
-        rqlite_flags::parse(words).map(|cli| (cli, Vec::new()))
+        rqlite_flags::parse(&words).map(|cli| (cli, Vec::new()))
     } else {
         cli::parse(words)
     };
@@ -118,7 +120,7 @@ pub fn run(words: impl IntoIterator<Item = OsString>) -> ExitCode {
 /// Runs the prompt or the given sources, and returns the exit code set by `.exit`.
 fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u8, Failure> {
     let is_screen = io::stdout().is_terminal();
-    let is_interactive = sources.is_empty() && io::stdin().is_terminal() && is_screen;
+    let is_interactive = !cli.batch && sources.is_empty() && io::stdin().is_terminal() && is_screen;
     let mut access = access(cli)?;
     let client = access.client()?;
     let options = options(cli, access.settings.level, is_interactive, is_screen)?;
@@ -255,6 +257,7 @@ fn options(
     style.has_header = !cli.no_header;
     style.is_exact = cli.exact;
     style.null.clone_from(&cli.null);
+    style.separator.clone_from(&cli.separator);
     let named = ["RQSH_PAGER", "PAGER"].into_iter().find_map(|name| env::var(name).ok());
     let pager = named.unwrap_or_else(|| PAGER.to_owned());
     Ok(Options {

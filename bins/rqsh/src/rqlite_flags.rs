@@ -3,6 +3,7 @@
 use std::{env, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{ArgAction, CommandFactory as _, Parser};
+use rq_admin::cli::unless_accidental_help;
 use rq_terminal::settings::Settings;
 
 use crate::{cli::Cli, output::mode::Mode};
@@ -61,9 +62,11 @@ pub(crate) fn is_called(program: Option<&OsString>) -> bool {
 ///
 /// # Errors
 /// The arguments are invalid, or request help.
-pub(crate) fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let flags =
-        RqliteFlags::command().version(env!("CARGO_PKG_VERSION")).try_get_matches_from(words)?;
+pub(crate) fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
+    let command = || RqliteFlags::command().version(env!("CARGO_PKG_VERSION"));
+    let flags = command()
+        .try_get_matches_from(words)
+        .map_err(|error| unless_accidental_help(error, command(), words))?;
     let flags = <RqliteFlags as clap::FromArgMatches>::from_arg_matches(&flags)?;
     let mut cli = Cli::parse_from([NAME]);
     cli.settings = Settings {
@@ -134,11 +137,10 @@ mod tests {
             (vec!["--host", "a", "-u", "u:p:@"], vec!["http://%75:%70%3A%40@a:4001/"]),
         ] {
             let all = [vec![NAME], words].concat().into_iter().map(OsString::from);
-            let cli = parse(all.collect()).expect("they are right");
+            let cli = parse(&all.collect::<Vec<_>>()).expect("they are right");
             assert_eq!(cli.settings.hosts, expected);
         }
         assert_eq!(time("5"), Ok(Duration::from_secs(5)));
-        parse([NAME, "-s", "ftp"].map(OsString::from).to_vec())
-            .expect_err("there is no such scheme");
+        parse(&[NAME, "-s", "ftp"].map(OsString::from)).expect_err("there is no such scheme");
     }
 }

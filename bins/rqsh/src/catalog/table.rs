@@ -15,6 +15,9 @@ pub(crate) struct Command {
     pub(crate) help: &'static str,
     /// The kind of arguments, for parsing and completion.
     pub(crate) takes: ArgumentKind,
+    /// Whether prefixes of the name are matched. Every command that is newer than 0.5.0 has `abbreviable: false`, so that it
+    /// never makes an abbreviation in an existing script ambiguous.
+    pub(crate) is_abbreviable: bool,
 }
 
 /// The kind of arguments that a command takes.
@@ -60,7 +63,7 @@ pub(crate) const LEVELS: &[&str] = &["none", "weak", "linearizable", "strong", "
 
 /// Builds the table from rows of ID, names, argument synopsis, argument kind and help.
 macro_rules! commands {
-    ($($id:ident $name:literal $(or $other:literal)* ($arguments:literal) $takes:expr, $help:literal;)*) => {
+    ($($id:ident $name:literal $(or $other:literal)* ($arguments:literal) $takes:expr, $help:literal $(, abbreviable: $abbreviable:literal)?;)*) => {
         /// Identifies a dot command. The compiler checks that the dispatcher has a handler for each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum CommandId {
@@ -75,6 +78,7 @@ macro_rules! commands {
             arguments: $arguments,
             help: $help,
             takes: $takes,
+            is_abbreviable: true $(&& $abbreviable)?,
         }),*];
     };
 }
@@ -104,6 +108,7 @@ commands! {
     Types "types" ("[on | off]") SWITCH, "Show column types in the header of tables";
     NullValue "nullvalue" ("[TEXT]") ArgumentKind::Nothing, "Set the text printed for NULL; without TEXT, use each mode's default";
     Separator "separator" ("TEXT") ArgumentKind::Nothing, "Set the field separator for the modes list and csv";
+    Width "width" ("[NUMBER ...]") ArgumentKind::Nothing, "Set the minimum widths of the columns of tables; a negative width aligns to the right", abbreviable: false;
     Wrap "wrap" ("[on | off]") SWITCH, "Wrap values that are too wide for the terminal instead of truncating them";
     MaxRows "maxrows" ("[NUMBER | off]") ArgumentKind::Nothing, "Limit the number of rows shown on a terminal; .last shows all";
     Defuse "defuse" ("[on | off]") SWITCH, "Escape csv and tsv values that a spreadsheet would evaluate as formulas";
@@ -124,6 +129,7 @@ commands! {
     Bail "bail" ("[on | off]") SWITCH, "Stop scripts at their first error";
     ForceWrites "forcewrites" ("[on | off]") SWITCH, "Send every statement as a write";
     BlobArray "blobarray" ("[on | off]") SWITCH, "Accepted for compatibility with rqlite; has no effect";
+    Timeout "timeout" ("MILLISECONDS") ArgumentKind::Nothing, "Accepted for compatibility with sqlite3; has no effect, because writes wait on the server", abbreviable: false;
     Keys "keys" ("[emacs | vi]") ArgumentKind::Words(&["emacs", "vi"]), "Select the key bindings of the prompt";
     Prompt "prompt" ("[TEXT | off]") ArgumentKind::Nothing, "Set the prompt; it may contain {profile}, {user}, {host}, {node}, {role}, {level}, {read-only}, {tx} and {state}";
     History "history" or "s" ("[NUMBER] [TEXT]") ArgumentKind::Nothing, "Show the last NUMBER history entries (default: 20) with timestamps, optionally only those that contain TEXT";

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::{Arg, Args, FromArgMatches as _};
 use rq_admin::{
     Context, ShellSession,
-    cli::{GlobalOptions, attach_compress_value, reason},
+    cli::{GlobalOptions, attach_compress_value, reason, unless_accidental_help},
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -57,10 +57,10 @@ pub(super) fn parse<A: Args>(
     let mut words: Vec<_> = arguments.words.iter().map(OsString::from).collect();
     attach_compress_value(&mut words);
     let parser = parser::<A>(arguments.command.name).about(arguments.command.help);
-    let parsed = parser.long_about(None).try_get_matches_from(words).and_then(|matches| {
+    let parsed = parser.clone().long_about(None).try_get_matches_from(&words).and_then(|matches| {
         Ok((A::from_arg_matches(&matches)?, GlobalOptions::from_arg_matches(&matches)?))
     });
-    match parsed {
+    match parsed.map_err(|error| unless_accidental_help(error, parser, &words)) {
         Err(help) if !help.use_stderr() => print(help.to_string().as_bytes()).map(|()| None),
         Err(error) => Err(arguments.wrong(&reason(&error))),
         Ok((_, flags)) if flags.settings != Settings::default() || flags.profile.is_some() => {

@@ -118,8 +118,8 @@ impl<'a> Arguments<'a> {
     pub(super) fn switch(&self) -> Result<Option<bool>, Failure> {
         match self.one()?.map(str::to_ascii_lowercase).as_deref() {
             None => Ok(None),
-            Some("on") => Ok(Some(true)),
-            Some("off") => Ok(Some(false)),
+            Some("on" | "yes" | "true" | "1") => Ok(Some(true)),
+            Some("off" | "no" | "false" | "0") => Ok(Some(false)),
             Some(other) => Err(self.wrong(&format!("{other:?} is neither on nor off"))),
         }
     }

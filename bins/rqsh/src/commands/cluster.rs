@@ -199,7 +199,9 @@ fn print_dump(shell: &mut Shell, tables: &[String]) -> Result<(), Failure> {
     shell.connection.wait(commands::backup::find_tables(&client, tables))?;
     let mut copy = shell.connection.wait(client.backup(&params))?;
     let mut text = Vec::new();
-    while let Some(chunk) = shell.connection.wait(copy.chunk())? {
+    while let Some(chunk) =
+        shell.connection.wait(copy.chunk()).inspect_err(|_| shell.target.abandon_file())?
+    {
         text.extend_from_slice(&chunk);
         // Write whole lines only: a chunk may end inside a multi-byte character.
         let end = text.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
@@ -274,6 +276,10 @@ pub(super) fn sysdump(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<()
         for node in client.nodes(rq_api::params::TIMEOUT.positive().unwrap_or_default()).await? {
             dump.push_str(&format!("==== node {} at {}\n", node.id, node.address));
             let rq_api::nodes::Contact::Reached { api_url, .. } = &node.contact else {
+                rq_terminal::terminal::warn(&format!(
+                    "node {} is unreachable, so its diagnostics are missing",
+                    node.id
+                ));
                 dump.push_str("unreachable\n");
                 continue;
             };

@@ -127,6 +127,8 @@ pub(super) fn param(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), 
                 return Err(not_applicable(&format!("parameter {name} is not set")));
             }
         }
+        // In sqlite3 this creates the table of parameters.
+        ["init"] => {}
         ["clear"] => shell.session.parameters.clear(),
         _ => return Err(arguments.wrong("invalid arguments")),
     }

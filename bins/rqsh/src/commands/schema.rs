@@ -115,15 +115,27 @@ pub(super) fn schema(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(),
         arguments.words.iter().cloned().partition(|word| word == "--indent");
     let arguments = Arguments { words, ..arguments.clone() };
     let name = arguments.one()?;
+    // A virtual table creates its shadow tables, so output that lists them could not be run again.
     let sql = "SELECT sql || ';' FROM sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite~_%' ESCAPE '~' \
+               AND (name = ?1 COLLATE NOCASE OR name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')) \
                AND (?1 = '' OR tbl_name = ?1 COLLATE NOCASE OR name = ?1 COLLATE NOCASE \
                OR instr(?1, '%') AND (tbl_name LIKE ?1 OR name LIKE ?1)) ORDER BY rowid";
     let rows = read(shell, sql, &[name.unwrap_or_default()])?;
     if let Some(name) = name {
         expect_some(shell, name, &rows)?;
     }
-    let text = first_column(&rows);
+    let text: String = rows.iter().flatten().map(|cell| terminated(&text(cell))).collect();
     print(shell, &if flags.is_empty() { text } else { indent(&text) })
+}
+
+/// Ends a definition's line. The definition of a view or index may end in a comment, which swallows the semicolon.
+fn terminated(definition: &str) -> String {
+    let ending = match tokens(definition).last().filter(|last| last.kind == TokenKind::Comment) {
+        Some(comment) if comment.text.starts_with("--") => "\n;",
+        Some(_) => "*/;",
+        None => "",
+    };
+    format!("{definition}{ending}\n")
 }
 
 /// Reformats CREATE TABLE statements with one column per line.

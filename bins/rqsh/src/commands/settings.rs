@@ -16,6 +16,9 @@ use crate::{
     units::counted,
 };
 
+/// The largest width of `.width`, as in sqlite3.
+const WIDTH_MAX: u16 = 30_000;
+
 type CommandResult = Result<(), Failure>;
 
 /// Prints a setting's value.
@@ -126,6 +129,28 @@ pub(super) fn exact(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResu
 /// `.nest`.
 pub(super) fn nest(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResult {
     switch(arguments, &mut shell.options.style.nests_json)
+}
+
+/// `.width`. Without arguments, all widths are automatic again.
+pub(super) fn width(shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResult {
+    let parse = |word: &String| {
+        let width = word
+            .trim_end_matches(',')
+            .parse::<i16>()
+            .ok()
+            .filter(|width| width.unsigned_abs() <= WIDTH_MAX);
+        width.ok_or_else(|| {
+            arguments.wrong(&format!("{word:?} is not a width of up to {WIDTH_MAX}"))
+        })
+    };
+    shell.options.style.widths = arguments.words.iter().map(parse).collect::<Result<_, _>>()?;
+    Ok(())
+}
+
+/// `.timeout`. In sqlite3 it sets how long to wait for a locked file, which no client of a cluster meets.
+pub(super) fn timeout(_shell: &mut Shell, arguments: &Arguments<'_>) -> CommandResult {
+    let milliseconds = arguments.one()?.unwrap_or("0").parse::<i64>();
+    milliseconds.map(drop).map_err(|_| arguments.wrong("expected a number of milliseconds"))
 }
 
 /// `.wrap`.

@@ -10,10 +10,12 @@ pub enum Mode {
     /// Table with ASCII borders
     Table,
     /// Aligned columns without borders
+    #[value(aliases = ["columns", "col"])]
     Column,
     /// Markdown table
     Markdown,
     /// One value per line
+    #[value(alias = "lines")]
     Line,
     /// Values separated by |
     List,
@@ -25,7 +27,7 @@ pub enum Mode {
     /// Comma-separated values with a header
     Csv,
     /// Tab-separated values with a header; NULL is \N
-    #[value(alias = "tabs")]
+    #[value(aliases = ["tabs", "tab"])]
     Tsv,
     /// INSERT statements
     Insert,
@@ -98,6 +100,8 @@ pub(crate) struct Style {
     pub(crate) nests_json: bool,
     /// Whether the header of a table shows the column types.
     pub(crate) shows_types: bool,
+    /// The minimum widths of the first columns of a table. A negative width aligns its column to the right.
+    pub(crate) widths: Vec<i16>,
     /// The maximum number of rows shown on a terminal.
     pub(crate) rows_max: Option<u64>,
 }
@@ -116,6 +120,7 @@ impl Style {
             is_exact: false,
             nests_json: false,
             shows_types: false,
+            widths: Vec::new(),
             rows_max: None,
         }
     }

@@ -140,6 +140,9 @@ impl Table {
         for row in &held {
             measure(&self.cells(row), &mut widths, &mut least);
         }
+        for (width, chosen) in widths.iter_mut().zip(&self.style.widths) {
+            *width = usize::from(chosen.unsigned_abs()).max(*width);
+        }
         let natural = widths.clone();
         let available = self.width_for_values();
         let fits = available.is_none_or(|available| fit(&mut widths, &least, available));
@@ -286,8 +289,9 @@ impl Table {
                 }
                 let text = lines.get(index).map_or("", AsRef::as_ref);
                 let pad = " ".repeat(wanted.saturating_sub(width(text)));
-                let is_number = cells[number].1;
-                line.extend(if is_number { [&pad, text] } else { [text, &pad] });
+                let aligns_right = cells[number].1
+                    || self.style.widths.get(number).is_some_and(|width| *width < 0);
+                line.extend(if aligns_right { [&pad, text] } else { [text, &pad] });
             }
             line.push_str(frame.right);
             writeln!(out, "{}", line.trim_end())?;

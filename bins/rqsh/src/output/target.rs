@@ -47,6 +47,8 @@ pub(crate) struct Target {
     held: Option<SpooledTempFile>,
     /// Whether the reader of standard output has closed it.
     is_abandoned: bool,
+    /// The first write of the current result that failed for another reason than a closed pipe.
+    write_failure: Option<Failure>,
 }
 
 /// A destination for text.
@@ -78,7 +80,14 @@ impl Target {
     /// Writes to standard output, through a pager if that is a terminal.
     pub(crate) fn stdout(pager: Option<String>) -> Self {
         let persistent = Destination::stdout(pager);
-        Self { persistent, once: None, copy: None, held: None, is_abandoned: false }
+        Self {
+            persistent,
+            once: None,
+            copy: None,
+            held: None,
+            is_abandoned: false,
+            write_failure: None,
+        }
     }
 
     /// Redirects further results to a file, to `|PROGRAM`, or to standard output for `-`.
@@ -246,6 +255,12 @@ impl Target {
     /// # Errors
     /// The output could not be written completely.
     pub(crate) fn finish(&mut self) -> Result<(), Failure> {
+        let Some(failure) = self.write_failure.take() else { return self.finish_destinations() };
+        self.abandon_file();
+        self.finish_destinations().and(Err(failure))
+    }
+
+    fn finish_destinations(&mut self) -> Result<(), Failure> {
         self.finish_copy()?;
         if let Some(once) = self.once.take() {
             return once.close();
@@ -284,11 +299,16 @@ impl Write for Target {
         if let Some(held) = &mut self.held {
             return held.write(bytes);
         }
-        let written = self.once.as_mut().unwrap_or(&mut self.persistent).write(bytes)?;
-        if let Some((place, _)) = &mut self.copy {
-            place.write_all(&bytes[..written])?;
-        }
-        Ok(written)
+        let written = self.once.as_mut().unwrap_or(&mut self.persistent).write(bytes);
+        let copied = written.and_then(|length| match &mut self.copy {
+            Some((place, _)) => place.write_all(&bytes[..length]).map(|()| length),
+            None => Ok(length),
+        });
+        copied.inspect_err(|error| {
+            if !matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::Interrupted) {
+                self.write_failure.get_or_insert_with(|| cannot("the result", error));
+            }
+        })
     }
 
     fn flush(&mut self) -> io::Result<()> {
