@@ -120,6 +120,15 @@ mod getting_back;
 /// Signals and failures while a restore keeps the current data.
 mod undo;
 
+/// Every backup format at every command that restores, and locations that rq cannot read.
+mod restore_sources;
+
+/// The exports, flags and dot commands of other programs.
+mod other_programs;
+
+/// Failures and skipped work that the tools must report.
+mod reporting;
+
 /// Manual and scheduled backups with `rqctl`.
 mod backups;
 

@@ -1,0 +1,111 @@
+//! Every format of `backup create` is restored in every way, and data that rq cannot read is never taken for no data.
+
+use std::time::Duration;
+
+use rq_tests::Node;
+use serde_json::json;
+
+use crate::desk::{Desk, after};
+
+/// Writes the file for `-auto-restore`, and returns its path.
+fn auto_restore(desk: &Desk, directory: &str, name: &str) -> String {
+    let config = json!({ "type": "file", "continue_on_failure": true, "sub": { "dir": desk.path(directory), "name": name } });
+    std::fs::write(desk.path("restore.json"), config.to_string()).unwrap();
+    desk.name("restore.json")
+}
+
+#[test]
+fn every_format_is_restored_in_every_way() {
+    let mut desk = Desk::new();
+    let node = Node::builder().flags(["-node-id=1", "-fk"]).start();
+    desk.connect(&node);
+    desk.ok("rqsh -c 'CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (7); \
+             CREATE VIRTUAL TABLE search USING fts5(word); INSERT INTO search VALUES (42)'; rqctl backup keygen key > public");
+    let query = "SELECT sum(id) FROM t, search('42')";
+    for (name, flags) in [
+        ("plain", ""),
+        ("vacuumed.gz", "--vacuum"),
+        ("journal.zst.age", "--format delete --encrypt-to public"),
+        ("dump", "--format sql"),
+        ("dump.gz", "--format sql"),
+        ("dump.zst.age", "--format sql --encrypt-to public"),
+    ] {
+        let backup = format!("{name}/{name} --identity key");
+        desk.ok(&format!(
+            "mkdir {name}; rqctl backup create {backup} {flags}; rqctl backup drill {backup}"
+        ));
+        desk.expect(&format!("rqctl restore plan {backup}"), 0, "would replace the whole database");
+        for command in [
+            format!("rqctl restore run {name}/ --identity key"),
+            format!("cat {name}/{name} | rqctl restore run - --identity key"),
+            format!("rqctl restore run {backup} --table t"),
+            format!("rqctl restore run {backup} --to {name}.db; rqctl load {name}.db"),
+            format!("rqctl boot {backup}"),
+            format!("rqsh -c '.restore {backup}'"),
+            format!("rqsh -c 'DROP TABLE t; DROP TABLE search'; rqctl load {backup}"),
+        ] {
+            desk.ok(&format!("rqsh -c 'DELETE FROM t'; {command} --confirm 1"));
+            assert_eq!(node.value(query), 7, "{command}");
+        }
+        let flags =
+            ["-auto-restore", &auto_restore(&desk, name, name), "-identity", &desk.name("key")];
+        assert_eq!(Node::builder().flags(flags).start().value(query), 7, "{name}");
+    }
+}
+
+#[test]
+fn only_a_complete_dump_replaces_the_database() {
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
+    desk.connect(&node);
+    desk.ok("rqctl backup create empty.sql --format sql; rqsh -c 'CREATE TABLE t AS SELECT 7 AS a; CREATE TABLE other (a)'; \
+             rqctl backup create part.sql --format sql --tables t; head -n 4 part.sql > cut.sql; rqsh -c 'DELETE FROM t'");
+    desk.expect("rqctl restore run cut.sql --confirm 1", 8, "COMMIT is missing");
+    desk.expect(
+        r"(cat part.sql; printf 'DELETE FROM t\0 WHERE 0;') | rqctl restore run - --confirm 1",
+        8,
+        "NUL character",
+    );
+    desk.expect("rqctl load part.sql", 3, "rqctl restore run");
+    let restore = "rqctl restore run part.sql --confirm 1";
+    let refusal = desk.expect(restore, 11, "only some tables");
+    desk.ok(&format!("{restore} {}", after(&refusal, "by adding ")));
+    let output = desk.expect(
+        "rqctl restore run empty.sql --confirm 1",
+        0,
+        "removes the tables that empty.sql lacks",
+    );
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
+    desk.ok(after(&output, "To undo: "));
+    assert_eq!(node.value("SELECT t.a FROM t LEFT JOIN other"), 7);
+}
+
+#[test]
+fn unreadable_data_is_neither_no_backup_nor_an_empty_start() {
+    let desk = Desk::new();
+    desk.ok("mkdir -p old/generations/0123456789abcdef/snapshots other/nested unused/lost+found; \
+             echo data | tee old/generations/0123456789abcdef/snapshots/00000000.snapshot.lz4 other/nested/db.tar \
+             unused/README.md unused/.keep; seq 999 | gzip | head -c 99 > cut.gz");
+    let restore = "restore run --to app.db --if-missing --if-backup-exists";
+    for command in
+        [restore, "restore run --to app.db", "backup list", "backup verify --all", "archive show"]
+    {
+        desk.expect(&format!("rqctl {command} old"), 8, "Litestream 0.3");
+    }
+    desk.expect(&format!("rqctl {restore} other"), 8, "nested/db.tar");
+    desk.expect(&format!("rqctl {restore} unused"), 0, "there is no backup");
+
+    let expect_refusal = |flags: &[&str], text: &str| {
+        let mut node = Node::builder().flags(flags.iter().copied()).errors_expected().spawn();
+        assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+        assert!(node.log().contains(text), "{}", node.log());
+    };
+    // A refused start must leave nothing that permits the next one.
+    for (name, text) in
+        [("old", "Litestream 0.3"), ("old", "Litestream 0.3"), ("other", "nested/db.tar")]
+    {
+        expect_refusal(&["-restore-from", &desk.name(name), "-archive", &desk.name(name)], text);
+    }
+    expect_refusal(&["-auto-restore", &auto_restore(&desk, "old", "db")], "Litestream 0.3");
+    expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "old")], "Litestream 0.3");
+    expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "cut.gz")], "cannot be restored");
+}
