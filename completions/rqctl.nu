@@ -2781,7 +2781,7 @@ module completions {
     --keep-daily: string      # Keep one backup per day, for this many days that have backups
     --keep-weekly: string     # Keep one backup per week, for this many weeks that have backups
     --keep-monthly: string    # Keep one backup per month, for this many months that have backups
-    --keep-within: string     # Keep all backups from this long before the newest one, like 36h or 7d
+    --keep-within: string     # Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3686,7 +3686,7 @@ module completions {
     --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
-    --if-backup-exists        # Exit with code 0 if the source has neither a backup nor an archive
+    --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3739,7 +3739,7 @@ module completions {
     --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
-    --if-backup-exists        # Exit with code 0 if the source has neither a backup nor an archive
+    --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3828,7 +3828,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    file: path                # SQLite file (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an archive to use its newest restore point
+    file: path                # SQLite file or SQL dump (a path or URL, optionally compressed with gzip or zstd), a directory to use its newest backup, or an archive to use its newest restore point
   ]
 
   def "nu-complete rqctl load format" [] {

@@ -36,6 +36,7 @@ quote\t'Comma-separated SQL literals'
 html\t'Rows of an HTML table'
 off\t'No output'"
 complete -c rqsh -l null -d 'Text to print for NULL' -r
+complete -c rqsh -l separator -d 'Field separator for the modes list and csv' -r
 complete -c rqsh -l confirm -d 'Confirm a destructive operation with the name that it asks for' -r
 complete -c rqsh -l insecure -d 'Do not verify the server\'s certificate; allows man-in-the-middle attacks'
 complete -c rqsh -s 1 -l transaction -d 'Run everything in one transaction'
@@ -45,6 +46,7 @@ complete -c rqsh -l no-header -d 'Omit column names'
 complete -c rqsh -l exact -d 'Write csv, tsv and json so that an import restores the type of every value'
 complete -c rqsh -l echo -d 'Print each statement before it is run'
 complete -c rqsh -s q -l quiet -d 'Print only data, errors and explicitly requested messages'
+complete -c rqsh -l batch -d 'Read standard input as a script, even on a terminal'
 complete -c rqsh -l no-init -d 'Do not run rqshrc before the prompt'
 complete -c rqsh -s y -l yes -d 'Answer yes to yes/no confirmations'
 complete -c rqsh -s h -l help -d 'Print help (see more with \'--help\')'

@@ -38,9 +38,11 @@ module completions {
     --output(-o): string@"nu-complete rqsh output" # Output mode [default: box on a terminal, otherwise csv]
     --no-header               # Omit column names
     --null: string            # Text to print for NULL
+    --separator: string       # Field separator for the modes list and csv
     --exact                   # Write csv, tsv and json so that an import restores the type of every value
     --echo                    # Print each statement before it is run
     --quiet(-q)               # Print only data, errors and explicitly requested messages
+    --batch                   # Read standard input as a script, even on a terminal
     --no-init                 # Do not run rqshrc before the prompt
     --yes(-y)                 # Answer yes to yes/no confirmations
     --confirm: string         # Confirm a destructive operation with the name that it asks for
