@@ -5,10 +5,10 @@ use std::fs;
 use rq_tests::Node;
 use serde_json::json;
 
-use crate::{desk::Desk, members::STEADY};
+use crate::desk::Desk;
 
 fn start() -> (Desk, Node) {
-    let (mut desk, node) = (Desk::new(), Node::builder().flags([STEADY, "-node-id=1"]).start());
+    let (mut desk, node) = (Desk::new(), Node::builder().flags(["-node-id=1"]).start());
     desk.connect(&node);
     (desk, node)
 }
@@ -75,8 +75,7 @@ fn a_dump_that_breaks_off_names_its_cause() {
         desk.expect(command, 1, "reading table \"field\"");
         assert_eq!(desk.ok("find . -name '*out.sql*'"), "");
     }
-    let second =
-        Node::builder().flags([STEADY, "-raft-non-voter", "-join", node.raft_addr()]).start();
+    let second = Node::builder().flags(["-raft-non-voter", "-join", node.raft_addr()]).start();
     let relayed = format!(
         "! curl -s '{}/relay/1/db/backup?fmt=sql' > relayed && tail -n 1 relayed",
         second.http_addr()
