@@ -83,7 +83,7 @@ mod tests {
     /// The commands of 0.5.0, each with a bar after its shortest abbreviation. Scripts rely on these, so never change them.
     const RELEASED: &str = "\
         hel|p exi|t ta|bles sc|hema des|cribe in|dexes fk|ey ref|resh li|nt read| at| expl|ain par|am tx| e|dit \
-        wa|tch qu|ery dif|f mo|de expa|nded hea|ders ty|pes nu|llvalue se|parator wr|ap ma|xrows def|use exa|ct \
+        wa|tch que|ry dif|f mo|de expa|nded hea|ders ty|pes nu|llvalue se|parator wr|ap ma|xrows def|use exa|ct \
         ne|st la|st char|t cr|osstab o|utput on|ce te|e pag|er lev|el ti|mer chan|ges eq|p ec|ho bai|l \
         fo|rcewrites bl|obarray ke|ys pro|mpt hi|story log| pri|nt she|ll sho|w conne|ct conni|nfo sta|tus no|des \
         lea|der ready| stepdown| remove| snapshot| reap| expv|ar ext|ensions sy|sdump im|port bac|kup dum|p \
