@@ -161,6 +161,7 @@ pub use page_commit::{PageCommit, PageRecord};
 pub use pages::application::ApplicationCopy;
 pub use pages::mirror::{Label, PageWriter};
 pub use pages::mounted::{MountedDatabase, PageTransaction};
+pub use pages::replacement::FileReplacement;
 pub use pages::tracker::{TrackedSnapshot, Tracker};
 pub use pages::watched::WatchedDatabase;
 pub use read::page_reader::{DatabaseSize, PageReadError, PageReader, PageSnapshot};

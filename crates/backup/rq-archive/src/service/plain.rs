@@ -5,15 +5,17 @@
 use std::{
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering::SeqCst},
     },
+    thread,
     time::Duration,
 };
 
-use rq_sqlite::WatchedDatabase;
+use rq_sqlite::{FileReplacement, WatchedDatabase};
+use rq_sync::lock;
 
-use super::{Database, Leadership, Moments, signal::Signal};
+use super::{Database, Leadership, Moments, POLL_INTERVAL, signal::Signal};
 use crate::Error;
 
 /// Free space that is left to the other program.
@@ -25,6 +27,8 @@ pub struct PlainFile {
     path: PathBuf,
     scratch: PathBuf,
     next: Arc<AtomicU64>,
+    /// Set from the replacement of the file until the new file has been checked.
+    replacement: Arc<Mutex<Option<FileReplacement>>>,
     awaited: AtomicU64,
     archived: AtomicU64,
     /// Notified when `archived` increases.
@@ -44,10 +48,21 @@ impl PlainFile {
             path,
             scratch: scratch.to_owned(),
             next: Arc::new(1.into()),
+            replacement: Arc::default(),
             awaited,
             archived,
             progress,
         })
+    }
+
+    fn open_current_file(&self) -> Result<WatchedDatabase, Error> {
+        let mut replacement = lock(&self.replacement);
+        let watched = match *replacement {
+            Some(found) => WatchedDatabase::open_after(found, &self.path, &self.scratch)?,
+            None => WatchedDatabase::open(&self.path, &self.scratch)?,
+        };
+        *replacement = None;
+        Ok(watched)
     }
 }
 
@@ -77,11 +92,26 @@ impl Database for PlainFile {
 
     /// Never throttled, because the WAL grows while the pages are read.
     fn track(&self, _: bool) -> Result<Moments, Error> {
-        let (mut watched, next) =
-            (WatchedDatabase::open(&self.path, &self.scratch)?, Arc::clone(&self.next));
+        let watched = Arc::new(Mutex::new(self.open_current_file()?));
+        let (polled, replacement) = (Arc::downgrade(&watched), Arc::clone(&self.replacement));
+        let poll = move || {
+            while polled.upgrade().map(|watched| lock(&watched).poll()).is_some() {
+                thread::sleep(POLL_INTERVAL);
+            }
+        };
+        thread::Builder::new()
+            .name("rq-arch-poll".to_owned())
+            .spawn(poll)
+            .map_err(Error::file(&self.path))?;
+        let next = Arc::clone(&self.next);
         Ok(Box::new(move || {
             let index = next.fetch_add(1, SeqCst);
-            let mut moment = watched.moment()?;
+            let mut watched = lock(&watched);
+            let moment = watched.moment();
+            if let Some(found) = watched.replacement() {
+                *lock(&replacement) = Some(found);
+            }
+            let mut moment = moment?;
             moment.applied.index = index;
             Ok(moment)
         }))

@@ -73,7 +73,7 @@ fn is_computed(connection: &Connection, index: &str) -> bool {
 }
 
 /// Whether the problem is only a row that violates a constraint, as a row older than the constraint may.
-fn is_constraint_violation(problem: &str) -> bool {
+pub(crate) fn is_constraint_violation(problem: &str) -> bool {
     problem.starts_with("CHECK constraint failed in ")
         || ["NULL", "NUMERIC", "TEXT"]
             .iter()

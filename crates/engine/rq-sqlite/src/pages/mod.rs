@@ -9,5 +9,7 @@
 pub(crate) mod application;
 pub(crate) mod mirror;
 pub(crate) mod mounted;
+pub(crate) mod replacement;
 pub(crate) mod tracker;
+mod wal_index;
 pub(crate) mod watched;

@@ -4,6 +4,9 @@
 //! therefore cannot checkpoint a frame and restart the WAL before this module knows its page number. For the same
 //! reason the other program's checkpoints never complete, so this module runs them, and holds the write lock during
 //! their last step.
+//!
+//! The guard also keeps SQLite from removing the WAL when the other program closes the database. A file that is then
+//! copied or moved into place would be combined with that WAL, so this module empties it, and resets its index.
 
 use std::{
     fs,
@@ -17,8 +20,13 @@ use rusqlite::{OpenFlags, ffi};
 use crate::{
     checkpoint::checkpoint,
     connection::{self, VfsConnection},
+    copy::integrity::is_constraint_violation,
     error::{LocalError, LocalKind, SqliteError, local_error},
-    pages::tracker::{TrackedSnapshot, Tracker},
+    pages::{
+        replacement::{FileChange, FileReplacement, Observation},
+        tracker::{TrackedSnapshot, Tracker},
+        wal_index::WalIndex,
+    },
     read::page_reader::{PageReadError, PageReader},
     read::readers::Readers,
 };
@@ -32,17 +40,41 @@ const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 /// The pause between two tries. Short, because a busy writer leaves only short gaps.
 const LOCK_PAUSE: Duration = Duration::from_micros(100);
 
+/// A database up to this size is also compared after a checkpoint, which may have hidden another write to the file.
+const COMPARED_BYTES_MAX: u64 = 16 << 20;
+/// How long a new file must stay unchanged before it is read.
+const SETTLING_TIME: Duration = Duration::from_secs(1);
+
 const OPERATION: &str = "watching the database";
+const REPLACED: &str = "the file has been replaced or overwritten";
+const MIXED: &str = "the file has been replaced or overwritten, but its WAL has changes to the former file, and SQLite \
+    would mix the two. Nothing is archived until you stop the application, delete the -wal and -shm files, and put the \
+    new file in place again";
 
 /// A database in WAL mode that another program writes. Its content is never changed from here.
 #[derive(Debug)]
 pub struct WatchedDatabase {
-    readers: Readers,
     tracker: Tracker,
+    /// The open database, or why it was closed.
+    open: Result<OpenDatabase, PageReadError>,
+    replacement: Option<FileReplacement>,
+}
+
+/// The connections to a watched database, and what they have seen.
+#[derive(Debug)]
+struct OpenDatabase {
+    readers: Readers,
     guard: PageReader,
     locker: VfsConnection,
     checkpointer: VfsConnection,
-    inode: u64,
+    index: WalIndex,
+    observation: Observation,
+    /// The observation of the last poll.
+    polled: Option<Observation>,
+    /// The most serious change since the pages were last known to match their checksums.
+    change: FileChange,
+    /// The state of the WAL at the last change, in case that was a replacement.
+    suspicion: FileReplacement,
     /// The number of frames in the WAL at the last snapshot.
     frames: u32,
     /// The number of frames in the WAL after the last complete checkpoint.
@@ -50,13 +82,121 @@ pub struct WatchedDatabase {
 }
 
 impl WatchedDatabase {
+    /// Part of the text of every error about the state of the file.
+    pub const OPERATION: &str = OPERATION;
+
     /// Opens the database.
     ///
     /// # Errors
     /// The file is missing, is not a database, or is not in WAL mode.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, PageReadError> {
+        let open = OpenDatabase::new(Readers::of_file(path, scratch)?)?;
+        Ok(Self { tracker: Tracker::new(&open.readers), open: Ok(open), replacement: None })
+    }
+
+    /// Opens the file that has replaced a watched one.
+    ///
+    /// # Errors
+    /// As for [`Self::open`], or the file is incomplete, damaged, or has the WAL of the former file.
+    pub fn open_after(
+        replacement: FileReplacement,
+        path: &Path,
+        scratch: &Path,
+    ) -> Result<Self, PageReadError> {
+        if replacement.is_mixed(path) {
+            return Err(refusal(MIXED));
+        }
+        let mut watched = Self::open(path, scratch)?;
+        std::thread::sleep(SETTLING_TIME);
+        let open = watched.open.as_mut().map_err(|error| error.clone())?;
+        open.check_integrity()?;
+        if open.observe()? >= FileChange::Unexplained {
+            return Err(refusal(REPLACED));
+        }
+        Ok(watched)
+    }
+
+    /// What [`Self::open_after`] needs, once the file has been replaced or overwritten.
+    pub fn replacement(&self) -> Option<FileReplacement> {
+        self.replacement
+    }
+
+    /// Closes a file that was replaced, and empties the WAL if no other process has the database open. Call this many
+    /// times per second. The next snapshot reports any failure.
+    pub fn poll(&mut self) {
+        let open = std::mem::replace(&mut self.open, Err(PageReadError::Interrupted));
+        self.open = open.and_then(|mut open| {
+            let is_trusted = open.observe()? < FileChange::Unexplained;
+            let is_idle = open.polled.replace(open.observation) == Some(open.observation);
+            let wal = open.observation.wal;
+            if !is_trusted || !is_idle || open.index.has_other_user() {
+                return Ok(open);
+            }
+            if wal.frames > 0 {
+                // After a failure, the next poll observes the files and tries again.
+                drop(open.empty_wal());
+            } else if wal.page_count > 0 && open.observation.has_precise_times() {
+                return self.reset_index(open);
+            }
+            Ok(open)
+        });
+        self.close_if_replaced();
+    }
+
+    /// Takes a snapshot of the database. Call this often, and drop the result soon, because the WAL grows meanwhile.
+    ///
+    /// # Errors
+    /// The file cannot be read, or has been replaced. Open it again.
+    pub fn moment(&mut self) -> Result<TrackedSnapshot, PageReadError> {
+        let open = self.open.as_mut().map_err(|error| error.clone())?;
+        let snapshot = open.snapshot(&mut self.tracker);
+        if snapshot.is_err() && open.observe()? == FileChange::Unexplained {
+            open.change = FileChange::Replaced;
+        }
+        self.close_if_replaced();
+        self.open.as_ref().map_err(Clone::clone).and(snapshot)
+    }
+
+    /// Reconnects, so that SQLite rebuilds the WAL index. The old index would impose its size on a new file.
+    fn reset_index(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
+        let (readers, before, change) = (open.readers.clone(), open.observation, open.change);
+        drop(open);
+        let open = OpenDatabase::new(readers).map_err(|error| {
+            self.replacement = Some(FileReplacement::default());
+            refusal(&format!("the file may have been replaced or overwritten: {error}"))
+        })?;
+        let mut open = OpenDatabase { change, ..open };
+        if open.observation.database != before.database {
+            let ([database, _, index], [former_database, _, former_index]) =
+                (open.observation.inodes(), before.inodes());
+            // A program that has written while there was no guard has either used the index or deleted it.
+            if database == former_database
+                && (index != former_index || open.observation.wal.page_count > 0)
+            {
+                self.tracker = Tracker::new(&open.readers);
+            } else {
+                open.change = FileChange::Replaced;
+            }
+        }
+        Ok(open)
+    }
+
+    fn close_if_replaced(&mut self) {
+        if let Ok(open) = &self.open
+            && open.change == FileChange::Replaced
+        {
+            let is_mixed = open.suspicion.is_mixed(open.readers.file().0);
+            self.replacement = Some(open.suspicion);
+            open.readers.page_readers().close_all();
+            self.open = Err(refusal(if is_mixed { MIXED } else { REPLACED }));
+        }
+    }
+}
+
+impl OpenDatabase {
+    fn new(readers: Readers) -> Result<Self, PageReadError> {
+        let path = readers.file().0;
         let inode = inode(path)?;
-        let readers = Readers::of_file(path, scratch)?;
         let open = || connection::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE, readers.file().1);
         let connect = || {
             let (locker, checkpointer) = (open()?, open()?);
@@ -73,19 +213,80 @@ impl WatchedDatabase {
         let mut guard = readers.page_reader()?;
         guard.begin()?;
         let frames = guard.report_frames(readers.listeners())?;
-        let tracker = Tracker::new(&readers);
-        Ok(Self { readers, tracker, guard, locker, checkpointer, inode, frames, checkpointed: 0 })
+        let failed = |error| local_error(OPERATION, &error);
+        let index = WalIndex::open(path).map_err(failed)?;
+        let observation = Observation::take(path, &index).map_err(failed)?;
+        if observation.inodes()[0] != Some(inode) {
+            return Err(refusal(REPLACED));
+        }
+        Ok(Self {
+            readers,
+            guard,
+            locker,
+            checkpointer,
+            index,
+            observation,
+            polled: None,
+            change: FileChange::None,
+            suspicion: FileReplacement::default(),
+            frames,
+            checkpointed: 0,
+        })
     }
 
-    /// Takes a snapshot of the database. Call this often, and drop the result soon, because the WAL grows meanwhile.
-    ///
-    /// # Errors
-    /// The file cannot be read, or has been replaced. Open it again.
-    pub fn moment(&mut self) -> Result<TrackedSnapshot, PageReadError> {
-        if inode(self.readers.file().0)? != self.inode {
-            return Err(refusal("the file has been replaced"));
+    /// Examines the files, and returns the updated [`Self::change`].
+    fn observe(&mut self) -> Result<FileChange, PageReadError> {
+        let now = Observation::take(self.readers.file().0, &self.index)
+            .map_err(|error| local_error(OPERATION, &error))?;
+        let before = std::mem::replace(&mut self.observation, now);
+        let change = now.change_since(&before);
+        if change == FileChange::None {
+            return Ok(self.change);
         }
+        let is_wal_older = now.has_only_older_frames(&before);
+        let wal = if is_wal_older { now.wal } else { before.wal };
+        self.suspicion.stale_wal = (wal.frames > 0).then_some(wal.salt);
+        self.change = self.change.max(change);
+        if is_wal_older && now.inodes()[0] != before.inodes()[0] && !self.index.has_other_user() {
+            // The connections still have the former file, to which the frames belong. A failure leaves a stale WAL,
+            // which is reported.
+            self.guard.end();
+            drop(checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_TRUNCATE));
+        }
+        Ok(self.change)
+    }
+
+    fn snapshot(&mut self, tracker: &mut Tracker) -> Result<TrackedSnapshot, PageReadError> {
+        match self.observe()? {
+            FileChange::None | FileChange::Checkpointed => self.limit_wal()?,
+            // A checkpoint could write the frames into another database.
+            FileChange::Unexplained => {}
+            FileChange::Replaced => return Err(refusal(REPLACED)),
+        }
+        tracker.prepare(false)?;
+        self.frames = tracker.cut_external()?;
+        let mut snapshot = tracker.finish()?;
+        let must_compare = match self.observe()? {
+            FileChange::None => false,
+            FileChange::Checkpointed => snapshot.sums.bytes() <= COMPARED_BYTES_MAX,
+            FileChange::Unexplained => true,
+            FileChange::Replaced => return Err(refusal(REPLACED)),
+        };
+        if must_compare && !matches_checksums(&mut snapshot)? {
+            self.change = FileChange::Replaced;
+            return Err(refusal(REPLACED));
+        }
+        self.change = FileChange::None;
+        Ok(snapshot)
+    }
+
+    /// Advances the guard, and checkpoints the WAL if it has grown large.
+    fn limit_wal(&mut self) -> Result<(), PageReadError> {
         self.advance_guard()?;
+        if self.observation.wal.attempted > self.observation.wal.copied {
+            // A recovered index looks like a checkpoint in progress, which would explain every change.
+            self.copy_frames()?;
+        }
         let mut wal = self.readers.file().0.as_os_str().to_owned();
         wal.push("-wal");
         let is_large = fs::metadata(wal).is_ok_and(|file| file.len() > WAL_BYTES_KEPT);
@@ -100,15 +301,40 @@ impl WatchedDatabase {
                 self.checkpointed = 0;
             }
         }
-        self.tracker.prepare(false)?;
-        self.frames = self.tracker.cut_external()?;
-        self.tracker.finish()
+        Ok(())
+    }
+
+    /// Checkpoints and truncates the WAL, unless a new transaction prevents that.
+    fn empty_wal(&mut self) -> Result<(), PageReadError> {
+        self.advance_guard()?;
+        if self.change >= FileChange::Unexplained {
+            return Ok(());
+        }
+        self.copy_frames()?;
+        self.advance_guard()?;
+        checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_TRUNCATE).map_err(local)?;
+        self.checkpointed = 0;
+        self.observe().map(drop)
+    }
+
+    fn check_integrity(&self) -> Result<(), PageReadError> {
+        let check =
+            self.locker.query_row("PRAGMA quick_check(1)", [], |row| row.get::<_, String>(0));
+        match check.map_err(SqliteError::from) {
+            Ok(result) if result == "ok" || is_constraint_violation(&result) => Ok(()),
+            Ok(problem) => Err(refusal(&format!("{REPLACED}, and is damaged: {problem}"))),
+            // The schema needs a function or a collation of the application.
+            Err(error) if error.code & 0xff == ffi::SQLITE_ERROR => Ok(()),
+            Err(error) => Err(local(error)),
+        }
     }
 
     fn advance_guard(&mut self) -> Result<(), PageReadError> {
         let mut next = self.readers.page_reader()?;
         next.begin()?;
         self.frames = next.report_frames(self.readers.listeners())?;
+        // The new guard allows a checkpoint or a restart, which would erase the traces of the previous one.
+        self.observe()?;
         self.guard = next;
         Ok(())
     }
@@ -138,9 +364,21 @@ impl WatchedDatabase {
     }
 
     fn copy_frames(&self) -> Result<u64, PageReadError> {
+        if self.change >= FileChange::Unexplained {
+            return Ok(0);
+        }
         let copied = checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_PASSIVE);
         Ok(copied.map_err(local)?.1)
     }
+}
+
+/// Whether every page has the checksum that the commits imply.
+fn matches_checksums(snapshot: &mut TrackedSnapshot) -> Result<bool, PageReadError> {
+    let (sums, mut is_equal) = (&snapshot.sums, true);
+    snapshot.reader.read(1..=sums.page_count(), |number, data| {
+        is_equal &= sums.get(number) == Some(sums.of(number, data));
+    })?;
+    Ok(is_equal)
 }
 
 fn inode(path: &Path) -> Result<u64, LocalError> {

@@ -119,7 +119,11 @@ async fn report_until_failure(context: &Context, service: &Service, is_strict: b
             (impairments(&status), impairments(&before));
         for change in errors_before.iter().zip(&errors).filter(|_| !is_strict) {
             match change {
-                (None, Some(error)) => terminal::warn(&format!("{error}; retrying")),
+                (before, Some(error))
+                    if before.is_none() || is_new_file_error(before.as_deref(), error) =>
+                {
+                    terminal::warn(&format!("{error}; retrying"));
+                }
                 (Some(_), None) => context.say("archiving has recovered"),
                 _ => {}
             }
@@ -130,6 +134,11 @@ async fn report_until_failure(context: &Context, service: &Service, is_strict: b
         }
         before = status;
     }
+}
+
+/// Whether the file has a new problem, such as damage after its replacement. The errors of a store vary with each attempt.
+fn is_new_file_error(before: Option<&str>, error: &str) -> bool {
+    before != Some(error) && error.contains(rq_sqlite::WatchedDatabase::OPERATION)
 }
 
 /// The temporary directory next to the database. It is locked while this value exists, and removed on drop.
