@@ -28,6 +28,12 @@ pub(crate) trait ClusterRequests: Sized {
     /// No host responds.
     async fn list(client: &Client) -> Result<Self, Failure>;
 
+    /// Rejects an empty list of members, on which every check of all members would pass.
+    ///
+    /// # Errors
+    /// The node that was queried belongs to no cluster.
+    fn require_members(self) -> Result<Self, Failure>;
+
     /// Lists the members and requests the status of each.
     ///
     /// # Errors
@@ -53,6 +59,15 @@ impl ClusterRequests for Cluster {
         Ok(Self {
             members: nodes.into_iter().map(|node| Member { node, state: unasked() }).collect(),
         })
+    }
+
+    fn require_members(self) -> Result<Self, Failure> {
+        if self.members.is_empty() {
+            let message =
+                "this node has not joined a cluster yet, so it knows no members; see rqctl status";
+            return Err(Failure::new(Exit::NotReady, message));
+        }
+        Ok(self)
     }
 
     async fn survey(client: &Client) -> Result<Self, Failure> {

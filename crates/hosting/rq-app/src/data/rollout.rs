@@ -159,6 +159,7 @@ pub(super) async fn await_host(
         let is_absent = preparation.hosts.is_empty()
             && absent_since.get_or_insert_with(Instant::now).elapsed() > RECONNECT_TIME;
         if is_absent && hosts == Hosts::All {
+            context.say("no host is connected, so none has checked that it can run these images");
             return Ok(());
         }
         if is_absent || start.elapsed() > context.timeout_or(None, TIMEOUT) {

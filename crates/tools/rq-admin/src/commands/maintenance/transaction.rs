@@ -49,7 +49,7 @@ pub async fn run(context: &Context, command: &Transaction) -> Result<(), Failure
 /// # Errors
 /// No member has listed its transactions.
 async fn survey(client: &Client) -> Result<Vec<Listing>, Failure> {
-    let cluster = Cluster::list(client).await?;
+    let cluster = Cluster::list(client).await?.require_members()?;
     let results = join_all(cluster.members.iter().map(|member| query(client, member))).await;
     let (mut listings, mut failures) = (Vec::new(), Vec::new());
     for (member, result) in cluster.members.iter().zip(results) {

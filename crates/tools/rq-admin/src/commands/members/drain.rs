@@ -83,7 +83,16 @@ async fn wait_for_transactions(
     let end = Instant::now() + within.min(TRANSACTIONS_TIMEOUT);
     loop {
         // rqlite and older versions report none, and have none.
-        let status = client.status().await.ok();
+        let status = client
+            .status()
+            .await
+            .inspect_err(|error| {
+                terminal::warn(&format!(
+                    "the open transactions of node {} were not checked: {error}",
+                    member.node.id
+                ));
+            })
+            .ok();
         let open = status.and_then(|status| status.other.get("transactions")?["open"].as_u64());
         let open = open.unwrap_or_default();
         if open == 0 || Instant::now() >= end {

@@ -66,7 +66,7 @@ async fn lack(
     states: &[NodeState],
 ) -> Result<Option<String>, Failure> {
     let is_wanted = |state| states.contains(&state);
-    let cluster = Cluster::list(client).await?;
+    let cluster = Cluster::list(client).await?.require_members()?;
     let member = match cluster.member(name) {
         Err(_) if is_wanted(NodeState::Gone) => return Ok(None),
         Err(absent) => return Ok(Some(absent.message)),

@@ -45,7 +45,7 @@ pub async fn run(context: &Context, command: &Node) -> Result<(), Failure> {
             } else {
                 Cluster::survey(&client).await?
             };
-            context.print(&list(&cluster))
+            context.print(&list(&cluster.require_members()?))
         }
         Node::Show { node } => {
             let cluster = Cluster::survey(&client).await?;

@@ -35,7 +35,7 @@ pub async fn bundle(context: &Context, path: &Path, force: bool) -> Result<(), F
     }
     let mut target = BackupOutput::open(path, force).await?;
     let client = context.client()?;
-    let cluster = Cluster::list(&client).await?;
+    let cluster = Cluster::list(&client).await?.require_members()?;
     let members = join_all(cluster.members.iter().map(|member| collect(&client, member))).await;
     let mut missing = Vec::new();
     let mut nodes = Map::new();

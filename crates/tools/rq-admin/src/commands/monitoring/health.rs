@@ -26,7 +26,7 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
     let (noleader, sync, timeout) = (args.live, args.sync, limit.into());
     let params = Params { noleader, sync, timeout, ..Params::default() };
     let mut responses = if args.all {
-        let cluster = Cluster::list(&client).await?;
+        let cluster = Cluster::list(&client).await?.require_members()?;
         let asked = cluster.members.iter().map(|member| async {
             let readiness = match member.client(&client) {
                 Ok(client) => ask(&client, &params, limit).await,
@@ -39,7 +39,7 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
         vec![("cluster".to_owned(), client.ready(&params).await?)]
     };
     if !args.live
-        && let Some((leader, reason)) = refusal(&client).await
+        && let Some((leader, reason)) = refusal(context, &client).await
     {
         let asked = responses.iter_mut().find(|(name, _)| !args.all || *name == leader);
         if let Some((_, readiness)) = asked.filter(|(_, readiness)| readiness.is_ready) {
@@ -61,10 +61,14 @@ pub async fn run(context: &Context, args: &cli::Health) -> Result<(), Failure> {
 
 /// Returns the leader's ID and the reason if it rejects or blocks writes. Readiness does not show this: it only covers
 /// reads.
-async fn refusal(client: &Client) -> Option<(String, String)> {
-    let cluster = Cluster::list(client).await.ok()?;
+async fn refusal(context: &Context, client: &Client) -> Option<(String, String)> {
+    let report_skipped = |reason: &String| {
+        context.say(&format!("whether the leader accepts writes was not checked: {reason}"));
+    };
+    let cluster =
+        Cluster::list(client).await.inspect_err(|failure| report_skipped(&failure.message)).ok()?;
     let leader = cluster.leader()?;
-    let state = leader.ask(client).await.ok()?;
+    let state = leader.ask(client).await.inspect_err(report_skipped).ok()?;
     Some((leader.node.id.clone(), state.refusal().or(state.blocked_reason())?.to_owned()))
 }
 
