@@ -178,6 +178,12 @@ fn classify(client: &Client, url: &Url, error: &reqwest::Error, progress: &Progr
     if let Some(TlsError::AlertReceived(alert)) = tls
         && refuses_certificate(*alert)
     {
+        if *alert == AlertDescription::CertificateExpired {
+            return Failure::NotDone(format!(
+                "it rejects the client certificate: {}; check that clock, then the certificate",
+                rq_security::INVALID_AT_PEERS_TIME
+            ));
+        }
         let advice = if client.options.tls.identity.is_some() { "a different" } else { "a" };
         return Failure::NotDone(format!("it requires {advice} client certificate ({alert:?})"));
     }
@@ -190,7 +196,8 @@ fn classify(client: &Client, url: &Url, error: &reqwest::Error, progress: &Progr
             "its certificate is not signed by a trusted CA; specify the CA certificate file"
                 .to_owned()
         }
-        // A self-signed certificate.
+        Some(TlsError::InvalidCertificate(CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. })) => format!("{last}; also check this machine's clock"),
+// A self-signed certificate.
         Some(TlsError::InvalidCertificate(CertificateError::Other(other)))
             if format!("{other:?}").contains("CaUsedAsEndEntity") =>
         {

@@ -34,6 +34,11 @@ const CAUSES: &[(&[&str], &str)] = &[
         &["apply rules", "protocol versions"],
         "give it the version of the other nodes: rqctl runbook upgrade",
     ),
+    (
+        &["'s clock", "check the clocks", "CertificateExpired"],
+        "compare the clocks of the machines (date -u), and correct a wrong clock with NTP; no restart is needed. If the \
+         clocks are right, renew the certificate: rqctl runbook certificates",
+    ),
     (&[LAST_REFUSAL], "correct that cause first; a restart alone may fail in the same way"),
     (&["cluster secret"], "give all nodes the same -cluster-secret-file"),
     (

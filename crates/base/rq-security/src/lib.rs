@@ -29,7 +29,8 @@ pub use permission::{Access, Permission, Permissions};
 pub use secret::{ClusterSecret, PROOF_BYTES, Proof, SecretKey, SecretKeys};
 pub use tls::{
     CertificateDetails, CertificateFacts, ClientCertificates, ClientTls, ClientTlsOptions,
-    OutboundTls, PairFiles, Pem, PresentedChain, ServerCertificates, ServerTls, ServerTlsOptions,
-    ServerTrust, TlsCounts, explain, explain_certificate, server_verifier,
+    INVALID_AT_PEERS_TIME, OutboundTls, PairFiles, Pem, PresentedChain, ServerCertificates,
+    ServerTls, ServerTlsOptions, ServerTrust, TlsCounts, explain, explain_certificate,
+    server_verifier,
 };
 pub use users::{AccessDecision, StoredPassword, Users};

@@ -1,11 +1,18 @@
 //! Explains TLS errors in terms that an operator can act on.
 
-use rustls::{CertificateError, Error};
+use rustls::{AlertDescription, CertificateError, Error};
+
+/// Explains the alert `certificate_expired`, which TLS also uses for a certificate that is not valid yet.
+pub const INVALID_AT_PEERS_TIME: &str =
+    "by the peer's clock, the certificate is outside its validity period";
 
 /// Explains why a handshake failed.
 pub fn explain(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(reason) => explain_certificate(reason),
+        Error::AlertReceived(AlertDescription::CertificateExpired) => {
+            INVALID_AT_PEERS_TIME.to_owned()
+        }
         Error::NoCertificatesPresented => "no certificate was presented".to_owned(),
         Error::InconsistentKeys(_) => "the key does not match the certificate".to_owned(),
         other => other.to_string(),
@@ -15,7 +22,10 @@ pub fn explain(error: &Error) -> String {
 /// Explains why a certificate was rejected.
 pub fn explain_certificate(error: &CertificateError) -> String {
     let reason = match error {
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => "it has expired",
+        CertificateError::Expired => "it has expired",
+        CertificateError::ExpiredContext { .. } => {
+            "it has expired, or this machine's clock is ahead"
+        }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
             "it is not valid yet; check the clocks"
         }

@@ -19,6 +19,7 @@ use std::{fmt, io};
 use rq_security::{PROOF_BYTES, Proof, SecretKeys};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio_rustls::rustls::AlertDescription;
 
 use super::tls;
 use crate::{Lane, REJECTED_BY_PEER};
@@ -69,7 +70,7 @@ pub(crate) enum HandshakeError {
     #[error("the connection broke during the handshake: {0}")]
     Broken(io::Error),
     /// The server rejected this node's certificate.
-    #[error("the peer rejected this node's certificate, or requires one: {0}")]
+    #[error("{0}")]
     Certificate(String),
     /// The server responded with TLS.
     #[error("the peer uses TLS, but this node does not (-node-cert)")]
@@ -335,7 +336,10 @@ where
 
 fn connection_error(error: io::Error) -> HandshakeError {
     if let Some(alert) = tls::alert(&error) {
-        return HandshakeError::Certificate(format!("{alert:?}"));
+        return HandshakeError::Certificate(match alert {
+            AlertDescription::CertificateExpired => tls::refusal(alert),
+            _ => format!("the peer rejected this node's certificate, or requires one: {alert:?}"),
+        });
     }
     match error.kind() {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => HandshakeError::Closed,

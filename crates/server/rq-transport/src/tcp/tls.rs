@@ -48,13 +48,17 @@ pub(crate) enum TlsError {
     Failed(io::Error),
 }
 
-fn refusal(alert: AlertDescription) -> String {
+/// Explains an alert of the peer.
+pub(crate) fn refusal(alert: AlertDescription) -> String {
     match alert {
         AlertDescription::UnknownCA => {
             "the peer does not trust the CA of this node's certificate (see its -node-ca-cert)"
                 .to_owned()
         }
-        AlertDescription::CertificateExpired => "this node's certificate has expired".to_owned(),
+        AlertDescription::CertificateExpired => format!(
+            "the peer rejected this node's certificate: {}",
+            rq_security::INVALID_AT_PEERS_TIME
+        ),
         AlertDescription::CertificateRequired => {
             "the peer requires a client certificate (-node-cert)".to_owned()
         }
