@@ -59,6 +59,12 @@ pub struct NodeIdentity {
     /// When the node learned that its cluster has removed it, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_ms: Option<i64>,
+    /// When the node took part in bootstrapping its cluster; `None` if the node has joined, or was recovered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founded_ms: Option<i64>,
+    /// The ID of an older cluster in whose place the node has bootstrapped its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub displaced_cluster: Option<String>,
 }
 
 /// The node identity found in a data directory.

@@ -168,6 +168,8 @@ mod tests {
             incarnation: 7,
             created_ms: 1,
             removed_ms: None,
+            founded_ms: None,
+            displaced_cluster: None,
         };
         directory.store_identity(identity.clone()).unwrap();
         assert!(matches!(DirectoryView::at(&root).unwrap().in_use, Some(Error::Locked { .. })));

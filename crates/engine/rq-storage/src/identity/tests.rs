@@ -21,6 +21,8 @@ fn identity(incarnation: u64) -> NodeIdentity {
         incarnation,
         created_ms: 5,
         removed_ms: None,
+        founded_ms: None,
+        displaced_cluster: None,
     }
 }
 

@@ -14,8 +14,15 @@ use rq_sync::lock;
 
 use crate::{
     OpenError,
-    base::{environment::Environment, options::Options},
+    base::{
+        environment::{Clock, Environment},
+        options::Options,
+    },
 };
+
+/// For how long a new cluster yields to the members of an older one. A forgotten node that starts later than this must
+/// not stop a cluster that was replaced on purpose.
+const PROBATION_MS: i64 = 60 * 60 * 1000;
 
 /// This node's identity, and the data directory that stores it. The cluster id may be set later than the rest.
 #[derive(Debug)]
@@ -28,6 +35,7 @@ pub(crate) struct LocalIdentity {
     /// Whether the cluster id is final for this process. Read and written only with the id's lock held.
     is_id_final: AtomicBool,
     directory: Mutex<Option<DataDirectory>>,
+    clock: Arc<dyn Clock>,
     /// The latest addresses of members that have moved since this node started, by Raft id. They come from the members
     /// themselves or from the membership. The membership alone does not suffice: if all nodes got new addresses, it
     /// cannot be updated before they have found each other.
@@ -57,7 +65,7 @@ impl LocalIdentity {
         self.id.read().unwrap_or_else(PoisonError::into_inner).as_deref() == Some(id)
     }
 
-    /// Stores durably which cluster this node belongs to. Only a `pristine` node (without vote and log) may change it:
+    /// Stores durably which cluster this node bootstraps. Only a `pristine` node (without vote and log) may change it:
     /// the stored id may belong to a cluster that was never founded. A [settled](Self::settle) id never changes.
     ///
     /// # Errors
@@ -67,6 +75,7 @@ impl LocalIdentity {
             &mut self.id.write().unwrap_or_else(PoisonError::into_inner),
             cluster,
             pristine,
+            Some(self.clock.now_ms()),
         )
     }
 
@@ -78,7 +87,7 @@ impl LocalIdentity {
     /// As [`Self::adopt`].
     pub(crate) fn settle(&self, cluster: &str, pristine: bool) -> Result<(), String> {
         let mut id = self.id.write().unwrap_or_else(PoisonError::into_inner);
-        self.adopt_into(&mut id, cluster, pristine)?;
+        self.adopt_into(&mut id, cluster, pristine, None)?;
         self.is_id_final.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -98,6 +107,7 @@ impl LocalIdentity {
         id: &mut Option<String>,
         cluster: &str,
         pristine: bool,
+        founded_ms: Option<i64>,
     ) -> Result<(), String> {
         match id.as_deref() {
             Some(own) if own == cluster => return Ok(()),
@@ -106,7 +116,10 @@ impl LocalIdentity {
             }
             _ => {}
         }
-        self.store(|identity| identity.cluster_id = Some(cluster.to_owned()))?;
+        self.store(|identity| {
+            identity.cluster_id = Some(cluster.to_owned());
+            identity.founded_ms = founded_ms;
+        })?;
         *id = Some(cluster.to_owned());
         Ok(())
     }
@@ -121,6 +134,8 @@ impl LocalIdentity {
             self.store(|identity| {
                 identity.cluster_id = Some(cluster.to_owned());
                 identity.removed_ms = None;
+                identity.founded_ms = None;
+                identity.displaced_cluster = None;
             })?;
             *id = Some(cluster.to_owned());
         }
@@ -141,6 +156,26 @@ impl LocalIdentity {
     /// The disk fails.
     pub(crate) fn record_removed(&self, at_ms: Option<i64>) -> Result<(), String> {
         self.store(|identity| identity.removed_ms = at_ms)
+    }
+
+    /// Whether this node has bootstrapped its cluster in the place of `cluster`, which lists this node as a member.
+    pub(crate) fn has_displaced(&self, cluster: &str) -> bool {
+        let directory = lock(&self.directory);
+        let Some(Identity::Known(identity)) = directory.as_ref().map(DataDirectory::identity)
+        else {
+            return false;
+        };
+        let is_recent = |at_ms| self.clock.now_ms().saturating_sub(at_ms) < PROBATION_MS;
+        identity.founded_ms.is_some_and(is_recent)
+            || identity.displaced_cluster.as_deref() == Some(cluster)
+    }
+
+    /// Stores durably that [`Self::has_displaced`] holds, however late this node restarts.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub(crate) fn record_displaced(&self, cluster: &str) -> Result<(), String> {
+        self.store(|identity| identity.displaced_cluster = Some(cluster.to_owned()))
     }
 
     fn store(&self, change: impl FnOnce(&mut NodeIdentity)) -> Result<(), String> {
@@ -189,6 +224,8 @@ pub(crate) fn open(
                 incarnation: random(environment),
                 created_ms: environment.clock.now_ms(),
                 removed_ms: None,
+                founded_ms: None,
+                displaced_cluster: None,
             };
             directory.store_identity(identity.clone())?;
             identity
@@ -213,6 +250,7 @@ pub(crate) fn open(
         is_id_final: AtomicBool::new(false),
         directory: Mutex::new(Some(directory)),
         new_addresses: RwLock::default(),
+        clock: Arc::clone(&environment.clock),
     };
     Ok((paths, Arc::new(cluster)))
 }

@@ -241,7 +241,9 @@ impl Membership {
         tracing::info!(component = "store", "bootstrapping single new node");
         // Always use a new ID: the stored one may belong to a cluster that other nodes are bootstrapping without this
         // one.
-        self.base.identity.settle(&self.new_cluster_id(), true).map_err(Error::Membership)?;
+        let cluster = self.new_cluster_id();
+        self.base.identity.adopt(&cluster, true).map_err(Error::Membership)?;
+        self.base.identity.settle(&cluster, true).map_err(Error::Membership)?;
         self.replication
             .consensus
             .bootstrap(BTreeMap::from([(self.base.identity.raft_id, self.own_peer())]))

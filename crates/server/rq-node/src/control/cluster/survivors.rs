@@ -3,15 +3,22 @@
 //! An empty node learns of such a survivor in three ways: the survivor responds at one of the addresses to join, it sends
 //! Raft requests to this node's earlier incarnation, or it announces itself. From then on the process never bootstraps,
 //! even if the survivor disappears: a quorum recovery begins by stopping the survivors.
+//!
+//! No wait can prove that there is no survivor. So a node that has just bootstrapped stops accepting writes when a
+//! request for its earlier incarnation arrives (`raft::handler`).
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rq_sync::lock;
+use rq_transport::{Call, Lane};
 
 use crate::{
     Impairment,
     control::cluster::Membership,
-    replication::rpc::message::{Metadata, RpcRequest},
+    replication::{
+        raft::wire::Header,
+        rpc::message::{Metadata, RpcRequest},
+    },
 };
 
 /// The timeout of each call with which a survivor looks for empty nodes.
@@ -73,13 +80,37 @@ impl Membership {
             let (client, request) =
                 (self.replication.client.clone(), RpcRequest::Notify(own.clone()));
             let credentials = lock(&self.join_credentials).clone();
+            let network = Arc::clone(&self.base.environment.network);
+            let is_removed = self.state.progress.removed_at_ms().is_some();
+            let header = Header {
+                cluster: own.cluster.clone().unwrap_or_default(),
+                to: member.raft_id,
+                name: member.peer.name,
+                from: own.raft_id,
+                leads: false,
+                acknowledged: None,
+            };
             // An unreachable member must not delay the next announcement to the others.
             tokio::spawn(async move {
-                let probe = client.metadata(&address, ANNOUNCEMENT_TIMEOUT).await;
-                if probe
-                    .is_ok_and(|other| other.raft_id != member.raft_id && other.cluster.is_none())
-                {
-                    drop(client.call(&address, request, credentials, ANNOUNCEMENT_TIMEOUT).await);
+                let timeout = ANNOUNCEMENT_TIMEOUT;
+                let Ok(other) = client.metadata(&address, timeout).await else { return };
+                if other.raft_id == header.to || other.cluster.as_ref() == Some(&header.cluster) {
+                    return;
+                }
+                if other.cluster.is_none() {
+                    drop(client.call(&address, request, credentials, timeout).await);
+                }
+                // A read replica sends no other Raft request, and may lack the permission to announce itself.
+                if other.name == header.name && !is_removed {
+                    let request = header.encode_alone();
+                    let call = Call {
+                        to: address,
+                        lane: Lane::Control,
+                        request,
+                        timeout,
+                        revocable: false,
+                    };
+                    drop(network.call(call).await);
                 }
             });
         }

@@ -183,7 +183,7 @@ impl RaftHandler {
     }
 
     /// Detects that this node has lost its data: a member addresses it by its node ID, but with the Raft ID of an
-    /// earlier data directory.
+    /// earlier data directory. If this node has bootstrapped a cluster meanwhile, it stops accepting writes.
     fn detect_earlier_incarnation(&self, header: &Header) {
         let own = &self.cluster;
         if header.name != own.name || header.to == own.raft_id {
@@ -194,15 +194,26 @@ impl RaftHandler {
         }
         self.progress.record_earlier_incarnation(&header.cluster);
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
-        let mut members = members.membership().nodes().map(|(id, _)| *id);
-        let founded_alone = members.next() == Some(own.raft_id) && members.next().is_none();
-        // Without a lease, the sender may be a member that a recovery of this node has left behind.
-        if founded_alone
-            && header.leads
-            && self.progress.set_excluded(&earlier_incarnation(&own.name, &header.cluster))
-        {
+        let members: Vec<_> = members.membership().nodes().map(|(id, _)| *id).collect();
+        let is_beside_leader = members == [own.raft_id] && header.leads;
+        // A sender without a lease may have been left behind on purpose, so only a new founder yields to it.
+        let is_beside_survivor = !members.is_empty() && own.has_displaced(&header.cluster);
+        if !(is_beside_leader || is_beside_survivor) {
+            return;
+        }
+        if is_beside_leader {
             self.progress.reject_all_reads();
+        }
+        let reason = format!(
+            "{}, and restart this node. Writes that this node has accepted stay in its data directory: rqctl runbook \
+             two-clusters",
+            earlier_incarnation(&own.name, &header.cluster)
+        );
+        if self.progress.set_excluded(&reason) {
             self.stop_raft();
+            if let Err(error) = own.record_displaced(&header.cluster) {
+                tracing::warn!(component = "store", "cannot record the older cluster: {error}");
+            }
         }
     }
 

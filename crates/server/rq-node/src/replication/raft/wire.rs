@@ -102,6 +102,11 @@ pub(crate) enum AppendResponse {
 }
 
 impl Header {
+    /// Encodes a request without a body. It only tells the recipient which member the sender expects at that address.
+    pub(crate) fn encode_alone(self) -> Bytes {
+        tagged(RAFT, &self.message(None))
+    }
+
     /// Encodes the header alone, for code that forwards it as opaque bytes.
     pub(crate) fn encode(self) -> Bytes {
         self.message(None).encode_to_vec().into()
