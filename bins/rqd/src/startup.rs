@@ -127,11 +127,11 @@ async fn serve(
     let changes = changes::read(&config)?;
     let restore = restore::read(&config)?;
     let discovery = discovery::read(&config)?;
-    rq_resolver::remember_in(config.data_directory.join("raft/addresses"));
-    let internode = cluster::listen(&config).await?;
-    log_state(&config);
-    let users = users(config.credentials.as_deref())?;
-    let (server, slot) = serve_http(&config, &users, &internode).await?;
+    let (internode, users, server, slot) = tokio::select! {
+        biased;
+        opened = open_ports(&config) => opened?,
+        () = signals.first() => return Ok(()),
+    };
     let set_aside =
         SetAsideData::of(&config.data_directory).map_err(|error| set_aside_error(&error))?;
     extensions::load(&config)?;
@@ -289,6 +289,16 @@ impl RunningNode {
         network.close(NETWORK_GRACE).await;
         left
     }
+}
+
+/// Opens both ports, which may have to wait for DNS.
+async fn open_ports(config: &Config) -> Result<(Internode, Arc<Users>, Server, NodeSlot), String> {
+    rq_resolver::remember_in(config.data_directory.join("raft/addresses"));
+    let internode = cluster::listen(config).await?;
+    log_state(config);
+    let users = users(config.credentials.as_deref())?;
+    let (server, slot) = serve_http(config, &users, &internode).await?;
+    Ok((internode, users, server, slot))
 }
 
 async fn serve_http(

@@ -20,3 +20,5 @@ pub const SHA256: &str = "x-rq-sha256";
 pub const STRICT: &str = "x-rq-strict";
 /// The percent-encoded ID of the node that served a request below [`RELAY`](crate::paths::RELAY).
 pub const NODE: &str = "x-rq-node";
+/// In the refusal of a request for another [`CLUSTER`]: that cluster's ID, if the node's cluster was recovered from it.
+pub const RECOVERED_FROM: &str = "x-rq-recovered-from";

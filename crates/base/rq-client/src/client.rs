@@ -93,13 +93,16 @@ impl Client {
             return Err(Error::Settings(reason.to_owned()));
         }
         options.hosts.iter().for_each(Host::prefetch_addresses);
+        let tls = tls::config(&options.tls, is_encrypted, shown)?;
+        let resolver =
+            ProcessResolver { hosts: options.hosts.as_slice().into(), tls: Arc::new(tls.clone()) };
         let mut builder = reqwest::Client::builder()
             .user_agent(concat!("rq/", env!("CARGO_PKG_VERSION")))
             .redirect(redirect::Policy::none())
             .retry(reqwest::retry::never())
-            .dns_resolver(Arc::new(ProcessResolver))
+            .dns_resolver(Arc::new(resolver))
             .connect_timeout(options.limits.connect)
-            .tls_backend_preconfigured(tls::config(&options.tls, is_encrypted, shown)?);
+            .tls_backend_preconfigured(tls);
         if options.hosts.iter().all(Host::is_loopback) {
             builder = builder.no_proxy();
         }

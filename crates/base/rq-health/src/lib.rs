@@ -4,6 +4,7 @@
 //! for rqlite and for earlier releases. To report a new problem, add it in `problems.rs`.
 
 pub mod applications;
+mod blockers;
 mod catch_up;
 pub mod certificates;
 mod cluster;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{
     Check, Impairment, ImpairmentKind, Problem, Severity,
     applications::{self, ApplicationState},
-    catch_up, certificates,
+    blockers, catch_up, certificates,
     cluster::{Cluster, Member, Votes},
     history::{History, LogPosition},
     latency, mounts,
@@ -22,6 +22,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     if cluster.leader().is_none() {
         problems.push(without_leader(cluster).rated(Check::Health, Severity::Critical));
     }
+    problems.extend(blockers::problem(cluster));
     // A cache may be newer than the archive.
     let (urgent, minor): (Vec<_>, Vec<_>) = applications::problems(cluster)
         .into_iter()

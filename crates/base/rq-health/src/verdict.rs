@@ -3,7 +3,7 @@
 use rq_text::counted;
 use serde::{Deserialize, Serialize};
 
-use crate::{Cluster, Impairment, ImpairmentKind, Problem, problems};
+use crate::{Cluster, Impairment, ImpairmentKind, Problem, blockers, problems};
 
 /// The health of a cluster: `verdict` in `/status?members`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +61,7 @@ impl Verdict {
             Some(_) if status.is_some_and(|it| it.blocked_reason().is_some()) => {
                 ("Writes are blocked", Tone::Bad)
             }
+            Some(_) if blockers::problem(cluster).is_some() => ("Writes are blocked", Tone::Bad),
             Some(_) if problems.is_empty() => ("All is well", Tone::Good),
             Some(_) => ("Available, with problems", Tone::Warning),
         };
@@ -185,7 +186,17 @@ mod tests {
         let foreign = json!({ "cluster": "lost", "index": 9, "term": 1 });
         let backup = json!({ "cluster": "lost", "index": 9, "url": "/b/db" });
         let distant = json!({ "members": {}, "warnings": [{ "kind": "rtt", "problem": "far", "advice": "move" }] });
+        let holder = json!({ "id": "7", "user": "bob", "node": "2", "age": 9, "holds_lock": true });
         for (changed, path, value, expected) in [
+            (
+                "1",
+                "write_hold",
+                json!({ "owner": "user bob", "age": 3 }),
+                "user bob has had a hold",
+            ),
+            ("1", "awaits_restore", json!(true), "Writes are blocked"),
+            ("1", "transactions", json!({ "oldest": [holder], "waiting": 1 }), "abort 7"),
+            ("1", "transactions", json!({ "oldest": [holder], "waiting": 0 }), "All is well"),
             ("1", "store.impairments", json!([LOG_WAITS]), "Writes are refused"),
             ("3", "store.impairments", json!([LOG_WAITS]), "runbook full-disk"),
             ("23", "store.impairments", json!([LOG_WAITS]), "the quorum is 2"),

@@ -18,6 +18,7 @@ use rq_supervisor::{
     cache::CacheDirectory,
     cluster::{connections::Connections, renewals::Attempt, time_limits},
     command::{STOP_TIMEOUT, send_signal},
+    liveness::{HANG_TIMEOUT, HANG_WARNING},
     mounting::{self, StaleMounts},
     procfs,
 };
@@ -79,6 +80,8 @@ struct DirectoryHost {
     files: Files,
     next_renewal: Instant,
     next_check: Instant,
+    /// When the latest syncer began to probe the file system.
+    probed_since: Instant,
     /// The warnings of the file system.
     warnings: (mpsc::Sender<String>, mpsc::Receiver<String>),
 }
@@ -120,6 +123,7 @@ pub async fn run_host(mut options: HostOptions) -> Result<u8, Error> {
         files: Files::Closed,
         next_renewal: Instant::now(),
         next_check: Instant::now(),
+        probed_since: Instant::now(),
         warnings: mpsc::channel(),
     };
     host.session.renewals.has_run_before &= !host.options.command.is_maintenance;
@@ -149,10 +153,8 @@ impl DirectoryHost {
         if Instant::now() < self.next_renewal {
             return;
         }
-        if self.files.mounted().is_some_and(|mounted| !mounted.is_responsive()) {
-            let message = "the file system does not respond, so the lease is not renewed; check the load of this host \
-                           and the disk of --cache-dir";
-            return self.supervisor.warn("unresponsive", message);
+        if self.is_hung() {
+            return self.supervisor.warn("unresponsive", HANG_WARNING);
         }
         self.next_renewal = Instant::now() + self.session.renewals.interval();
         let mut standing = self.supervisor.standing();
@@ -164,6 +166,13 @@ impl DirectoryHost {
         let mut renewal = standing.into_renewal(&self.directory, Some(self.options.lease));
         renewal.condition.get_or_insert_default().project = report;
         self.session.renew(renewal);
+    }
+
+    /// Whether a thread of the file system has stopped working.
+    fn is_hung(&self) -> bool {
+        let Files::Open { mounted, syncer } = &self.files else { return false };
+        let without_probe = mounted.last_probe().max(self.probed_since).elapsed();
+        !mounted.is_responsive() || (syncer.is_some() && without_probe >= HANG_TIMEOUT)
     }
 
     fn finish_renewal(&mut self, attempt: Attempt<Continuity>) {
@@ -369,6 +378,7 @@ impl DirectoryHost {
         }
         if let Files::Open { syncer: process @ None, .. } = &mut self.files {
             *process = Some(syncer::start(&self.directory)?);
+            self.probed_since = Instant::now();
         }
         Ok(())
     }

@@ -87,6 +87,7 @@ impl HostSession {
             serde_json::from_slice(&fs::read(&file).unwrap_or_default()).unwrap_or_default();
         let mut renewals = Renewals::new(Arc::clone(connections), path.clone(), true);
         renewals.has_run_before = !seen.cluster.is_empty();
+        renewals.expect_cluster(&seen.cluster);
         Ok(Self {
             id: random_id()?,
             renewals,

@@ -1,4 +1,5 @@
 //! The process that makes the kernel write shared mappings to the directory every second, instead of after half a minute.
+//! The process also sends the probes by which the host notices that its file system hangs.
 //!
 //! The file server cannot do that: a process that waits for its own file system can deadlock when it dies.
 
@@ -12,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use rq_supervisor::command::this_program;
+use rq_supervisor::{command::this_program, liveness::Prober};
 use rustix::{
     fs::{fstatfs, syncfs},
     process::{Signal, set_parent_process_death_signal},
@@ -35,6 +36,10 @@ pub(crate) fn start(directory: &Path) -> io::Result<u32> {
 pub(crate) fn run(directory: &Path) -> ExitCode {
     rustix::thread::set_name(c"rq-syncer").ok();
     set_parent_process_death_signal(Some(Signal::KILL)).ok();
+    // A sync may wait for the cluster, so the probes need a thread of their own.
+    if Prober::start(directory.to_owned()).is_err() {
+        return ExitCode::FAILURE;
+    }
     let Ok(root) = File::open(directory) else { return ExitCode::FAILURE };
     while fstatfs(&root).is_ok_and(|it| it.f_type == FUSE_MAGIC) {
         thread::sleep(INTERVAL);

@@ -355,6 +355,7 @@ impl Filesystem for Dispatcher {
             reply.statfs(blocks, free, free, files, free_files, BLOCK_BYTES, name_max, BLOCK_BYTES);
         });
         self.server.serve(0, count, respond);
+        self.server.record_probe();
     }
 }
 

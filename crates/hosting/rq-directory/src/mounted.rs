@@ -86,7 +86,12 @@ impl Mounted {
         self.server.set_space(space);
     }
 
-    /// Whether requests are being processed. Waiting for the cluster counts as that.
+    /// When the file system last served a `statfs` request of the kernel.
+    pub fn last_probe(&self) -> Instant {
+        lock(&self.server.status).last_probe
+    }
+
+    /// Whether the network thread runs, and no request is stuck with the lock. Waiting for the cluster is not a hang.
     pub fn is_responsive(&self) -> bool {
         lock(&self.server.status).heartbeat.elapsed() < HEARTBEAT_TIMEOUT
     }

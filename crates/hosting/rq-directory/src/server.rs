@@ -72,6 +72,8 @@ pub(crate) struct Status {
     pub(crate) version: Version,
     /// When the network thread last got the lock on the state.
     pub(crate) heartbeat: Instant,
+    /// When the dispatch thread last served `statfs`.
+    pub(crate) last_probe: Instant,
     /// When a request last failed with `ENOSPC`.
     pub(crate) last_full: Option<Instant>,
 }
@@ -109,8 +111,12 @@ impl Server {
             is_sending: false,
             is_aborted: false,
         };
-        let status =
-            Status { version: ownership.version, heartbeat: Instant::now(), last_full: None };
+        let status = Status {
+            version: ownership.version,
+            heartbeat: Instant::now(),
+            last_probe: Instant::now(),
+            last_full: None,
+        };
         let server = Arc::new(Self {
             link,
             status: Mutex::new(status),
@@ -166,6 +172,10 @@ impl Server {
             state.reads.push(WaitingRead { id, range, respond: Box::new(respond) });
             self.start_calls(state);
         }
+    }
+
+    pub(crate) fn record_probe(&self) {
+        lock(&self.status).last_probe = Instant::now();
     }
 
     pub(crate) fn set_space(self: &Arc<Self>, space: Space) {

@@ -58,6 +58,11 @@ impl Cache {
         open(&self.database(suffix))
     }
 
+    /// The ID of the cluster that the copy belongs to.
+    pub(crate) fn cluster(&self) -> Option<String> {
+        Some(fs::read_to_string(self.copy().join("cluster")).ok()?.trim().to_owned())
+    }
+
     /// Makes the copy belong to a cluster. A copy of another cluster, or one that is ahead of the cluster, may hold
     /// the only record of acknowledged writes: it is moved, and its new path is returned.
     pub(crate) fn claim(&self, leases: &Leases) -> io::Result<Option<PathBuf>> {
@@ -93,7 +98,7 @@ impl Cache {
         let (position, [decision_ms, term_start_ms]) =
             self.read_numbers("last-change").or_else(|| Some((self.position()?.0, [0; 2])))?;
         Some(KnownWrites {
-            cluster: fs::read_to_string(self.copy().join("cluster")).ok()?.trim().to_owned(),
+            cluster: self.cluster()?,
             position,
             decision_ms: decision_ms.try_into().ok()?,
             term_start_ms: term_start_ms.try_into().ok()?,

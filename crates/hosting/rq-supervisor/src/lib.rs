@@ -19,6 +19,7 @@ pub mod command;
 mod error;
 mod lifecycle;
 pub mod lines;
+pub mod liveness;
 pub mod mounting;
 mod options;
 pub mod procfs;

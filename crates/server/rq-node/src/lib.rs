@@ -115,6 +115,7 @@ pub use serving::transaction::error::{SessionError, StatementError};
 pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, TransactionState};
 pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};
 pub use serving::transaction::result::StatementOutput;
+pub use serving::write::holds::WriteHold;
 pub use state_machine::backup::{
     Backup, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
 };

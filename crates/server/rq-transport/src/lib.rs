@@ -23,6 +23,7 @@ use std::{collections::BTreeMap, fmt::Debug, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+pub use rq_resolver::guess;
 use thiserror::Error;
 
 #[cfg(feature = "testing")]
@@ -58,6 +59,20 @@ pub trait Handler: Send + Sync + 'static {
     /// Handles one call. The request is untrusted: at most, its sender has proved that it knows the cluster secret or
     /// has a valid certificate.
     fn handle(&self, lane: Lane, request: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// How to recognize the node that advertises `address`; `None` if that node is not known. Such a node is reached
+    /// only through DNS, never at a remembered address.
+    fn identity_probe(&self, _address: &str) -> Option<IdentityProbe> {
+        None
+    }
+}
+
+/// A call on [`Lane::Control`] that identifies its recipient, and has no effect.
+pub struct IdentityProbe {
+    /// The encoded request.
+    pub request: Bytes,
+    /// Judges the response.
+    pub identify: Box<dyn FnOnce(Bytes) -> guess::Occupant + Send>,
 }
 
 /// An outgoing request.

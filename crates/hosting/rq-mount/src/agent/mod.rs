@@ -24,7 +24,7 @@ use std::{
 
 use rq_mount_protocol::{Leases, Position};
 use rq_sqlite::Sums;
-use rq_supervisor::{Error, ErrorKind, lines};
+use rq_supervisor::{Error, ErrorKind, lines, liveness::Prober};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, Lines},
     runtime::Runtime,
@@ -92,8 +92,9 @@ fn start(shared: &Arc<Shared>, orders: BufReader<UnixStream>) -> Result<(), Erro
     let (first_sender, first_leases) = oneshot::channel();
     let link = Link::new(shared)?;
     let renewals = new_runtime()?;
+    let prober = Prober::start(shared.config.database.with_file_name(""))?;
     thread::Builder::new().name("rq-renewer".to_owned()).spawn(move || {
-        renewals.block_on(renewer::run(&link, orders, first_sender));
+        renewals.block_on(renewer::run(&link, orders, first_sender, &prober));
     })?;
     let runtime = new_runtime()?;
     let result = runtime.block_on(serve(Link::new(shared)?, first_leases));

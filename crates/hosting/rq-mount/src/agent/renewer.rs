@@ -15,6 +15,7 @@ use rq_supervisor::{
         renewals::{Attempt, Renewals},
     },
     lines,
+    liveness::{HANG_WARNING, Prober},
 };
 use tokio::{
     sync::oneshot,
@@ -39,6 +40,7 @@ pub(super) async fn run(
     link: &Arc<Link>,
     mut orders: BufReader<UnixStream>,
     first_leases: oneshot::Sender<Leases>,
+    prober: &Prober,
 ) {
     let shared = &link.shared;
     let mut renewals = Renewals::new(
@@ -48,6 +50,7 @@ pub(super) async fn run(
     );
     renewals.has_run_before =
         shared.config.exclusive.is_some() && shared.state().cached_writes.is_some();
+    Cache(shared.config.cache.clone()).cluster().inspect(|id| renewals.expect_cluster(id));
     let mut renewer =
         Renewer { shared, renewals, first_leases: Some(first_leases), loss_found: None };
     let mut has_failed = false;
@@ -56,7 +59,9 @@ pub(super) async fn run(
         let Some(standing) = lines::receive(&mut orders) else { return };
         shared.state().standing = standing;
         let start = Instant::now();
-        if !has_failed {
+        if prober.is_stuck() {
+            shared.report(&Report::warning("unresponsive", HANG_WARNING.to_owned()));
+        } else if !has_failed {
             renewer.send();
         }
         loop {

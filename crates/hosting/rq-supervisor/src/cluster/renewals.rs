@@ -84,6 +84,13 @@ impl<T: Copy + Send + 'static> Renewals<T> {
         }
     }
 
+    /// Names the cluster of an earlier run, the only one that may be contacted at remembered addresses.
+    pub fn expect_cluster(&self, id: &str) {
+        if rq_resolver::expected_cluster().is_none() {
+            rq_resolver::expect_cluster(id);
+        }
+    }
+
     fn has_working_node(&self) -> bool {
         self.current_success.is_some_and(|at| at.elapsed() < SILENCE)
     }
@@ -141,6 +148,7 @@ impl<T: Copy + Send + 'static> Renewals<T> {
     pub fn succeed(&mut self, host: &Host, leases: &Leases) -> Option<String> {
         self.members = leases.members.iter().filter_map(|url| url.parse().ok()).collect();
         self.members.iter().for_each(Host::prefetch_addresses);
+        rq_resolver::expect_cluster(&leases.cluster);
         if !self.has_working_node() || self.members.first() == Some(host) {
             self.current = Some(host.clone());
         }
@@ -163,6 +171,10 @@ impl<T: Copy + Send + 'static> Renewals<T> {
         error: Error,
         is_starting: bool,
     ) -> Result<Option<String>, Error> {
+        if self.last_success.elapsed() > OUTAGE_WARNING {
+            // An outdated DNS record may have led the open connections to another server.
+            self.connections.reset(host);
+        }
         if self.current.as_ref() == Some(host) {
             self.current_success = None;
         } else if !self.connections.configured_hosts().contains(host)

@@ -89,6 +89,13 @@ fn full_status(service: &Service) -> shown::Status {
     }));
     if let Some((node, status)) = slot.get().zip(status.as_ref()) {
         other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
+        if let Some(hold) = node.write_hold() {
+            let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });
+            other.insert("write_hold".to_owned(), hold);
+        }
+        if node.awaits_initial_database() {
+            other.insert("awaits_restore".to_owned(), true.into());
+        }
         let mounts = Some(node.mounts()).filter(|mounts| !mounts.is_empty());
         other.extend(mounts.map(|mounts| ("mounts".to_owned(), json!(mounts))));
         let applications = Some(node.applications()).filter(|it| !it.is_empty());

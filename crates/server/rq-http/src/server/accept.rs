@@ -2,17 +2,15 @@
 
 use std::{
     io,
-    os::fd::{AsFd as _, OwnedFd},
+    os::unix::net::UnixDatagram,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures_util::FutureExt as _;
+use rq_resolver::Listener;
 use rustix::io::Errno;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::watch,
-};
+use tokio::{net::TcpStream, sync::watch};
 
 use crate::server::{activity::ConnectionMonitor, connection, service::Service};
 
@@ -27,18 +25,18 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The state of the accept loop.
 struct Acceptor {
-    listener: TcpListener,
+    listener: Listener,
     service: Arc<Service>,
     monitor: Arc<ConnectionMonitor>,
     /// A descriptor that is released when the process has no others left. Without it a client could not even be accepted
     /// to be told so, and would hang in the backlog.
-    spare: Option<OwnedFd>,
+    spare: Option<UnixDatagram>,
     warned_at: Option<Instant>,
 }
 
 /// Accepts connections until `stopped` becomes true. No error ends the loop.
 pub(super) async fn accept(
-    listener: TcpListener,
+    listener: Listener,
     service: Arc<Service>,
     monitor: Arc<ConnectionMonitor>,
     mut stopped: watch::Receiver<bool>,
@@ -105,7 +103,7 @@ impl Acceptor {
     /// Opens the spare descriptor if it was released. Returns false if the process has none left.
     fn reserve_spare(&mut self) -> bool {
         if self.spare.is_none() {
-            self.spare = self.listener.as_fd().try_clone_to_owned().ok();
+            self.spare = UnixDatagram::unbound().ok();
         }
         self.spare.is_some()
     }

@@ -28,6 +28,7 @@ use std::{
 use jiff::Timestamp;
 use rq_api::{duration::GoDuration, metrics::Family, results::MemoryBudget};
 use rq_node::CounterMaps;
+use rq_resolver::Listener;
 use rq_security::ClientCertificates;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use thiserror::Error;
@@ -74,7 +75,7 @@ pub enum BindError {
 
 /// A server that has bound its port but does not accept connections yet.
 pub struct Bound {
-    listener: TcpListener,
+    listener: Listener,
     local_addr: SocketAddr,
     common_headers: CommonHeaders,
     options: Options,
@@ -264,20 +265,25 @@ fn log_settings(options: &Options) {
 }
 
 /// Listens on the first usable address of a name: IPv4 before IPv6, as in Go. An empty host means all interfaces.
-async fn listener(address: &str) -> io::Result<TcpListener> {
-    let mut candidates: Vec<SocketAddr> = match address.strip_prefix(':') {
-        Some(port) => {
-            let port = port.parse().map_err(|_| {
-                io::Error::new(io::ErrorKind::InvalidInput, format!("unknown port {port:?}"))
-            })?;
-            vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()]
-        }
-        None => {
-            let mut resolved = rq_resolver::resolve(address).await?;
+async fn listener(address: &str) -> io::Result<Listener> {
+    let Some(port) = address.strip_prefix(':') else {
+        let listen = |mut resolved: Vec<SocketAddr>| {
             resolved.sort_by_key(SocketAddr::is_ipv6);
-            resolved
-        }
+            listen_on_first(resolved)
+        };
+        return Listener::bind(address, listen).await;
     };
+    let port = port.parse().map_err(|_| {
+        io::Error::new(io::ErrorKind::InvalidInput, format!("unknown port {port:?}"))
+    })?;
+    listen_on_first(vec![
+        (Ipv6Addr::UNSPECIFIED, port).into(),
+        (Ipv4Addr::UNSPECIFIED, port).into(),
+    ])
+    .map(Listener::from)
+}
+
+fn listen_on_first(mut candidates: Vec<SocketAddr>) -> io::Result<TcpListener> {
     candidates.dedup();
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "no such host");
     for candidate in candidates {

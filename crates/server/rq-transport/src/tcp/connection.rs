@@ -85,11 +85,12 @@ enum CloseReason {
     Dropped(String),
 }
 
-/// Sends the link's calls over a new connection until it closes.
+/// Sends the link's calls over a new connection until it closes, or `outdated` completes.
 pub(crate) async fn run(
     shared: &Arc<Shared>,
     link: &Link,
     stream: Box<dyn PeerSocket>,
+    outdated: impl Future<Output = ()>,
 ) -> ConnectionEnd {
     let meter = Meter::new(shared.counters.lane(link.lane).clone());
     let (calls, wake_writer, ping_is_due) =
@@ -109,6 +110,7 @@ pub(crate) async fn run(
         end = connection.read(source) => end,
         end = connection.write(sink) => end,
         reason = watchdog.watch() => CloseReason::Dropped(reason),
+        () = outdated => CloseReason::Dropped("the host name has a new address".to_owned()),
     };
     let (reason, failure) = match end {
         CloseReason::Idle => ("the connection was idle".to_owned(), None),

@@ -1,17 +1,22 @@
 //! Opens a connection: resolves the name, then TCP, TLS and the handshake. Never done while holding a lock.
 //!
 //! The host name is resolved for each attempt. All its addresses are tried in parallel with staggered starts, so that
-//! an unreachable address does not hide a reachable one.
+//! an unreachable address does not hide a reachable one. Without DNS, a remembered address is used once the peer there
+//! has been identified.
 
 use std::{
     fmt::Debug,
-    future::ready,
+    future::{pending, ready},
     io,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use bytes::Bytes;
+use futures_util::{
+    FutureExt as _, StreamExt as _, TryFutureExt as _, future::BoxFuture, stream::FuturesUnordered,
+};
+use rq_resolver::guess::{self, Occupant};
 use rustix::net::sockopt;
 use thiserror::Error;
 use tokio::{
@@ -21,19 +26,29 @@ use tokio::{
 
 use super::{
     PeerSocket, Shared,
+    frame::{Frame, FrameLimits, FrameReader, Kind, Outgoing, Side},
     handshake::{self, HandshakeError},
     limits::{
-        ADDRESS_HEAD_START, ADDRESSES_MAX, CONNECT_ROUND_TRIPS, TCP_USER_TIMEOUT,
+        ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, TCP_USER_TIMEOUT,
         URGENT_CONNECT_TIMEOUT,
     },
+    meter::Meter,
     tls::{self, TlsError},
 };
 use crate::Lane;
+
+/// A new connection, and the address of its peer.
+type Dialled = (Box<dyn PeerSocket>, SocketAddr);
 
 /// Resolves host names.
 pub(crate) trait Resolve: Send + Sync + Debug {
     /// Returns the addresses of a host, in the order in which to try them.
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
+
+    /// The last known addresses of a host.
+    fn remembered(&self, _host: &str, _port: u16) -> Vec<SocketAddr> {
+        Vec::new()
+    }
 }
 
 /// The operating system's resolver, with the fallback of `rq-resolver`.
@@ -43,7 +58,11 @@ pub(crate) struct SystemResolver;
 impl Resolve for SystemResolver {
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
         let address = format!("{host}:{port}");
-        async move { rq_resolver::resolve(&address).await }.boxed()
+        async move { rq_resolver::lookup(&address).await }.boxed()
+    }
+
+    fn remembered(&self, host: &str, port: u16) -> Vec<SocketAddr> {
+        rq_resolver::remembered(&format!("{host}:{port}"))
     }
 }
 
@@ -65,19 +84,18 @@ pub(crate) enum DialError {
     /// The handshake failed.
     #[error("{0}")]
     Greet(#[from] HandshakeError),
+    /// The peer at a remembered address did not identify itself.
+    #[error("at its last known address: {0}")]
+    Probe(String),
     /// The attempt timed out.
     #[error("connection timed out after {:?}", .0)]
     Slow(Duration),
 }
 
 /// Connects to a node for one lane.
-pub(crate) async fn dial(
-    shared: &Shared,
-    to: &str,
-    lane: Lane,
-) -> Result<Box<dyn PeerSocket>, DialError> {
+pub(crate) async fn dial(shared: &Shared, to: &str, lane: Lane) -> Result<Dialled, DialError> {
     shared.counters.dials.add(1);
-    let dialled = connect(shared, to, lane).await;
+    let dialled = resolve_and_connect(shared, to, lane).await;
     if let Err(error) = &dialled {
         shared.counters.dials_failed.add(1);
         shared.peer_log.unreachable(to, &error.to_string());
@@ -85,7 +103,7 @@ pub(crate) async fn dial(
     dialled
 }
 
-/// Checks that the host name resolves.
+/// Checks that the host name resolves, or has resolved before.
 pub(crate) fn resolve(
     resolver: &dyn Resolve,
     address: &str,
@@ -93,7 +111,7 @@ pub(crate) fn resolve(
     let Some((host, port)) = split(address) else {
         return ready(Err(DialError::Address.to_string())).boxed();
     };
-    if host.parse::<IpAddr>().is_ok() {
+    if host.parse::<IpAddr>().is_ok() || !resolver.remembered(host, port).is_empty() {
         return ready(Ok(())).boxed();
     }
     let resolving = resolver.resolve(host, port);
@@ -107,42 +125,101 @@ pub(crate) fn resolve(
     .boxed()
 }
 
-async fn connect(shared: &Shared, to: &str, lane: Lane) -> Result<Box<dyn PeerSocket>, DialError> {
+/// Returns when the connection to `address` turns out not to lead to the node that advertises `to`.
+pub(crate) async fn until_outdated(shared: &Shared, to: &str, address: SocketAddr) {
+    let Some((host, port)) = split(to).filter(|(host, _)| rq_resolver::needs_dns(host)) else {
+        return pending().await;
+    };
+    // Without a handler, every peer would count as a stranger.
+    while shared.handler().is_none() {
+        sleep(BACKOFF_MAX).await;
+    }
+    let lookup = || shared.resolver.resolve(host, port).map_err(DialError::Name);
+    guess::until_outdated(address, lookup, || identify(shared, to, address).boxed()).await;
+}
+
+async fn resolve_and_connect(shared: &Shared, to: &str, lane: Lane) -> Result<Dialled, DialError> {
     let (host, port) = split(to).ok_or(DialError::Address)?;
+    if let Ok(ip) = host.parse() {
+        return connect(shared, host, vec![SocketAddr::new(ip, port)], lane).await;
+    }
+    let lookup =
+        timeout(time_limit(shared, lane), shared.resolver.resolve(host, port)).map(|result| {
+            result.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(DialError::Name)
+        });
+    let mut remembered = shared.resolver.remembered(host, port);
+    remembered.truncate(ADDRESSES_MAX);
+    let probe = |address| identify(shared, to, address).boxed();
+    connect(shared, host, guess::choose(lookup, remembered, probe).await?, lane).await
+}
+
+/// Checks whether the node that advertises `to` is at `address`. This takes a connection of its own, because not every
+/// lane can carry the probe.
+async fn identify(shared: &Shared, to: &str, address: SocketAddr) -> Result<Occupant, DialError> {
+    let Some(probe) = shared.handler().and_then(|handler| handler.identity_probe(to)) else {
+        return Ok(Occupant::Stranger);
+    };
+    let (host, _) = split(to).ok_or(DialError::Address)?;
+    let (stream, _) = connect(shared, host, vec![address], Lane::Control).await?;
+    let limit = time_limit(shared, Lane::Control);
+    let response = timeout(limit, call_once(shared, stream, probe.request)).await;
+    response.map_err(|_| DialError::Slow(limit))?.map(probe.identify).map_err(DialError::Probe)
+}
+
+/// Sends the only request of a connection, and returns its response.
+async fn call_once(
+    shared: &Shared,
+    mut stream: Box<dyn PeerSocket>,
+    request: Bytes,
+) -> Result<Bytes, String> {
+    let meter = Meter::new(shared.counters.lane(Lane::Control).clone());
+    let mut outgoing = Outgoing::default();
+    outgoing.push(Frame { kind: Kind::Request, call: 1, payload: request });
+    outgoing.write_to(&mut stream, &meter).await.map_err(|error| error.to_string())?;
+    let limits =
+        FrameLimits { side: Side::Client, payload_bytes_max: Lane::Control.request_bytes_max() };
+    let mut reader = FrameReader::new(stream, limits);
+    loop {
+        let frame = reader.next(&meter).await.map_err(|error| error.to_string())?;
+        match frame.kind {
+            Kind::Response => return Ok(frame.payload),
+            Kind::Refusal => return Err(frame.refused().1),
+            Kind::Pong | Kind::Ping | Kind::Request | Kind::Cancel => {}
+        }
+    }
+}
+
+fn time_limit(shared: &Shared, lane: Lane) -> Duration {
     let configured = shared.options.connect_timeout;
-    let limit = match lane {
+    match lane {
         Lane::Control | Lane::Append | Lane::Service => configured.min(URGENT_CONNECT_TIMEOUT),
         Lane::Bulk => configured,
-    };
+    }
+}
+
+async fn connect(
+    shared: &Shared,
+    host: &str,
+    addresses: Vec<SocketAddr>,
+    lane: Lane,
+) -> Result<Dialled, DialError> {
+    let limit = time_limit(shared, lane);
     let began = Instant::now();
-    let opened = timeout(limit, open_socket(shared, host, port)).await;
-    let (socket, round_trip) = opened.map_err(|_| DialError::Slow(limit))??;
+    let opened = timeout(limit, connect_any(addresses)).await;
+    let (socket, address) =
+        opened.map_err(|_| DialError::Slow(limit))?.map_err(DialError::Refused)?;
+    prepare(&socket);
+    let round_trip = began.elapsed();
     // The handshakes take several round trips, so a distant peer needs more time.
-    let limit = limit.max(round_trip * CONNECT_ROUND_TRIPS).min(configured);
+    let limit = limit.max(round_trip * CONNECT_ROUND_TRIPS).min(shared.options.connect_timeout);
     let handshakes = async {
         let secrets = shared.options.secret.as_ref().map(|secret| secret.keys());
         let (mut stream, binding) = tls::connect(shared.options.tls.as_ref(), socket, host).await?;
         handshake::initiate(&mut stream, lane, secrets.as_ref(), &binding).await?;
-        Ok(stream)
+        Ok((stream, address))
     };
     let connected = timeout(limit.saturating_sub(began.elapsed()), handshakes).await;
     connected.unwrap_or(Err(DialError::Slow(limit)))
-}
-
-/// Opens a TCP connection. Also returns how long TCP's handshake took, which is one round trip.
-async fn open_socket(
-    shared: &Shared,
-    host: &str,
-    port: u16,
-) -> Result<(TcpStream, Duration), DialError> {
-    let addresses = match host.parse() {
-        Ok(ip) => vec![SocketAddr::new(ip, port)],
-        Err(_) => shared.resolver.resolve(host, port).await.map_err(DialError::Name)?,
-    };
-    let began = Instant::now();
-    let socket = connect_any(addresses).await.map_err(DialError::Refused)?;
-    prepare(&socket);
-    Ok((socket, began.elapsed()))
 }
 
 /// Splits an address at its last colon; an IPv6 address may have brackets.
@@ -154,19 +231,19 @@ fn split(address: &str) -> Option<(&str, u16)> {
 }
 
 /// Returns the first connection that succeeds, or the first error if none does.
-async fn connect_any(mut addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+async fn connect_any(mut addresses: Vec<SocketAddr>) -> io::Result<(TcpStream, SocketAddr)> {
     addresses.truncate(ADDRESSES_MAX);
     let mut attempts = FuturesUnordered::new();
     for (position, address) in (0..).zip(addresses) {
         attempts.push(async move {
             sleep(ADDRESS_HEAD_START * position).await;
-            TcpStream::connect(address).await
+            TcpStream::connect(address).await.map(|socket| (socket, address))
         });
     }
     let mut failure = None;
     while let Some(attempt) = attempts.next().await {
         match attempt {
-            Ok(socket) => return Ok(socket),
+            Ok(connected) => return Ok(connected),
             Err(error) => failure = failure.or(Some(error)),
         }
     }

@@ -202,9 +202,10 @@ impl Link {
             }
             match dial::dial(shared, &self.to, self.lane).await {
                 Err(error) => self.failed(&format!("{}: {error}", self.to)),
-                Ok(stream) => {
+                Ok((stream, address)) => {
                     self.connected(shared);
-                    let end_reason = connection::run(shared, self, stream).await;
+                    let outdated = Box::pin(dial::until_outdated(shared, &self.to, address));
+                    let end_reason = connection::run(shared, self, stream, outdated).await;
                     if !self.handle_end(shared, &end_reason) {
                         return;
                     }

@@ -45,6 +45,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use rq_resolver::Listener;
 use rq_sync::lock;
 use thiserror::Error;
 use tokio::{
@@ -118,9 +119,12 @@ impl TcpNetwork {
     pub async fn bind(candidates: &[String], options: TcpOptions) -> Result<Arc<Self>, BindError> {
         let mut failure = io::Error::other("no address to listen on");
         for candidate in candidates {
-            let binding =
-                async { TcpListener::bind(&*rq_resolver::resolve(candidate).await?).await };
-            match binding.await {
+            let listen = |addresses: Vec<SocketAddr>| {
+                let listener = std::net::TcpListener::bind(&*addresses)?;
+                listener.set_nonblocking(true)?;
+                TcpListener::from_std(listener)
+            };
+            match Listener::bind(candidate, listen).await {
                 Ok(listener) => return Self::start(listener, options),
                 Err(error) => failure = error,
             }
@@ -132,15 +136,19 @@ impl TcpNetwork {
     ///
     /// # Errors
     /// Fails if the listener has no address.
-    pub fn start(listener: TcpListener, options: TcpOptions) -> Result<Arc<Self>, BindError> {
+    pub fn start(
+        listener: impl Into<Listener>,
+        options: TcpOptions,
+    ) -> Result<Arc<Self>, BindError> {
         Self::start_with(listener, options, Arc::new(SystemResolver))
     }
 
     fn start_with(
-        listener: TcpListener,
+        listener: impl Into<Listener>,
         options: TcpOptions,
         resolver: Arc<dyn Resolve>,
     ) -> Result<Arc<Self>, BindError> {
+        let listener = listener.into();
         let local_addr = listener.local_addr().map_err(BindError::Listen)?;
         let (stop, stopped) = watch::channel(false);
         let shared = Arc::new(Shared {

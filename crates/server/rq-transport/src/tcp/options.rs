@@ -11,7 +11,7 @@ pub struct TcpOptions {
     pub tls: Option<TcpTls>,
     /// The cluster secret that both sides must know. With `None`, peers that have a secret are rejected.
     pub secret: Option<Arc<ClusterSecret>>,
-    /// The timeout for name resolution, TCP, TLS and the handshake together. On all lanes except bulk it is capped at
+    /// The timeout for name resolution, and that for TCP, TLS and the handshake. On all lanes except bulk it is capped at
     /// two seconds or six round trips, whichever is longer.
     pub connect_timeout: Duration,
 }

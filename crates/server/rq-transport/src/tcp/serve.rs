@@ -21,10 +21,11 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
+use rq_resolver::Listener;
 use rq_sync::lock;
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, split},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch},
     task::{AbortHandle, JoinSet, coop::unconstrained},
     time::{sleep, timeout},
@@ -90,7 +91,7 @@ struct CallPermit {
 
 /// Accepts connections until shutdown, then waits for the open ones to close.
 pub(crate) async fn accept(
-    listener: TcpListener,
+    mut listener: Listener,
     shared: Arc<Shared>,
     mut stop: watch::Receiver<bool>,
 ) {

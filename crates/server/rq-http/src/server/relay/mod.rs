@@ -16,7 +16,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, Version, request::Parts};
 use percent_encoding::percent_decode_str;
 use rq_api::{
     error::{Code, RELAY_FAILURE},
-    headers::{CLUSTER, NODE},
+    headers::{CLUSTER, NODE, RECOVERED_FROM},
     paths,
 };
 use rq_node::{Error, Node, RelayStep, RelayedChunk, RelayedRequest};
@@ -70,7 +70,12 @@ pub(super) async fn handle(
     if let Some((wanted, own)) = head.headers.get(CLUSTER).zip(node.cluster_id())
         && *wanted != own
     {
-        return misdirected("this node belongs to another cluster");
+        // Hosts identify the node at a remembered address by this response, so it must need no credentials.
+        let mut reply = misdirected("this node belongs to another cluster");
+        if node.recovered_from().iter().any(|earlier| wanted == earlier) {
+            reply.overrides.get_or_insert_default().insert(RECOVERED_FROM, wanted.clone());
+        }
+        return reply;
     }
     if id == node.id() {
         return with_node_id(service.handle_endpoint(&head, body, activity, query).await, node);

@@ -18,7 +18,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rq_security::{Access, AccessDecision, Credentials, Permission};
-use rq_transport::{Handler, Lane};
+use rq_transport::{Handler, IdentityProbe, Lane};
 
 use crate::{
     Error, Node, RequestKind,
@@ -35,6 +35,7 @@ use crate::{
     replication::{
         raft::{Peer, handler::RaftHandler},
         rpc::{
+            client::identity_probe,
             message::{
                 BootstrapProposal, DirectLoadStep, Envelope, LoadStep, Newcomer, Repair, Results,
                 RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
@@ -66,6 +67,15 @@ impl Service {
 }
 
 impl Handler for Service {
+    fn identity_probe(&self, address: &str) -> Option<IdentityProbe> {
+        let inner = self.inner.upgrade()?;
+        let members = inner.replication.consensus.members().into_iter().filter(|member| {
+            let stored = &member.peer.raft_addr;
+            stored == address || inner.base.identity.address(member.raft_id, stored) == address
+        });
+        identity_probe(members.map(|member| member.raft_id).collect())
+    }
+
     fn handle(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {
         if lane == Lane::Bulk {
             return self.receiver.handle(request);
@@ -312,9 +322,9 @@ impl Node {
                     .await
                     .map(RpcResponse::Done)
             }
-            RpcRequest::Load(LoadStep { step, unless_changed, is_restore }) => {
+            RpcRequest::Load(LoadStep { step, unless_changed, is_restore, client }) => {
                 let condition = unless_changed.map(|mark| LoadCondition { mark, is_restore });
-                loads.step_here(load_step(step)?, condition).await.map(RpcResponse::Index)
+                loads.step_for(client, load_step(step)?, condition).await.map(RpcResponse::Index)
             }
             RpcRequest::DirectLoad(DirectLoadStep { step, begun, holders, .. }) => {
                 let marker = UnloggedMarker { begun, holders };

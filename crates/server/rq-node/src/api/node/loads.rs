@@ -4,7 +4,7 @@ use std::{num::NonZeroU64, path::Path, sync::atomic::Ordering};
 
 use crate::{
     Error, LoadProgress, Node, Replacement, ReplacementError, ScratchFile, ScriptRun,
-    SpaceShortage, replication::rpc::forward::Route,
+    SpaceShortage, WriteHold, replication::rpc::forward::Route,
 };
 
 impl Node {
@@ -62,6 +62,17 @@ impl Node {
     /// The cluster accepts no writes.
     pub async fn hold_writes(&self, id: NonZeroU64, route: &Route) -> Result<u64, Error> {
         self.inner.serving.loads.hold_writes(id, route).await
+    }
+
+    /// The oldest hold that blocks writes, if this node is the leader.
+    pub fn write_hold(&self) -> Option<WriteHold> {
+        self.inner.serving.writes.batcher.holds.oldest().filter(|_| self.is_leader())
+    }
+
+    /// Whether this node is the leader, and rejects writes until [`Node::begin_with`] has completed.
+    pub fn awaits_initial_database(&self) -> bool {
+        self.is_leader()
+            && self.inner.serving.writes.awaits_initial_database.load(Ordering::Relaxed)
     }
 
     /// Ends a hold before it expires.

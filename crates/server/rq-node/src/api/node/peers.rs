@@ -43,6 +43,11 @@ pub struct MemberReport {
 }
 
 impl Node {
+    /// The IDs of the clusters from which this node's cluster was recovered.
+    pub fn recovered_from(&self) -> Vec<String> {
+        self.inner.recovered_from()
+    }
+
     /// When this node was told that it was removed from its cluster, in milliseconds since 1970.
     pub fn removed_at_ms(&self) -> Option<i64> {
         self.inner().state.progress.removed_at_ms()

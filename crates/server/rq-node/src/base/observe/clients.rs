@@ -30,6 +30,14 @@ pub(crate) struct Client {
     pub(crate) address: Option<SocketAddr>,
 }
 
+impl Client {
+    /// The client for which the current task works.
+    pub(crate) fn current(user: Option<&str>) -> Self {
+        let user = user.map(|name| name[..name.floor_char_boundary(USER_BYTES_MAX)].to_owned());
+        Self { user, address: ADDRESS.try_with(|address| *address).ok().flatten() }
+    }
+}
+
 /// The clients of the latest writes that this node has received.
 #[derive(Debug, Default)]
 pub(crate) struct RecentClients(Mutex<VecDeque<(Tag, Client)>>);
@@ -37,13 +45,12 @@ pub(crate) struct RecentClients(Mutex<VecDeque<(Tag, Client)>>);
 impl RecentClients {
     /// Records that the current task sends a write for `user`.
     pub(crate) fn record(&self, tag: Tag, user: Option<&str>) {
-        let user = user.map(|name| name[..name.floor_char_boundary(USER_BYTES_MAX)].to_owned());
-        let address = ADDRESS.try_with(|address| *address).ok().flatten();
+        let client = Client::current(user);
         let mut writes = lock(&self.0);
         if writes.len() == WRITES_MAX {
             writes.pop_front();
         }
-        writes.push_back((tag, Client { user, address }));
+        writes.push_back((tag, client));
     }
 
     pub(crate) fn find(&self, tag: Tag) -> Option<Client> {

@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::Action;
 use rq_security::Credentials;
-use rq_transport::{Call, CallError, Lane, Network, PEER_IS_STARTING, REJECTED_BY_PEER};
+use rq_transport::{
+    Call, CallError, IdentityProbe, Lane, Network, PEER_IS_STARTING, REJECTED_BY_PEER,
+    guess::Occupant,
+};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
 use crate::{Error, base::identity::LocalIdentity};
@@ -90,6 +93,21 @@ impl Client {
             other => Err(unexpected(to, &other)),
         }
     }
+}
+
+/// The probe that recognizes any of the nodes with these Raft IDs; `None` if there are none.
+pub(crate) fn identity_probe(raft_ids: Vec<u64>) -> Option<IdentityProbe> {
+    if raft_ids.is_empty() {
+        return None;
+    }
+    let operation = RpcRequest::Metadata(());
+    let request =
+        Envelope { cluster: None, credentials: None, time_left: None, operation }.encode();
+    let identify = move |response| match RpcResponse::decode(response) {
+        Ok(RpcResponse::Metadata(node)) if raft_ids.contains(&node.raft_id) => Occupant::Expected,
+        _ => Occupant::Stranger,
+    };
+    Some(IdentityProbe { request, identify: Box::new(identify) })
 }
 
 /// The error for a response of the wrong type.

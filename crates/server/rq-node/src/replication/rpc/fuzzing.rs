@@ -142,6 +142,7 @@ fn requests() -> Vec<Bytes> {
         RpcRequest::Remove("n".to_owned()),
         RpcRequest::Load(LoadStep {
             is_restore: false,
+            client: None,
             step: ReplacementStep::new(
                 7,
                 Part::Bytes { offset: 9, bytes: Bytes::from_static(b"piece") },

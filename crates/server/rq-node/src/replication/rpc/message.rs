@@ -191,6 +191,9 @@ pub(crate) struct LoadStep {
     /// With `unless_changed`: whether an operator has chosen the data, as in every unconditional load.
     #[prost(bool, tag = "3")]
     pub(crate) is_restore: bool,
+    /// Describes the client, if the step places or renews a hold.
+    #[prost(string, optional, tag = "10")]
+    pub(crate) client: Option<String>,
 }
 
 /// A step of a database load that is sent directly to one member.

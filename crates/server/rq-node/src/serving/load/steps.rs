@@ -9,6 +9,7 @@ use super::{LoadCondition, Loads, STEP_TIMEOUT};
 use crate::{
     Error, Route,
     base::command::step::{NO_SUCH_LOAD, Part, ReplacementStep},
+    base::observe::clients::Client,
     replication::rpc::{
         client::unexpected,
         message::{LoadStep, RpcRequest, RpcResponse},
@@ -87,7 +88,7 @@ impl Loads {
         let (began, mut is_in_doubt) = (Instant::now(), false);
         loop {
             let result = if self.replication.consensus.leads() {
-                self.step_here(step.clone(), condition).await
+                self.step_for(self.hold_owner(&step, route), step.clone(), condition).await
             } else {
                 self.forward_step(step.clone(), condition, route).await
             };
@@ -98,6 +99,26 @@ impl Loads {
             }
             tokio::time::sleep(STEP_RETRY).await;
         }
+    }
+
+    /// Describes the current client, if the step places or renews a hold.
+    fn hold_owner(&self, step: &ReplacementStep, route: &Route) -> Option<String> {
+        let user = route.credentials.as_ref().map(|credentials| credentials.username());
+        (step.part == Part::ChangeMark)
+            .then(|| format!("{} through node {}", Client::current(user), self.base.identity.name))
+    }
+
+    /// Like [`Self::step_here`], and records `client` as the owner of the step's hold.
+    pub(crate) async fn step_for(
+        &self,
+        client: Option<String>,
+        step: ReplacementStep,
+        condition: Option<LoadCondition>,
+    ) -> Result<u64, Error> {
+        let load = step.load;
+        let result = self.step_here(step, condition).await;
+        client.inspect(|client| self.writes.batcher.holds.attribute(load, client));
+        result
     }
 
     /// Executes a step on this node, which must be the leader.
@@ -155,6 +176,7 @@ impl Loads {
     ) -> Result<u64, Error> {
         let leader = self.replication.consensus.leader().ok_or(Error::LeaderNotFound)?;
         let request = RpcRequest::Load(LoadStep {
+            client: self.hold_owner(&step, route),
             step: step.into(),
             unless_changed: condition.map(|condition| condition.mark),
             is_restore: condition.is_some_and(|condition| condition.is_restore),

@@ -16,11 +16,30 @@ const LEASE: Duration = Duration::from_secs(8);
 /// How often a hold is renewed.
 pub(crate) const RENEWAL: Duration = Duration::from_secs(2);
 
+/// The length at which the description of an owner is cut.
+const OWNER_CHARACTERS_MAX: usize = 256;
+
+/// A hold that blocks the cluster's writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WriteHold {
+    /// The client that has placed the hold; `None` if a node of an earlier release has forwarded the request.
+    pub owner: Option<String>,
+    /// How long the hold has lasted on this leader.
+    pub age: Duration,
+}
+
+#[derive(Debug)]
+struct Hold {
+    began: Instant,
+    expiry: Instant,
+    owner: Option<String>,
+}
+
 /// The holds that currently block writes.
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
-    /// The expiry time of each hold, by its random ID.
-    expiries: Mutex<BTreeMap<u64, Instant>>,
+    /// The holds, by their random IDs.
+    active: Mutex<BTreeMap<u64, Hold>>,
     released: Notify,
     /// The ID of the hold that was released last. A renewal that was still in flight must not revive it.
     last_released: Mutex<Option<u64>>,
@@ -28,18 +47,36 @@ pub(crate) struct Holds {
 
 impl Holds {
     pub(crate) fn renew(&self, id: u64) {
-        let mut expiries = lock(&self.expiries);
+        let mut active = lock(&self.active);
         if *lock(&self.last_released) != Some(id) {
-            expiries.insert(id, Instant::now() + LEASE);
+            let now = Instant::now();
+            active.entry(id).or_insert(Hold { began: now, expiry: now, owner: None }).expiry =
+                now + LEASE;
         }
     }
 
     pub(crate) fn release(&self, id: u64) {
-        let mut expiries = lock(&self.expiries);
-        if expiries.remove(&id).is_some() {
+        let mut active = lock(&self.active);
+        if active.remove(&id).is_some() {
             *lock(&self.last_released) = Some(id);
         }
         self.released.notify_waiters();
+    }
+
+    /// Records and logs who has placed a hold, unless that is known.
+    pub(crate) fn attribute(&self, id: u64, client: &str) {
+        if let Some(Hold { owner: owner @ None, .. }) = lock(&self.active).get_mut(&id) {
+            let owner = owner.insert(client.chars().take(OWNER_CHARACTERS_MAX).collect());
+            tracing::info!(component = "store", "writes wait for a restore or load by {owner}");
+        }
+    }
+
+    /// The hold that has blocked writes the longest.
+    pub(crate) fn oldest(&self) -> Option<WriteHold> {
+        let (active, now) = (lock(&self.active), Instant::now());
+        let hold =
+            active.values().filter(|hold| now < hold.expiry).min_by_key(|hold| hold.began)?;
+        Some(WriteHold { owner: hold.owner.clone(), age: now - hold.began })
     }
 
     pub(crate) fn is_held(&self) -> bool {
@@ -66,9 +103,9 @@ impl Holds {
 
     /// The time until all holds have expired; `None` if there are none.
     fn time_to_last_expiry(&self) -> Option<Duration> {
-        let (mut expiries, now) = (lock(&self.expiries), Instant::now());
-        expiries.retain(|_, expiry| now < *expiry);
-        expiries.values().max().map(|expiry| *expiry - now)
+        let (mut active, now) = (lock(&self.active), Instant::now());
+        active.retain(|_, hold| now < hold.expiry);
+        active.values().map(|hold| hold.expiry - now).max()
     }
 }
 

@@ -11,11 +11,13 @@
 //! | [`recovery`] | a node is recovered after a lost quorum, once, whatever interrupts it |
 //! | [`cluster`] | several nodes in one process form, forward, follow and change |
 //! | [`schedules`] | what a whole cluster promises, through thousands of seeded schedules of faults |
+//! | [`addresses`] | members find each other after their IP addresses are reassigned |
 //! | [`snapshot`] | a snapshot on its way arrives, whatever happens to the way, the sender, the receiver |
 //! | [`scripted`] | the exact outcome of chosen schedules |
 //! | [`replay`] | what is applied late takes bounded memory and keeps nobody from the writer |
 //! | [`waiting`], [`workers`] | what waits ends and is bounded, and nobody waits on an async worker |
 
+mod addresses;
 mod behaviour;
 mod bounds;
 mod cluster;

@@ -207,7 +207,8 @@ impl RecoveryContext<'_> {
             after: &after,
         };
         let network = &self.environment.network;
-        network.listen(Some(Arc::new(MetadataHandler(self.metadata(last)))));
+        let members = [survey.before, survey.after].concat();
+        network.listen(Some(Arc::new(MetadataHandler { metadata: self.metadata(last), members })));
         let client = Client::new(Arc::clone(network), Arc::clone(self.cluster));
         let verdict = survey.execute(&client).await;
         if verdict.is_err() {

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
-use rq_transport::{Handler, Lane};
+use rq_transport::{Handler, IdentityProbe, Lane};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
     replication::{
         raft::membership::ListedMember,
         rpc::{
-            client::Client,
+            client::{Client, identity_probe},
             message::{Envelope, Metadata, RpcRequest, RpcResponse},
         },
     },
@@ -213,9 +213,18 @@ async fn request_metadata(client: &Client, address: &str, timeout: Duration) -> 
 }
 
 /// Handles metadata requests, and rejects all others.
-pub(super) struct MetadataHandler(pub(super) Metadata);
+pub(super) struct MetadataHandler {
+    pub(super) metadata: Metadata,
+    /// The members before and after the recovery.
+    pub(super) members: Vec<ListedMember>,
+}
 
 impl Handler for MetadataHandler {
+    fn identity_probe(&self, address: &str) -> Option<IdentityProbe> {
+        let members = self.members.iter().filter(|member| member.peer.raft_addr == address);
+        identity_probe(members.map(|member| member.raft_id).collect())
+    }
+
     fn handle(&self, lane: Lane, mut request: Bytes) -> BoxFuture<'static, Bytes> {
         let response =
             if lane == Lane::Bulk || request.is_empty() || request.split_to(1)[0] != SERVICE {
@@ -224,7 +233,7 @@ impl Handler for MetadataHandler {
             } else {
                 let response = match Envelope::decode(request) {
                     Ok(Envelope { operation: RpcRequest::Metadata(()), .. }) => {
-                        RpcResponse::Metadata(self.0.clone())
+                        RpcResponse::Metadata(self.metadata.clone())
                     }
                     _ => Error::NotOpen.into(),
                 };

@@ -26,6 +26,7 @@ pub(crate) mod held_lane;
 pub(crate) mod hosts;
 pub(crate) mod machine;
 pub(crate) mod mounts;
+pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod script;
 pub(crate) mod story;

@@ -23,7 +23,7 @@ use crate::{
     replication::rpc::message::{Envelope, RpcRequest},
     testing::simulator::{
         pause::{Pause, held},
-        schedules::{trace::Trace, witness::Witness},
+        schedules::{names::Names, trace::Trace, witness::Witness},
         seeded::Seeded,
         watch,
         world::World,
@@ -87,6 +87,8 @@ impl Host {
 pub(crate) struct SimulatedNetwork {
     state: Arc<Mutex<State>>,
     trace: Trace,
+    /// If set, the processes that start from now on reach each other through DNS.
+    pub(crate) names: Option<Arc<Names>>,
 }
 
 struct State {
@@ -174,13 +176,18 @@ impl SimulatedNetwork {
             last_arrival: Instant::now(),
             holds: BTreeMap::new(),
         };
-        Self { state: Arc::new(Mutex::new(state)), trace }
+        Self { state: Arc::new(Mutex::new(state)), trace, names: None }
     }
 
     /// Creates the network endpoint of a process that starts at this address.
     pub(crate) fn line(&self, own: &str, host: &Arc<Host>) -> Arc<dyn Network> {
         lock(&self.state).stations.insert(own.to_owned(), (Arc::clone(host), None));
-        Arc::new(Line { air: self.clone(), own: own.to_owned(), host: Arc::clone(host) })
+        let line =
+            Arc::new(Line { air: self.clone(), own: own.to_owned(), host: Arc::clone(host) });
+        match &self.names {
+            Some(names) => names.attach(own, host, line),
+            None => line,
+        }
     }
 
     pub(crate) fn set_fault_rates(&self, fault_rates: FaultRates) {
