@@ -83,6 +83,8 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(reaching::the_only_dns_server_fails_over_and_survives_a_blackout, reaching::need),
         suite!(reaching::the_proxies_of_the_manual_follow_the_application, reaching::need),
         suite!(upgrade::stored_directories_open, need_fuse),
+        suite!(upgrade::the_stored_compose_project_is_exported, need_fuse),
+        suite!(upgrade::the_stored_compose_project_finds_its_image, compose::need),
         suite!(upgrade::an_application_runs_throughout_a_rolling_upgrade, upgrade::need),
         suite!(applications::chroma, || applications::need_python("chroma")),
         nightly_suite!(applications::gitea, applications::need_gitea()),

@@ -62,6 +62,13 @@ pub(crate) const FORMAT_5: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_6: Release = Release {
+    format: 6,
+    commit: "048b47fd00091e24131e36b5007fc1566cbff5b2",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

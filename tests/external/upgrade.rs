@@ -14,6 +14,7 @@ use std::{
 use rq_tests::{
     Node, Process, Request, binaries,
     cluster::{Caller, Cluster, NaiveLoad, Stream, StreamError},
+    wait_until,
 };
 use serde_json::Value;
 
@@ -21,7 +22,7 @@ use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
-    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, Release},
+    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, Release},
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
@@ -42,6 +43,7 @@ pub(super) fn suites() -> Vec<Suite> {
     let need_rqd_3 = || need_tools().and_then(|()| FORMAT_3.rqd().map(drop));
     let need_rqd_4 = || need_tools().and_then(|()| FORMAT_4.rqd().map(drop));
     let need_rqd_5 = || need_tools().and_then(|()| FORMAT_5.rqd().map(drop));
+    let need_rqd_6 = || need_tools().and_then(|()| FORMAT_6.rqd().map(drop));
     vec![
         suite!("format_1", FORMAT_1, a_single_node_opens, need_tools),
         suite!("format_1", FORMAT_1, a_stopped_cluster_opens, need_tools),
@@ -93,6 +95,12 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_5", FORMAT_5, backups_and_archives_restore, need_tools),
         suite!("format_5", FORMAT_5, mixed_versions_interoperate, need_rqd_5),
         suite!("format_5", FORMAT_5, rolling_upgrade_under_load, need_rqd_5),
+        suite!("format_6", FORMAT_6, a_single_node_opens, need_tools),
+        suite!("format_6", FORMAT_6, a_stopped_cluster_opens, need_tools),
+        suite!("format_6", FORMAT_6, backups_and_archives_restore, need_tools),
+        suite!("format_6", FORMAT_6, the_change_stream_continues, need_tools),
+        suite!("format_6", FORMAT_6, mixed_versions_interoperate, need_rqd_6),
+        suite!("format_6", FORMAT_6, rolling_upgrade_under_load, need_rqd_6),
     ]
 }
 
@@ -197,6 +205,28 @@ fn a_single_node_opens(release: &Release) {
     node.restart();
     assert_rows(release, &node, &expected);
     assert_archive_continues(release, &node, &data);
+}
+
+fn the_change_stream_continues(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("single");
+    let node = Node::builder()
+        .addresses(&address(release.port), &address(release.port + 1))
+        .flags(["-node-id=1", "-record-changes"])
+        .directory(&data.join("node-1"))
+        .start();
+    node.execute(r#"["INSERT INTO history (what) VALUES ('upgraded')"]"#);
+    let url = format!("http://{}/db/changes?since=1", node.http_addr());
+    let stream = Process::start(Path::new("curl"), &["-sN", "--noproxy", "*", &url]);
+    wait_until("the new write is streamed", || stream.stdout().concat().contains("upgraded"));
+    let records = |text: &str| -> Vec<Value> {
+        text.lines()
+            .filter(|line| !line.is_empty())
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect()
+    };
+    let expected = records(&fs::read_to_string(data.join("expected-changes.ndjson")).unwrap());
+    assert_eq!(records(&stream.stdout().join("\n"))[..expected.len()], expected);
 }
 
 /// Starts the cluster stored in `data` with the given `rqd`.

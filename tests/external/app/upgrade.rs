@@ -1,23 +1,25 @@
-//! The directories of 0.4.0 open completely, and its hosts and nodes work with those of this version.
+//! The directories of 0.4.0 and 0.5.0 open completely, and their hosts and nodes work with those of this version.
 
 use std::{fs, path::Path, process::Command};
 
-use rq_tests::{Mount, app, binaries, wait_until};
+use rq_tests::{Mount, app, binaries, lan, wait_until};
 
 use crate::{
     clients::{source, tool},
     mount::{need_fuse, rqctl, shell},
-    releases::FORMAT_5,
+    releases::{FORMAT_5, FORMAT_6, Release},
     upgrade::start_at,
 };
 
+const RELEASES: [Release; 2] = [FORMAT_5, FORMAT_6];
 /// The HTTP port of the first stored node.
 const FIRST_PORT: u16 = 4921;
+/// Connects to the node with the stored Compose project.
+const RQCTL: &str = "rqctl --host 127.0.0.1:4931";
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
-    FORMAT_5.rqd()?;
-    FORMAT_5.rqctl().map(drop)
+    RELEASES.iter().try_for_each(|release| release.rqd().and(release.rqctl()).map(drop))
 }
 
 #[track_caller]
@@ -27,7 +29,11 @@ fn assert_files(directory: &Path, expected: &Path) {
 }
 
 pub(super) fn stored_directories_open() {
-    let directory = FORMAT_5.data();
+    RELEASES.iter().for_each(assert_directories_open);
+}
+
+fn assert_directories_open(release: &Release) {
+    let directory = release.data();
     let data = directory.path().join("apps");
     let path = |name: &str| data.join(name).display().to_string();
     let cluster = start_at(FIRST_PORT, &data, binaries::rqd());
@@ -57,9 +63,13 @@ pub(super) fn stored_directories_open() {
 
 /// The application moves between an old and a new host while none, some and all of the nodes are upgraded.
 pub(super) fn an_application_runs_throughout_a_rolling_upgrade() {
-    let directory = FORMAT_5.data();
+    RELEASES.iter().for_each(upgrade_with_application);
+}
+
+fn upgrade_with_application(release: &Release) {
+    let directory = release.data();
     let data = directory.path().join("apps");
-    let mut cluster = start_at(FIRST_PORT, &data, &FORMAT_5.rqd().unwrap());
+    let mut cluster = start_at(FIRST_PORT, &data, &release.rqd().unwrap());
     let acknowledged = data.join("acknowledged");
     let script = r#"while sqlite3 mnt/wal.db 'CREATE TABLE IF NOT EXISTS new (x); INSERT INTO new VALUES (1)'
         do echo >> "$0"; sleep 0.05; done"#;
@@ -69,7 +79,7 @@ pub(super) fn an_application_runs_throughout_a_rolling_upgrade() {
         let before = commits();
         wait_until("the application commits", || commits() > before + 2);
     };
-    let programs = [binaries::rqctl(), &FORMAT_5.rqctl().unwrap()];
+    let programs = [binaries::rqctl(), &release.rqctl().unwrap()];
     for step in 0..5 {
         let mut host = Mount::with_program(programs[step % 2], &cluster.http_addrs(), &command);
         host.subcommand = ["app", "run", "wiki"].map(str::to_owned).into();
@@ -90,4 +100,48 @@ pub(super) fn an_application_runs_throughout_a_rolling_upgrade() {
     let rows = shell(&export.join("wal.db"), "SELECT count(*) FROM new").unwrap();
     assert!(rows.trim().parse::<u64>().unwrap() >= commits(), "{rows} rows of {}", commits());
     cluster.assert_equal_images();
+}
+
+fn start_compose_node() -> lan::Machine {
+    let directory = FORMAT_6.data();
+    let [mut machine, ..] = lan::boot_three();
+    tool(
+        Command::new("cp")
+            .arg("-a")
+            .arg(directory.path().join("compose"))
+            .arg(machine.path("stored")),
+    )
+    .unwrap();
+    machine.start(
+        "node",
+        "rqd -node-id 1 -http-addr 127.0.0.1:4931 -raft-addr 127.0.0.1:4932 stored/node-1",
+    );
+    wait_until("the node is ready", || machine.run(&format!("{RQCTL} health")).is_ok());
+    machine
+}
+
+pub(super) fn the_stored_compose_project_is_exported() {
+    // Each export has a random project name.
+    let comparison = format!(
+        "{RQCTL} app export wiki --to /srv/exported
+         mkdir expected; tar -xf stored/expected-export.tar -C expected
+         for tree in expected exported; do
+             sed -Ei 's/wiki-[0-9a-f]+/wiki/' $tree/.env $tree/.rq/override.yaml
+             find $tree -printf '%P %M %U %G\\n' | sort >$tree.list
+         done
+         diff expected.list exported.list && diff -r expected exported"
+    );
+    start_compose_node().run(&comparison).unwrap();
+}
+
+/// The image has no program, so the host gets only as far as starting the container.
+pub(super) fn the_stored_compose_project_finds_its_image() {
+    let mut machine = start_compose_node();
+    machine.start_docker();
+    machine.run("docker load -i stored/image.tar").unwrap();
+    machine
+        .start("host", &format!("{RQCTL} app run wiki /srv/wiki --compose --cache-dir /srv/cache"));
+    wait_until("Docker tries to run the service's command", || {
+        machine.log("host").contains("/none")
+    });
 }

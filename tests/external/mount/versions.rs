@@ -1,11 +1,11 @@
-//! Mounts and nodes of this version work with those of 0.3.0, and with the caches of 0.3.0 and 0.4.0.
+//! Mounts and nodes of this version work with those of 0.3.0, and with the caches of 0.3.0 and later.
 
 use std::fs;
 
 use rq_tests::{Mount, Node, binaries, cluster::Cluster, wait_until};
 
 use super::{connect, hosts, need_fuse, number, rqctl, shell};
-use crate::releases::{FORMAT_4, FORMAT_5, Release};
+use crate::releases::{FORMAT_4, FORMAT_5, FORMAT_6, Release};
 
 pub(super) fn need() -> Result<(), String> {
     need_fuse()?;
@@ -14,7 +14,7 @@ pub(super) fn need() -> Result<(), String> {
 }
 
 pub(super) fn the_stored_cache_catches_up() {
-    [FORMAT_4, FORMAT_5].iter().for_each(assert_cache_catches_up);
+    [FORMAT_4, FORMAT_5, FORMAT_6].iter().for_each(assert_cache_catches_up);
 }
 
 fn assert_cache_catches_up(release: &Release) {
