@@ -87,6 +87,15 @@ mod discovery;
 /// Operational mistakes and failures, and the messages that explain them.
 mod surroundings;
 
+/// Empty nodes that bootstrap before a member with data reaches them.
+mod survivors;
+
+/// Checks that must not pass on a cluster that is absent or accepts no writes.
+mod false_success;
+
+/// `archive watch` of a file that is overwritten or replaced.
+mod replaced_file;
+
 /// The demo, configuration files, and a cluster from `rqctl init`.
 mod setup;
 

@@ -52,6 +52,12 @@ mod small_memory;
 /// Partitions, slow links, full disks, pauses and clock jumps.
 mod nemesis;
 
+/// Host names whose addresses change, with slow or no DNS.
+mod names;
+
+/// A node whose clock is wrong by days.
+mod wrong_clock;
+
 /// Applications on mounts, through FUSE.
 mod mount;
 
@@ -120,6 +126,8 @@ fn main() -> ExitCode {
         tls_matrix::suites(),
         deployments::suites(),
         nemesis::suites(),
+        names::suites(),
+        wrong_clock::suites(),
         mount::suites(),
         mount::rule_suites(),
         app::suites(),

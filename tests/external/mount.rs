@@ -112,6 +112,7 @@ pub(crate) fn host_suites() -> Vec<Suite> {
         suite!(commands::exec_has_the_directory_of_a_stopped_application),
         suite!(commands::a_grant_outlasts_the_removal_of_its_application),
         suite!(mishaps::each_ends_with_its_cause_named),
+        suite!(mishaps::a_hung_file_system_ends_in_a_takeover),
         suite!(older_data::after_a_lost_quorum),
         suite!(older_data::after_old_disks_are_put_back),
         suite!(older_data::after_a_total_loss),

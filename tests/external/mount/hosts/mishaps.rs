@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use rq_tests::{Mount, Node, app, signal_process, wait_until};
+use rq_tests::{Mount, Node, Process, app, signal_process, wait_until};
 use rustix::process::Signal;
 
 use super::{IDLE, Kind, LEASE, Site, for_both, insert, starts, wait_for_start};
@@ -23,6 +23,35 @@ pub(crate) fn each_ends_with_its_cause_named() {
         scope.spawn(no_command_starts_on_an_empty_cluster);
         scope.spawn(|| for_both(a_known_cluster_is_awaited));
         for_both(a_misconfigured_command_is_explained);
+    });
+}
+
+pub(crate) fn a_hung_file_system_ends_in_a_takeover() {
+    /// Suspends the threads of a process that wait for FUSE requests, for as long as the script runs.
+    const SUSPEND: &str = "
+import ctypes, pathlib, signal, sys
+SEIZE, INTERRUPT = 0x4206, 0x4207
+for task in pathlib.Path('/proc', sys.argv[1], 'task').iterdir():
+    if (task / 'comm').read_text().startswith(('rq-files', 'fuser')):
+        for request in SEIZE, INTERRUPT:
+            assert ctypes.CDLL(None).ptrace(request, int(task.name), None, None) == 0
+signal.pause()";
+    for_both(|kind| {
+        let site = Site::start(kind, false);
+        let first = site.host("web1", &[], IDLE);
+        wait_for_start(&first, 1);
+        assert_eq!(insert(&first), 1);
+        let mut second = site.host("web2", &[], IDLE);
+        let tracer =
+            Process::start("python3".as_ref(), &["-c", SUSPEND, &first.process().id().to_string()]);
+        first.wait_for("the file system does not respond");
+        wait_for_start(&second, 1);
+        assert_eq!(insert(&second), 2);
+
+        drop(tracer);
+        second.stop();
+        wait_for_start(&first, 2);
+        assert_eq!(insert(&first), 3);
     });
 }
 
