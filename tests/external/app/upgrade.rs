@@ -141,7 +141,7 @@ pub(super) fn the_stored_compose_project_finds_its_image() {
     machine.run("docker load -i stored/image.tar").unwrap();
     machine
         .start("host", &format!("{RQCTL} app run wiki /srv/wiki --compose --cache-dir /srv/cache"));
-    wait_until("Docker tries to run the service's command", || {
-        machine.log("host").contains("/none")
+    wait_until("the host creates the service's container", || {
+        machine.run("sleep 0.5; docker ps --all | grep /none").is_ok()
     });
 }
