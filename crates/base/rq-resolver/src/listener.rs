@@ -77,6 +77,11 @@ impl Listener {
         self.socket.accept().await
     }
 
+    /// The current socket.
+    pub fn socket(&self) -> &TcpListener {
+        &self.socket
+    }
+
     /// The address of the current socket.
     ///
     /// # Errors

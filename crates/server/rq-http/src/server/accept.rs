@@ -7,7 +7,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::FutureExt as _;
 use rq_resolver::Listener;
 use rustix::io::Errno;
 use tokio::{net::TcpStream, sync::watch};
@@ -62,9 +61,16 @@ pub(super) async fn accept(
     }
     // Clients in the backlog may have sent a request, which closing the port would discard.
     for _ in 0..BACKLOG {
-        let Some(Ok((socket, _peer))) = acceptor.listener.accept().now_or_never() else { return };
+        let Ok(socket) = accept_queued(&acceptor.listener) else { return };
         acceptor.admit(socket);
     }
+}
+
+/// Takes a connection from the backlog without waiting. Tokio's `accept` misses those that its reactor has not seen yet.
+fn accept_queued(listener: &Listener) -> io::Result<TcpStream> {
+    let (socket, _peer) = socket2::SockRef::from(listener.socket()).accept()?;
+    socket.set_nonblocking(true)?;
+    TcpStream::from_std(socket.into())
 }
 
 impl Acceptor {
@@ -130,4 +136,22 @@ fn is_connection_error(error: &io::Error) -> bool {
 
 fn is_out_of_files(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_queued_connection_is_accepted_before_the_reactor_has_run() {
+        let listener = Listener::from(tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let _client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        // Sleeping blocks the only thread of the runtime, and so its reactor.
+        let is_accepted = (0..10_000).any(|_| {
+            std::thread::sleep(Duration::from_millis(1));
+            accept_queued(&listener).is_ok()
+        });
+        assert!(is_accepted);
+        assert_eq!(accept_queued(&listener).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+    }
 }
