@@ -201,7 +201,8 @@ fn gorqlite_scenario() -> Command {
 /// A client writes continuously through a follower while the leader is killed. Every acknowledged write must be stored
 /// exactly once.
 fn writes_across_a_failover(scenario: &mut Command) {
-    let mut cluster = Cluster::start(3);
+    // The client writes for only six seconds, in which the election must end.
+    let mut cluster = Cluster::builder(3).flags([rq_tests::SHORT_ELECTION_TIMEOUT]).start();
     cluster.wait_all_ready();
     let leader = cluster.wait_leader();
     let follower = cluster.a_follower();

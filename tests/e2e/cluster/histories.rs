@@ -5,7 +5,7 @@ use std::{sync::atomic::AtomicBool, thread, time::Duration};
 
 use rq_tests::cluster::{
     Accounts, Cluster, Done, Environment, Fault, Forming, Lists, Nemesis, Registers,
-    StopClientsOnDrop, Workload, assert_progress, has_progressed, run,
+    StopClientsOnDrop, Workload, assert_progress, has_progressed, run, wait_for_progress,
 };
 
 use super::{caller, number, seed};
@@ -73,10 +73,14 @@ fn histories(level: &'static str, voters: usize, replicas: usize) {
             let done =
                 nemesis.run(&mut cluster, &Environment::default(), Duration::from_secs(seconds));
             println!("{} harms", done.len());
+            cluster.wait_all_ready();
             thread::sleep(Duration::from_secs(1));
             if workloads.iter().all(|workload| has_progressed(&**workload, CLIENTS, MIN_REQUESTS)) {
                 break;
             }
+        }
+        for workload in &workloads {
+            wait_for_progress(&**workload, CLIENTS, MIN_REQUESTS);
         }
         drop(ending);
     });

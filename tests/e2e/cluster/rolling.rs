@@ -13,7 +13,6 @@ use super::{RESPONSE_TIMEOUT, number};
 #[test]
 fn a_rolling_restart_under_load_fails_no_request() {
     let pause = Duration::from_secs(number("RQ_CLUSTER_SECONDS", 2));
-    // A stall of the machine must not cost the leader its lease.
     let mut cluster = Cluster::builder(3).forming(Forming::Expect).start();
     cluster.node(0).execute(NaiveLoad::SCHEMA);
     let load = NaiveLoad::new(cluster.http_addrs(), RESPONSE_TIMEOUT);
