@@ -252,10 +252,10 @@ fn follows(scan: &Scan, found: &record::DecodedRecord<'_>) -> bool {
 
 /// Classifies the bytes from `offset` on, where no valid record was found.
 fn classify_tail(bytes: &[u8], offset: usize, scan: &Scan, defect: Defect) -> Tail {
-    let Some(end) = bytes[offset..].iter().rposition(|&byte| byte != 0) else {
+    if zeros(&bytes[offset..]) {
         return Tail::Clean;
-    };
-    let end = offset + end + 1;
+    }
+    let end = bytes.len() - bytes.iter().rev().take_while(|&&byte| byte == 0).count();
     let expected = scan.next_index();
     // A segment of n bytes holds fewer than n records. This bound rejects most words with a single comparison.
     let limit = expected.saturating_add(bytes.len() as u64);
@@ -273,7 +273,9 @@ fn classify_tail(bytes: &[u8], offset: usize, scan: &Scan, defect: Defect) -> Ta
 }
 
 fn zeros(bytes: &[u8]) -> bool {
-    bytes.iter().all(|&byte| byte == 0)
+    // Comparing slices is many times faster than testing each byte, and most of a segment is often unused.
+    const BLOCK: &[u8] = &[0; 4096];
+    bytes.chunks(BLOCK.len()).all(|chunk| chunk == &BLOCK[..chunk.len()])
 }
 
 /// Decodes the records of a segment from its bytes, without any I/O.
