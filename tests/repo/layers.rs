@@ -50,13 +50,15 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-cdc", &["rq-api", "rq-outbound", "rq-sql", "rq-text"]),
     ("rq-otlp", &["rq-api", "rq-outbound"]),
     ("rq-rows", &["rq-sql"]),
-    ("rq-sqlite", &["rq-sql", "rq-text", "rq-sqlite-source"]),
+    ("rq-history", &["rq-sql"]),
+    ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source"]),
     ("rq-sqlite-source", &[]),
     ("rq-transport", &["rq-resolver", "rq-security"]),
     (
         "rq-node",
         &[
             "rq-compression",
+            "rq-history",
             "rq-mount-protocol",
             "rq-sql",
             "rq-sqlite",
@@ -70,6 +72,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-http",
         &[
+            "rq-history",
             "rq-resolver",
             "rq-mount-protocol",
             "rq-api",
@@ -118,6 +121,7 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "rq-admin",
         &[
+            "rq-history",
             "rq-mount-protocol",
             "rq-health",
             "rq-terminal",
@@ -171,7 +175,19 @@ const EDGES: &[(&str, &[&str])] = &[
             "rq-text",
         ],
     ),
-    ("rqsh", &["rq-admin", "rq-blob", "rq-terminal", "rq-client", "rq-api", "rq-rows", "rq-sql"]),
+    (
+        "rqsh",
+        &[
+            "rq-history",
+            "rq-admin",
+            "rq-blob",
+            "rq-terminal",
+            "rq-client",
+            "rq-api",
+            "rq-rows",
+            "rq-sql",
+        ],
+    ),
     (
         "rq-tests",
         &[
@@ -213,14 +229,14 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("rustyline", &["rqsh"]),
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),
-    ("prost", &["rq-mount-protocol", "rq-node", "rq-otlp"]),
     ("zstd", &["rq-compression", "rq-backup", "rq-node", "rqctl"]),
+    ("prost", &["rq-history", "rq-mount-protocol", "rq-node", "rq-otlp"]),
     ("mimalloc", &["rqd", "xtask"]),
     ("goldenscript", &["rq-sql", "rq-sqlite", "rq-storage", "rq-node", "rq-tests"]),
 ];
 
 /// Crates that have no async runtime and no networking.
-const SYNCHRONOUS: &[&str] = &["rq-sql", "rq-storage", "rq-sqlite", "rq-api"];
+const SYNCHRONOUS: &[&str] = &["rq-history", "rq-sql", "rq-storage", "rq-sqlite", "rq-api"];
 
 /// The libraries that a synchronous crate must not depend on.
 const ASYNCHRONOUS: &[&str] =

@@ -1,0 +1,410 @@
+//! The JSON documents of `/db/history` and `/db/undo`.
+
+use std::{collections::BTreeMap, fmt};
+
+use jiff::Timestamp;
+use rq_sql::ValueRef;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    Filter, Note, Write, WriteId,
+    landmarks::Landmarks,
+    row::{Change, Operation, RowKey, Side, Table},
+};
+
+/// The values of a row, by column.
+pub type RowValues = Map<String, Value>;
+
+/// Chooses writes. A write must meet all conditions that are set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Criteria {
+    /// The write has one of these IDs.
+    pub ids: Vec<WriteId>,
+    /// The earliest time.
+    pub since: Option<Timestamp>,
+    /// The latest time.
+    pub until: Option<Timestamp>,
+    /// The write has changed one of these tables. An undo leaves the other tables as they are.
+    pub tables: Vec<String>,
+    /// The user who sent the write.
+    pub by: Option<String>,
+    /// The minimum number of changed rows.
+    pub min_rows: u64,
+    /// The write has the statements of this one, with any values.
+    pub like: Option<WriteId>,
+    /// The write is older than this one.
+    pub before: Option<WriteId>,
+}
+
+/// A request for a [`WriteList`].
+#[derive(Clone, Debug, Default)]
+pub struct HistoryRequest {
+    /// The writes to list.
+    pub criteria: Criteria,
+    /// The key of a row, with commas between its parts.
+    pub row: Option<String>,
+    /// The maximum number of writes.
+    pub limit: usize,
+    /// The maximum number of changed rows that are returned with each write.
+    pub rows: usize,
+}
+
+/// The result of a search.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct WriteList {
+    /// The writes, newest first.
+    pub writes: Vec<WriteDocument>,
+    /// Whether older writes match too.
+    pub more: bool,
+    /// The searched log entries that no reachable member has recorded.
+    pub gaps: Vec<Gap>,
+    /// Sentences that say what the search could not see, including the gaps.
+    pub warnings: Vec<String>,
+}
+
+/// Log entries that are not recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    /// The index of the first entry.
+    pub first: u64,
+    /// The index of the last entry.
+    pub last: u64,
+}
+
+/// One write.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WriteDocument {
+    /// The ID.
+    pub id: WriteId,
+    /// The leader's clock when it proposed the write.
+    pub time: Timestamp,
+    /// The user, unless the client was anonymous or is unknown.
+    pub user: Option<String>,
+    /// The client's name and address.
+    pub client: Option<String>,
+    /// The distinct statements, shortened, without bound parameters.
+    pub statements: Vec<String>,
+    /// The changed rows by table, including those of triggers and cascades.
+    pub tables: BTreeMap<String, RowCounts>,
+    /// The number of requests, which exceeds 1 for a batch of the queue.
+    pub requests: u64,
+    /// What else the write did, such as "dropped the table t".
+    pub notes: Vec<String>,
+    /// The writes that this one has reverted.
+    pub undoes: Vec<WriteId>,
+    /// The write that has wholly reverted this one.
+    pub undone_by: Option<WriteId>,
+    /// Why the write cannot be undone as a whole.
+    pub cannot_undo: Option<String>,
+    /// The changed rows, if they were requested.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rows: Vec<RowDocument>,
+    /// Whether a limit has cut `rows` short.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_rows: bool,
+}
+
+/// The changed rows of one table.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct RowCounts {
+    /// The number of inserted rows.
+    pub inserted: u64,
+    /// The number of updated rows.
+    pub updated: u64,
+    /// The number of deleted rows.
+    pub deleted: u64,
+}
+
+/// A changed row. An update shows only the changed columns.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct RowDocument {
+    /// The name of the table.
+    pub table: String,
+    /// The latest key of the row.
+    pub key: RowValues,
+    /// The old values, unless the row was inserted.
+    pub before: Option<RowValues>,
+    /// The new values, unless the row was deleted.
+    pub after: Option<RowValues>,
+}
+
+/// A request to undo writes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct UndoRequest {
+    /// The writes to revert.
+    pub writes: Criteria,
+    /// The columns that updated rows keep, as `COLUMN` or `TABLE.COLUMN`.
+    pub keep_columns: Vec<String>,
+    /// Whether to revert the other rows if some are in conflict.
+    pub skip_conflicts: bool,
+    /// Whether to proceed although later changes are hidden.
+    pub confirm: bool,
+    /// Whether to return the plan and change nothing.
+    pub dry_run: bool,
+    /// A unique name that makes the request safe to repeat.
+    pub token: String,
+}
+
+/// The plan or the result of an undo.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct UndoReport {
+    /// How the request has ended.
+    pub outcome: UndoOutcome,
+    /// The ID of the undo, once it is done.
+    pub id: Option<WriteId>,
+    /// The cause of a refusal.
+    pub refusal: Option<Refusal>,
+    /// The number of chosen writes.
+    pub write_count: u64,
+    /// The number of requests in the chosen writes.
+    pub request_count: u64,
+    /// The newest chosen write.
+    pub newest: Option<WriteId>,
+    /// The newest few of the chosen writes.
+    pub writes: Vec<WriteDocument>,
+    /// What happens to each table.
+    pub tables: BTreeMap<String, TablePlan>,
+    /// The first few rows in conflict.
+    pub conflicts: Vec<ConflictDocument>,
+    /// Sentences that say why later changes may be hidden.
+    pub hidden: Vec<String>,
+    /// Sentences that say what the undo leaves as it is.
+    pub warnings: Vec<String>,
+}
+
+/// How a request to undo has ended. Only `Done` changes the database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UndoOutcome {
+    /// The undo is committed.
+    Done,
+    /// The undo is possible.
+    Planned,
+    /// The writes have changed nothing that could be reverted.
+    NothingToUndo,
+    /// Rows are in conflict.
+    Conflicts,
+    /// Later changes are hidden, and the request lacks `confirm`.
+    Unconfirmed,
+    /// The writes cannot be undone.
+    #[default]
+    Refused,
+    /// The user may not undo the writes.
+    Unauthorized,
+    /// Some member runs a version without undo.
+    Unsupported,
+}
+
+/// Why writes cannot be undone, and what helps instead.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Refusal {
+    /// The cause.
+    pub message: String,
+    /// The log index before the write, if a restore to it would help.
+    pub restore_index: Option<u64>,
+    /// The tables to restore; empty if they are unknown.
+    pub restore_tables: Vec<String>,
+    /// The tables whose rows can be undone on their own.
+    pub undoable_tables: Vec<String>,
+}
+
+/// What an undo does to one table.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TablePlan {
+    /// The number of reverted rows.
+    pub rows: u64,
+    /// The columns that the writes have updated, without those that are kept.
+    pub columns: Vec<String>,
+    /// The number of rows in conflict.
+    pub conflicts: u64,
+    /// For each column, the rows in which a later write has set it too.
+    pub conflicts_by_column: BTreeMap<String, u64>,
+    /// Whether the table is created again.
+    pub created: bool,
+    /// Whether the table is dropped again.
+    pub dropped: bool,
+}
+
+/// A row that cannot be reverted, with its three versions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ConflictDocument {
+    /// The row before and after the chosen writes.
+    #[serde(flatten)]
+    pub row: RowDocument,
+    /// The row that has the key now.
+    pub now: Option<RowValues>,
+    /// The later write, if it is known.
+    pub write: Option<WriteId>,
+    /// The cause of the conflict.
+    pub reason: String,
+}
+
+impl Criteria {
+    /// The filter for these criteria, given the shape of the write that `like` names.
+    pub(crate) fn filter(&self, shape: Option<u64>) -> Filter {
+        let mut ids = self.ids.clone();
+        ids.sort_unstable();
+        ids.dedup();
+        Filter {
+            ids,
+            since_ms: self.since.map(Timestamp::as_millisecond),
+            until_ms: self.until.map(Timestamp::as_millisecond),
+            tables: self.tables.clone(),
+            user: self.by.clone(),
+            min_rows: self.min_rows,
+            shape,
+            ..Filter::default()
+        }
+    }
+
+    /// Whether the criteria choose some writes, and not the whole history of the tables.
+    pub fn is_selective(&self) -> bool {
+        *self != Self { tables: self.tables.clone(), before: self.before, ..Self::default() }
+    }
+}
+
+impl UndoReport {
+    /// The report of a request that has ended without a plan.
+    pub fn rejected(outcome: UndoOutcome, refusal: impl Into<Refusal>) -> Self {
+        Self { outcome, refusal: Some(refusal.into()), ..Self::default() }
+    }
+}
+
+impl From<String> for Refusal {
+    fn from(message: String) -> Self {
+        Self { message, ..Self::default() }
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { first, last } = self;
+        write!(f, "the history has a gap: no reachable member has log entries {first} to {last}")?;
+        if *first <= 1 {
+            f.write_str(
+                ", which have expired or were not recorded (-history-keep, -limit-history-bytes)",
+            )?;
+        }
+        Ok(())
+    }
+}
+
+impl WriteDocument {
+    pub(crate) fn new(write: &Write, landmarks: &Landmarks) -> Self {
+        let origin = write.origin.clone().unwrap_or_default();
+        let unless_empty = |text: String| (!text.is_empty()).then_some(text);
+        let client: Vec<_> =
+            [origin.program, origin.address].into_iter().filter_map(unless_empty).collect();
+        let mut tables = BTreeMap::<String, RowCounts>::new();
+        for table in write.changed_tables() {
+            let counts = tables.entry(table.name.clone()).or_default();
+            counts.inserted += table.inserted;
+            counts.updated += table.updated;
+            counts.deleted += table.deleted;
+        }
+        Self {
+            id: write.id,
+            time: Timestamp::from_millisecond(write.time_ms).unwrap_or_default(),
+            user: unless_empty(origin.user),
+            client: unless_empty(client.join(", ")),
+            statements: write.statements.clone(),
+            tables,
+            requests: origin.queued_requests.max(1),
+            notes: write.notes.iter().map(Note::predicate).collect(),
+            undoes: write.undo.as_ref().map(|mark| mark.writes.clone()).unwrap_or_default(),
+            undone_by: landmarks.undone_by.get(&write.id).copied(),
+            cannot_undo: landmarks
+                .obstacle(write, &[])
+                .map(|obstacle| format!("the write {obstacle}")),
+            rows: Vec::new(),
+            more_rows: false,
+        }
+    }
+}
+
+impl RowDocument {
+    pub(crate) fn new(table: &Table, change: &Change<'_>) -> Self {
+        let is_update = change.operation == Operation::Update;
+        let values = |side| {
+            let cells = change.cells.iter().filter(|cell| {
+                if is_update { cell.differs() } else { !table.is_hidden_rowid(cell.column) }
+            });
+            row_values(
+                table,
+                cells.filter_map(|cell| Some((cell.column, change.value(cell.column, side)?))),
+            )
+        };
+        Self {
+            table: table.name.clone(),
+            key: row_values(table, latest_key(table, change)),
+            before: (change.operation != Operation::Insert).then(|| values(Side::Before)),
+            after: (change.operation != Operation::Delete).then(|| values(Side::After)),
+        }
+    }
+}
+
+pub(crate) fn latest_key<'a>(table: &Table, change: &Change<'a>) -> RowKey<'a> {
+    table.key(change, Side::After).or_else(|| table.key(change, Side::Before)).unwrap_or_default()
+}
+
+pub(crate) fn row_values<'a>(
+    table: &Table,
+    values: impl IntoIterator<Item = (usize, ValueRef<'a>)>,
+) -> RowValues {
+    values
+        .into_iter()
+        .map(|(column, value)| (table.columns[column].name.clone(), to_json(value)))
+        .collect()
+}
+
+/// Converts a value without loss. What JSON cannot express becomes an object with a SQL expression.
+fn to_json(value: ValueRef<'_>) -> Value {
+    let sql = match value {
+        ValueRef::Null => return Value::Null,
+        ValueRef::Integer(integer) => return integer.into(),
+        ValueRef::Real(real) if real.is_finite() => return real.into(),
+        ValueRef::Real(real) => format!("{}e999", real.signum()),
+        ValueRef::Text(bytes) => match str::from_utf8(bytes) {
+            Ok(text) => return text.into(),
+            Err(_) => format!("CAST({} AS TEXT)", blob_literal(bytes)),
+        },
+        ValueRef::Blob(bytes) => blob_literal(bytes),
+    };
+    json!({ "sql": sql })
+}
+
+/// Formats a value of a document for people: as in SQL, and shortened.
+pub fn literal(value: &Value) -> String {
+    const CHARACTERS_MAX: usize = 80;
+    let mut text = match value {
+        Value::Null => "NULL".to_owned(),
+        Value::String(text) => format!("'{}'", text.replace('\'', "''")),
+        other => other["sql"].as_str().map_or_else(|| other.to_string(), str::to_owned),
+    };
+    if let Some((end, _)) = text.char_indices().nth(CHARACTERS_MAX) {
+        text.replace_range(end.., "…");
+    }
+    text
+}
+
+/// A key as users type it.
+pub(crate) fn key_text(key: &RowKey<'_>) -> String {
+    let part = |value: ValueRef<'_>| match value {
+        ValueRef::Null => String::new(),
+        ValueRef::Integer(integer) => integer.to_string(),
+        ValueRef::Real(real) => format!("{real:?}"),
+        ValueRef::Text(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+        ValueRef::Blob(bytes) => blob_literal(bytes),
+    };
+    let parts = key.iter().map(|(_, value)| part(*value));
+    parts.reduce(|text, next| text + "," + &next).unwrap_or_default()
+}
+
+fn blob_literal(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    let hex: String = digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
+    format!("x'{hex}'")
+}
