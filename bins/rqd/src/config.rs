@@ -80,6 +80,8 @@ pub struct Config {
     pub archive: ArchiveConfig,
     /// The interval between consistency checks against the voters; zero disables them.
     pub check_interval: Duration,
+    /// How long the history of writes is kept.
+    pub history_keep: Duration,
     /// Resource limits.
     pub limits: Limits,
     /// Whether an infinite number fails the whole response, as in rqlited.
@@ -212,6 +214,7 @@ impl Config {
         rules::discovery(cli)?;
         Ok(Self {
             archive: ArchiveConfig::check(cli, &data_directory)?,
+            history_keep: non_negative("history-keep", cli.own.history_keep)?,
             check_interval: non_negative("check-interval", cli.own.check_interval)?,
             only_check: cli.file.check.0,
             data_directory,

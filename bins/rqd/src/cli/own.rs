@@ -35,6 +35,10 @@ pub struct OwnFlags {
     /// record them only while there is a subscriber
     #[arg(long, value_name = "bool", default_value = "false")]
     pub record_changes: Switch,
+    /// How long the history of writes is kept, for rqctl history and rqctl undo. Deleted rows stay
+    /// readable for this long. 0 turns the history off and deletes it
+    #[arg(long, value_name = "duration", default_value = "7d")]
+    pub history_keep: GoDuration,
     /// Interval between consistency checks against the voters; a node that differs from the majority
     /// repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
@@ -176,6 +180,10 @@ pub struct OwnFlags {
     /// until they are as large as the remaining free space
     #[arg(long, value_name = "size", default_value = "256MiB", value_parser = parse_size)]
     pub limit_changes_bytes: u64,
+    /// Maximum size of the history of writes, which also takes at most a tenth of the disk. The oldest
+    /// writes are then deleted. A write that needs over half of the limit cannot be undone
+    #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]
+    pub limit_history_bytes: u64,
     /// Maximum size of the changes buffered on disk while the archive's storage is unavailable. Further
     /// changes are merged into one restore point when it returns
     #[arg(long, value_name = "size", default_value = "1GiB", value_parser = parse_size)]

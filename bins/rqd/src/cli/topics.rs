@@ -79,7 +79,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "identity",
         ],
     ),
-    ("Change data capture", &["cdc-config", "record-changes"]),
+    ("Change data capture", &["cdc-config", "record-changes", "history-keep"]),
     (
         "Database",
         &[
@@ -178,6 +178,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "limit-wal-bytes",
             "limit-log-bytes",
             "limit-changes-bytes",
+            "limit-history-bytes",
             "limit-archive-bytes",
             "limit-transfer-rate",
         ],

@@ -67,6 +67,8 @@ pub struct Limits {
     pub transfer_rate: u64,
     /// The maximum size of recorded changes.
     pub changes_bytes: u64,
+    /// The maximum size of the history of writes.
+    pub history_bytes: u64,
     /// The free space below which writes are rejected; 0 disables the check.
     pub free_space_bytes: u64,
     /// The maximum size of the SQLite WAL.
@@ -127,6 +129,7 @@ impl Limits {
             write_memory: half("limit-write-memory", flags.limit_write_memory, 1 << 30)?,
             write_backlog_bytes: amount(share(flags.limit_write_backlog_bytes, 64 << 20)),
             transfer_rate: flags.limit_transfer_rate,
+            history_bytes: amount(flags.limit_history_bytes).unwrap_or(u64::MAX),
             changes_bytes: amount(flags.limit_changes_bytes).unwrap_or(u64::MAX),
             free_space_bytes: flags.limit_free_space,
             wal_bytes: amount(flags.limit_wal_bytes),

@@ -83,6 +83,16 @@ fn saturated(limit: Option<u64>) -> usize {
     limit.map_or(0, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
 }
 
+fn recording(config: &Config) -> rq_node::Recording {
+    rq_node::Recording {
+        always: config.record_changes || config.changes_to.is_some(),
+        bytes_max: config.limits.changes_bytes,
+        history_keep: config.history_keep,
+        history_bytes_max: config.limits.history_bytes,
+        keeps_undelivered: config.changes_to.is_some(),
+    }
+}
+
 /// Returns the options of the node.
 pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Options {
     let limits = &config.limits;
@@ -106,11 +116,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
             bytes_per_second: limits.transfer_rate,
         },
         slow_statement: config.log.slow_statement,
-        recording: rq_node::Recording {
-            always: config.record_changes || config.changes_to.is_some(),
-            bytes_max: limits.changes_bytes,
-            keeps_undelivered: config.changes_to.is_some(),
-        },
+        recording: recording(config),
         foreign_keys: config.sqlite.foreign_keys,
         readers_max: config.sqlite.read_connections_max,
         budget: Budget {

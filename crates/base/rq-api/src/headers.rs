@@ -12,6 +12,8 @@ pub const DETAIL: &str = "x-rq-detail";
 pub const LEVEL: &str = "x-rq-level";
 /// The last log entry in a backup.
 pub const INDEX: &str = "x-rq-index";
+/// The IDs of the writes that a request has committed, separated by commas.
+pub const WRITE: &str = "x-rq-write";
 /// The ID of the cluster that a backup or a list of members is from, or for which a relayed request is meant.
 pub const CLUSTER: &str = "x-rq-cluster";
 /// The SHA-256 of a backup; a trailer if it is not known before.

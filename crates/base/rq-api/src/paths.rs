@@ -20,6 +20,10 @@ pub const TRANSACTIONS: &str = "/db/transactions";
 pub const STATEMENTS: &str = "/db/statements";
 /// The stream of row changes.
 pub const CHANGES: &str = "/db/changes";
+/// The history of writes.
+pub const HISTORY: &str = "/db/history";
+/// Reverts recorded writes.
+pub const UNDO: &str = "/db/undo";
 /// Shows what would be executed for a statement.
 pub const SQL: &str = "/db/sql";
 /// Starts a single node from a SQLite file.

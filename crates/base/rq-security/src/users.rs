@@ -161,7 +161,8 @@ impl Users {
         credentials: Option<&Credentials>,
         access: impl Into<Access>,
     ) -> AccessDecision {
-        self.decide(credentials, &access.into(), Verifier::verify).unwrap_or(AccessDecision::Deny)
+        self.decide(credentials, Some(&access.into()), Verifier::verify)
+            .unwrap_or(AccessDecision::Deny)
     }
 
     /// Like [`Users::check`], but returns `None` instead of computing a password hash.
@@ -172,19 +173,29 @@ impl Users {
         credentials: Option<&Credentials>,
         access: impl Into<Access>,
     ) -> Option<AccessDecision> {
-        self.decide(credentials, &access.into(), Verifier::verify_at_once)
+        self.decide(credentials, Some(&access.into()), Verifier::verify_at_once)
+    }
+
+    /// Like [`Self::check`], but checks only the password.
+    pub fn authenticate(&self, credentials: &Credentials) -> AccessDecision {
+        self.decide(Some(credentials), None, Verifier::verify).unwrap_or(AccessDecision::Deny)
+    }
+
+    /// Like [`Self::check_at_once`], but checks only the password.
+    pub fn authenticate_at_once(&self, credentials: &Credentials) -> Option<AccessDecision> {
+        self.decide(Some(credentials), None, Verifier::verify_at_once)
     }
 
     fn decide(
         &self,
         credentials: Option<&Credentials>,
-        access: &Access,
+        access: Option<&Access>,
         verify: fn(&Verifier, &Secret, &str) -> Verdict,
     ) -> Option<AccessDecision> {
         let Some(source) = &self.source else { return Some(AccessDecision::Allow) };
         let table = source.current();
         // Permissions granted to `*` apply even with wrong credentials.
-        if table.everybody.allow(access) {
+        if access.is_some_and(|access| table.everybody.allow(access)) {
             return Some(AccessDecision::Allow);
         }
         let Some(credentials) = credentials else { return Some(AccessDecision::Deny) };
@@ -199,7 +210,11 @@ impl Users {
             verdict = verify(decoy);
         }
         match verdict {
-            Verdict::Match if user.is_some_and(|user| user.permissions.allow(access)) => {
+            Verdict::Match
+                if user.is_some_and(|user| {
+                    access.is_none_or(|access| user.permissions.allow(access))
+                }) =>
+            {
                 Some(AccessDecision::Allow)
             }
             Verdict::Match | Verdict::Mismatch => Some(AccessDecision::Deny),

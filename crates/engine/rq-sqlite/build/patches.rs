@@ -73,6 +73,20 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "sqlite3DbFree(db, preupdate.aRecord); \
       if( rq_restores ){ rq_cursor->info.nSize = 0; rq_cursor->curFlags &= rq_flags & ~BTCF_ValidOvfl; }",
     ),
+    // The same holds for the program: with a hook, DELETE and ANALYZE would visit each row instead of clearing a table.
+    ("&& db->xPreUpdateCallback==0", ""),
+    ("}else if( db->xPreUpdateCallback ){", "}else if( 0 ){"),
+    ("if( db->xPreUpdateCallback ){\n    pStat1", "if( 0 ){\n    pStat1"),
+    // The hook also learns of tables that are cleared or dropped, and of virtual tables (`src/history.c`).
+    (
+        "\ncase OP_Clear: {",
+        "\ncase OP_Clear: { if( pOp->p3 ) rq_announce_clear(db, pOp->p2, pOp->p1);",
+    ),
+    ("\ncase OP_Destroy: {", "\ncase OP_Destroy: { rq_announce_clear(db, pOp->p3, pOp->p1);"),
+    (
+        "db->vtabOnConflict = pOp->p5;",
+        "rq_announce_virtual_write(db, pOp->p4.pVtab); db->vtabOnConflict = pOp->p5;",
+    ),
 ];
 
 /// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).

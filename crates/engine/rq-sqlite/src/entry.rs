@@ -7,6 +7,7 @@
 
 use std::{fmt, time::Duration};
 
+use rq_history::undo::UndoEntry;
 use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement};
 use rusqlite::ffi;
 
@@ -85,6 +86,8 @@ pub enum Operation<'a> {
     Pages(&'a PageCommit),
     /// Replaces the state of the mounts, unless its version is not the next one.
     Mounts(&'a MountState),
+    /// Reverts earlier writes.
+    Undo(&'a UndoEntry),
 }
 
 impl Operation<'_> {

@@ -28,7 +28,7 @@
 //!    by our own code. Everything else runs under the request's budget (`budget`, `cost`) and a memory limit (`memory`).
 //! 5. If a statement ended the whole transaction or left partial changes, or a deferred foreign key is violated, the
 //!    `Plan` records it and the entry is run again from step 2 with that knowledge (`plan`).
-//! 6. A [`ChangeListener`] learns which rows were changed (`changes`).
+//! 6. A [`ChangeListener`] and a [`HistorySink`] learn which rows were changed (`changes`, `history`).
 //! 7. `State::set_applied` (`file/state.rs`) records the entry, `WriterConnection::commit` commits, and the outcomes are
 //!    returned.
 //!
@@ -114,10 +114,12 @@ mod transcript;
 mod vfs;
 
 pub use apply::dry_run::{DryRunError, StepResult};
+pub use apply::history::HistorySink;
 pub use apply::pages::PageRejection;
 pub use apply::position::Position;
 pub use apply::rescue::Rescue;
 pub use apply::rows::ResultLimits;
+pub use apply::undo::trial::UndoError;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
@@ -168,7 +170,7 @@ pub use read::page_reader::{DatabaseSize, PageReadError, PageReader, PageSnapsho
 pub use read::query::{Query, QueryEnd, ReadOrWrite};
 pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
-pub use rules::{EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, SESSIONS};
+pub use rules::{EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, SESSIONS, UNDO};
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
 pub use vfs::write_back::PacedFile;

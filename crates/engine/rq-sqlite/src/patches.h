@@ -64,3 +64,12 @@ static int rq_authorize_scan(struct WhereLoopBuilder *builder);
 
 struct Parse;
 static void rq_rename_in_two_passes(struct Parse *parse, int database, const char *from, const char *to);
+
+/* Additional operations of the pre-update hook, as in apply/changes.rs. */
+#define RQ_CLEAR 1000
+#define RQ_VIRTUAL_WRITE 1001
+
+struct sqlite3;
+struct VTable;
+static void rq_announce_clear(struct sqlite3 *db, int database, int root);
+static void rq_announce_virtual_write(struct sqlite3 *db, struct VTable *instance);

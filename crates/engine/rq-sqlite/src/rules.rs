@@ -11,12 +11,16 @@
 //! | 4 | requests of sessions, and interactive transactions; only stamped on entries that hold them |
 //! | 5 | SQLite 3.55.0, page entries, allow-lists (`apply/allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
 //! | 6 | the entry names the SQLite version under which it was proposed; the work within steps is charged (`cost`); each request flushes its full-text rows, and fails alone; a PRAGMA with a syntax error has no effect; FTS5 cursors and the connecting of virtual tables are independent of earlier requests |
+//! | 7 | the undo of writes (`apply/undo`); only stamped on its entries |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;
 
 /// The newest rules this program knows.
-pub const NEWEST_RULES: u32 = 6;
+pub const NEWEST_RULES: u32 = 7;
+
+/// The first rules with undo. Other entries keep rules 6, under which they have the same effect.
+pub const UNDO: u32 = 7;
 
 /// The rules of version 0.4.0.
 pub const RULES_6: u32 = 6;

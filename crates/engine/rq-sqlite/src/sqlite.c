@@ -5,6 +5,7 @@
 #include "wal_io.h"
 #include "sqlite3.c"
 #include "cost.c"
+#include "history.c"
 #include "pages.c"
 #include "wal_io.c"
 

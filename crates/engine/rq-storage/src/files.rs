@@ -62,6 +62,10 @@ pub trait Files: Debug + Send + Sync {
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
     /// Returns the bytes an unprivileged process may still write to the file system of `path`.
     fn free_space(&self, path: &Path) -> io::Result<u64>;
+    /// Returns the size of the file system of `path` in bytes.
+    fn total_space(&self, _path: &Path) -> io::Result<u64> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 }
 
 /// An entry in a directory.
@@ -134,6 +138,11 @@ impl Files for RealFiles {
     fn free_space(&self, path: &Path) -> io::Result<u64> {
         let statistics = rustix::fs::statvfs(path)?;
         Ok(statistics.f_bavail.saturating_mul(statistics.f_frsize))
+    }
+
+    fn total_space(&self, path: &Path) -> io::Result<u64> {
+        let statistics = rustix::fs::statvfs(path)?;
+        Ok(statistics.f_blocks.saturating_mul(statistics.f_frsize))
     }
 }
 

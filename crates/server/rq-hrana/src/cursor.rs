@@ -80,7 +80,7 @@ pub(crate) async fn run(
         current_step: None,
         next_step: 0,
     }));
-    let task = tokio::spawn(async move {
+    let task = tokio::spawn(rq_node::ClientScope::current().run(async move {
         let runner = Runner { stream: &mut lease.stream, context };
         let (may_change, may_begin) = effects(&runner, &steps);
         let context = runner.context;
@@ -89,7 +89,7 @@ pub(crate) async fn run(
         let mut runner = Runner { stream: &mut lease.stream, context };
         batch::run(&mut runner, &steps, &mut Output(Arc::clone(&lines))).await;
         lock(&lines).finish(lease);
-    });
+    }));
     let mut guard = AbortOnDrop(Some(task.abort_handle()));
     let first = receiver.recv().await;
     guard.0 = None;

@@ -43,9 +43,9 @@
 //! | layer | modules |
 //! |---|---|
 //! | [`base`] | `error`, `options`, `request`, `environment`; `identity` holds the node and cluster IDs; `command` defines what an entry holds; `observe` has status and metrics |
-//! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` records row changes; `backup` creates backups |
+//! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
-//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `mount` and `leases` serve mounts; `directory` stores the files of applications, and `kind` keeps SQL away from them |
+//! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `mount` and `leases` serve mounts; `directory` stores the files of applications, and `kind` keeps SQL away from them |
 //! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `maintenance` checkpoints, purges the log and watches the disk |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
@@ -74,9 +74,10 @@ pub use api::node::peers::{Contact, MemberReport};
 pub use api::node::requests::AcceptedRequest;
 pub use api::node::session_host::SessionHost;
 pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
+pub use base::client_scope::ClientScope;
 pub use base::environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use base::error::{EffectKnown, Error, OpenError};
-pub use base::observe::clients::with_client_address;
+pub use base::observe::clients::{client_address, with_client_address};
 pub use base::observe::histogram::{Histogram, Times};
 pub use base::observe::metrics::{Counter, TransactionCounters};
 pub use base::observe::shapes::StatementCounts;
@@ -104,6 +105,7 @@ pub use rq_sqlite::{
 };
 pub use rq_storage::{Execution, LogOptions};
 pub use rq_transport as internode;
+pub use serving::history::undo::UndoResponse;
 pub use serving::hosting::directory::DirectoryStatus;
 pub use serving::hosting::leases::{ArchiveComparison, MountRole, MountStatus, Predecessor};
 pub use serving::hosting::mount::pages::PageResponse;

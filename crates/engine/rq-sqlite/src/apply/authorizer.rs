@@ -22,7 +22,6 @@ use rusqlite::{
 
 use crate::{
     apply::allowed,
-    apply::changes::PreUpdateHook,
     apply::facts::{Control, Insert, Pragma, Schema, StatementFacts},
     connection::{ATTACH_REFUSED, DETACH_REFUSED},
     error::SqliteError,
@@ -67,8 +66,6 @@ pub(crate) struct Authorizer {
     modules: Mutex<HashSet<String>>,
     /// The functions of SQLite that are not on the allow-list.
     other_functions: HashSet<String>,
-    /// Records changes of rows.
-    hook: Arc<PreUpdateHook>,
 }
 
 /// What the authorizer has recorded since the last [`Authorizer::begin`].
@@ -88,7 +85,6 @@ impl Authorizer {
     pub(crate) fn install(
         writer: &mut Connection,
         database_settings: DatabaseSettings,
-        hook: Arc<PreUpdateHook>,
     ) -> Result<Arc<Self>, SqliteError> {
         let watch = Arc::new(Self {
             phase: AtomicU8::new(Phase::Internal as u8),
@@ -97,7 +93,6 @@ impl Authorizer {
             virtual_tables: Mutex::default(),
             modules: Mutex::default(),
             other_functions: allowed::other_functions(writer)?,
-            hook,
         });
         let judge = Arc::clone(&watch);
         hooks::set_authorizer(writer, move |context| judge.decide(&context))?;
@@ -169,9 +164,6 @@ impl Authorizer {
         let judgement = if phase == Phase::Compile as u8 {
             check_client(context, &mut observations.facts, &now)
         } else {
-            if let AuthAction::Delete { .. } | AuthAction::Analyze { .. } = context.action {
-                self.hook.pause();
-            }
             check_running(context, &mut observations.facts, &now)
         };
         let checked = judgement.and_then(|authorization| {
@@ -400,6 +392,12 @@ fn check_function(function: &str, rules: u32) -> Result<(), String> {
 /// Records changes to the schema, or to the statistics that a connection caches with it.
 fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
     facts.alters |= matches!(action, AuthAction::AlterTable { .. });
+    if let AuthAction::AlterTable { table_name, .. }
+    | AuthAction::DropTable { table_name }
+    | AuthAction::DropVtable { table_name, .. } = action
+    {
+        facts.redefines.get_or_insert_with(|| (*table_name).to_owned());
+    }
     match action {
         AuthAction::CreateIndex { .. }
         | AuthAction::CreateTable { .. }

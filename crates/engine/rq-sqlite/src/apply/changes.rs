@@ -1,13 +1,11 @@
-//! Records which rows an entry changes, for change data capture.
+//! Records which rows an entry changes, for change data capture and for the history of writes (`history`).
 //!
 //! SQLite calls a hook before it changes a row. Other members may have no listener, so recording must not influence
 //! results, pages or budgets:
 //!
-//! - No hook is set while SQLite compiles a DELETE. With a hook, a DELETE without WHERE would be compiled to visit each
-//!   row, and would produce different pages. Virtual tables compile while a statement runs; the authorizer then calls
-//!   [`PreUpdateHook::pause`].
-//! - When SQLite truncates a table, it does not call the hook, so the rows are read beforehand. If a trigger truncates
-//!   the table, a single change reports that.
+//! - SQLite is patched to compile the same program with and without a hook (`build/patches.rs`).
+//! - When SQLite truncates a table, it visits no rows. For change data capture they are read beforehand, and if a
+//!   trigger truncates the table, a single change reports that. The history scans the table just before it is cleared.
 //! - What the hook allocates is not charged to the statement.
 
 #![expect(unsafe_code, reason = "calls functions of SQLite for which rusqlite needs another build")]
@@ -17,15 +15,22 @@ use std::{
     ptr, slice,
     sync::{
         Arc, Mutex, MutexGuard,
-        atomic::{AtomicPtr, Ordering},
+        atomic::{AtomicBool, AtomicPtr, Ordering},
     },
 };
 
-use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, token};
+use rq_history::row::{Operation, Side};
+use rq_sql::{ChangeKind, ChangedTable, RowChange, Value, ValueRef, token};
 use rq_sync::lock;
 use rusqlite::{Connection, ffi};
 
-use crate::{error::SqliteError, memory, statement::prepared::PreparedStatement};
+use crate::{
+    apply::facts::StatementFacts,
+    apply::history::{HistoryRecorder, catalog::Catalog, pending::Mark, schema_watch::SchemaWatch},
+    error::SqliteError,
+    memory,
+    statement::prepared::PreparedStatement,
+};
 
 /// The maximum number of bytes of changes recorded for one entry. If an entry has more, none are recorded.
 const BYTES_MAX: usize = 64 << 20;
@@ -36,6 +41,13 @@ const TRUNCATED_BY_TRIGGER: &str =
 /// The error reported for a row whose last value is a `zeroblob()`. Its record is not expanded, because the memory
 /// would be charged to the statement.
 const ZEROBLOB_NOT_LISTED: &str = "the row ends in a zeroblob(); its values are not listed";
+
+/// The operation with which the hook learns that a table is about to be cleared or dropped.
+const CLEAR: c_int = 1000;
+/// The operation with which the hook learns that a virtual table is about to be written.
+const VIRTUAL_WRITE: c_int = 1001;
+/// What `sqlite3_preupdate_blobwrite` returns for the rows of a table that is about to be cleared.
+const CLEARED_ROW: c_int = c_int::MAX;
 
 type PreUpdateCallback = unsafe extern "C" fn(
     *mut c_void,
@@ -79,6 +91,12 @@ unsafe extern "C" {
     fn rq_table_name(database: *mut ffi::sqlite3, table: *const c_char) -> *const c_char;
     fn rq_is_shadow_table(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
     fn rq_may_be_emptied(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
+    fn rq_expand_zeros(database: *mut ffi::sqlite3) -> c_int;
+    fn rq_report_all_rows(
+        database: *mut ffi::sqlite3,
+        table: *const c_char,
+        marker: c_int,
+    ) -> c_int;
     fn rq_inserts_zeros(database: *mut ffi::sqlite3) -> c_int;
 }
 
@@ -95,33 +113,41 @@ pub(crate) enum Savepoint {
 #[derive(Debug, Default)]
 pub(crate) struct ChangeRecorder {
     hook: Arc<PreUpdateHook>,
-    is_on: bool,
-    /// The open savepoints, each with the number of changes recorded before it.
-    savepoints: Vec<(Savepoint, usize)>,
-    /// The number of changes recorded before the running statement.
-    before_statement: usize,
+    /// The open savepoints, each with what was recorded before it.
+    savepoints: Vec<(Savepoint, RecordedLength)>,
+    /// What was recorded before the running statement.
+    before_statement: RecordedLength,
+    schema_watch: Option<SchemaWatch>,
+}
+
+/// How much is recorded at some point.
+#[derive(Clone, Copy, Debug, Default)]
+struct RecordedLength {
+    changes: usize,
+    history: Mark,
 }
 
 impl ChangeRecorder {
-    /// The hook, to be paused by the authorizer.
-    pub(crate) fn hook(&self) -> &Arc<PreUpdateHook> {
-        &self.hook
+    /// The recorder of the history.
+    pub(crate) fn history(&self) -> MutexGuard<'_, HistoryRecorder> {
+        lock(&self.hook.history)
     }
 
     /// Sets whether the changes of the next entry are recorded.
     pub(crate) fn listen(&mut self, on: bool) {
-        self.is_on = on;
+        self.hook.has_listener.store(on, Ordering::Relaxed);
         self.clear();
     }
 
-    /// Whether changes are recorded.
+    /// Whether changes are recorded for the listener.
     pub(crate) fn is_on(&self) -> bool {
-        self.is_on
+        self.hook.has_listener.load(Ordering::Relaxed)
     }
 
     /// Discards all recorded changes, because the entry is run again from the start.
     pub(crate) fn clear(&mut self) {
         self.savepoints.clear();
+        self.history().restart(None);
         *self.hook.recorded() = ChangeBuffer::default();
     }
 
@@ -133,9 +159,7 @@ impl ChangeRecorder {
 
     /// Records that a savepoint was opened.
     pub(crate) fn open(&mut self, savepoint: Savepoint) {
-        if self.is_on {
-            self.savepoints.push((savepoint, self.hook.recorded().changes.len()));
-        }
+        self.savepoints.push((savepoint, self.length()));
     }
 
     /// Records that a savepoint was released, with those above it.
@@ -148,13 +172,39 @@ impl ChangeRecorder {
     /// Discards the changes undone by a rollback to a savepoint. The savepoint stays open.
     pub(crate) fn roll_back_to(&mut self, savepoint: Savepoint) {
         if let Some(place) = self.position_of(savepoint) {
-            self.hook.recorded().changes.truncate(self.savepoints[place].1);
+            self.truncate(self.savepoints[place].1);
             self.savepoints.truncate(place + 1);
         }
     }
 
+    fn length(&self) -> RecordedLength {
+        RecordedLength {
+            changes: self.hook.recorded().changes.len(),
+            history: self.history().mark(),
+        }
+    }
+
+    fn truncate(&self, length: RecordedLength) {
+        self.hook.recorded().changes.truncate(length.changes);
+        self.history().roll_back_to(length.history);
+    }
+
     fn position_of(&self, savepoint: Savepoint) -> Option<usize> {
         self.savepoints.iter().rposition(|(open, _)| *open == savepoint)
+    }
+
+    /// Remembers the schema before a statement that may change it.
+    pub(crate) fn watch_schema(&mut self, connection: &Connection, facts: &StatementFacts) {
+        let is_on = self.history().is_on();
+        self.schema_watch = is_on.then(|| SchemaWatch::begin(connection, facts)).flatten();
+    }
+
+    /// Records how the schema differs from that at [`Self::watch_schema`].
+    pub(crate) fn record_schema_changes(&mut self, connection: &Connection) {
+        for note in self.schema_watch.take().into_iter().flat_map(|watch| watch.finish(connection))
+        {
+            self.history().add_note(note);
+        }
     }
 
     /// Starts recording a statement's changes. `truncated_table` is the table that the statement truncates, if any.
@@ -163,16 +213,16 @@ impl ChangeRecorder {
         connection: &Connection,
         truncated_table: Option<&str>,
     ) -> Result<(), SqliteError> {
-        if !self.is_on {
+        self.before_statement = self.length();
+        if !self.is_on() && !self.history().is_on() {
             return Ok(());
         }
         let mut recorded = self.hook.recorded();
-        self.before_statement = recorded.changes.len();
         // The table's columns may have been altered since it was last described.
         recorded.table = None;
         // SAFETY: the handle is used only by this thread, until `end_statement`.
         let database = unsafe { connection.handle() };
-        if let Some(table) = truncated_table {
+        if let Some(table) = truncated_table.filter(|_| self.is_on()) {
             match recorded.add_all(connection, database, table) {
                 // The statement itself may still succeed.
                 Err(error) if !error.is_local() => {
@@ -195,46 +245,88 @@ impl ChangeRecorder {
 
     /// Discards the last statement's changes, because SQLite has rolled it back.
     pub(crate) fn drop_statement(&mut self) {
-        if self.is_on {
-            self.hook.recorded().changes.truncate(self.before_statement);
-        }
+        self.truncate(self.before_statement);
     }
 }
 
 /// The state behind SQLite's pre-update hook.
 #[derive(Debug, Default)]
-pub(crate) struct PreUpdateHook {
+struct PreUpdateHook {
     /// The connection, while a statement runs whose changes are recorded.
     database: AtomicPtr<ffi::sqlite3>,
+    has_listener: AtomicBool,
     recorded: Mutex<ChangeBuffer>,
+    history: Mutex<HistoryRecorder>,
 }
 
 impl PreUpdateHook {
-    /// Removes the hook because SQLite is compiling a DELETE while a statement runs. The hook is set again when the
-    /// next statement starts, which is that DELETE.
-    pub(crate) fn pause(&self) {
-        self.set_hook(false);
-    }
-
     fn set(&self, on: bool) {
         let database = self.database.load(Ordering::Relaxed);
         if database.is_null() {
             return;
         }
-        self.set_hook(on);
+        let hook: Option<PreUpdateCallback> = if on { Some(before_change) } else { None };
+        // SAFETY: the connection is open, and `self` does not move until the hook is removed.
+        unsafe { sqlite3_preupdate_hook(database, hook, self.argument()) };
+        let on = on && self.has_listener.load(Ordering::Relaxed);
         let events = if on { ffi::SQLITE_TRACE_STMT } else { 0 };
         let call: Option<TraceCallback> = if on { Some(on_statement_start) } else { None };
         // SAFETY: the connection is open, and `self` does not move until the callbacks are removed.
         unsafe { ffi::sqlite3_trace_v2(database, events, call, self.argument()) };
     }
 
-    fn set_hook(&self, on: bool) {
-        let database = self.database.load(Ordering::Relaxed);
-        if !database.is_null() {
-            let hook: Option<PreUpdateCallback> = if on { Some(before_change) } else { None };
-            // SAFETY: the connection is open, and `self` does not move until the hook is removed.
-            unsafe { sqlite3_preupdate_hook(database, hook, self.argument()) };
+    /// Passes a call of the hook to the history.
+    ///
+    /// # Safety
+    /// Must be called from within the hook, with its arguments.
+    unsafe fn record_history(
+        &self,
+        database: *mut ffi::sqlite3,
+        operation: c_int,
+        table: &CStr,
+        rowids: [i64; 2],
+    ) {
+        let mut history = lock(&self.history);
+        if !history.is_on() {
+            return;
         }
+        // SAFETY: SQLite calls the hook from the thread that uses the connection.
+        let catalog = unsafe { Catalog::from_handle(database) };
+        let operation = match operation {
+            CLEAR | VIRTUAL_WRITE => {
+                let wants_rows = history.touch(catalog, table) && operation == CLEAR;
+                drop(history);
+                if !wants_rows {
+                    return;
+                }
+                // SAFETY: a write transaction is open, and the lock is released for the nested calls of the hook.
+                let code = unsafe { rq_report_all_rows(database, table.as_ptr(), CLEARED_ROW) };
+                if code != ffi::SQLITE_OK {
+                    lock(&self.history).fail();
+                }
+                return;
+            }
+            ffi::SQLITE_INSERT => Operation::Insert,
+            ffi::SQLITE_DELETE => Operation::Delete,
+            _ => Operation::Update,
+        };
+        // SAFETY: called within the hook, for a row.
+        if (0..CLEARED_ROW).contains(&unsafe { sqlite3_preupdate_blobwrite(database) }) {
+            return;
+        }
+        // SAFETY: called within the hook, for a row.
+        if unsafe { rq_expand_zeros(database) } != ffi::SQLITE_OK {
+            return history.fail();
+        }
+        history.add_row(catalog, table, operation, |column, side| {
+            let Some(column) = column else {
+                return Some(ValueRef::Integer(rowids[side as usize]));
+            };
+            let read: ReadValue =
+                if side == Side::Before { sqlite3_preupdate_old } else { sqlite3_preupdate_new };
+            // SAFETY: called within the hook, and the value is encoded before the hook returns.
+            unsafe { value(database, column, read) }
+        });
     }
 
     fn argument(&self) -> *mut c_void {
@@ -358,7 +450,7 @@ impl ChangeBuffer {
         let mut rows = PreparedStatement::internal(connection, &sql)?;
         while self.loss_reason.is_none() && rows.step()? {
             let old_rowid = match rows.value(0) {
-                rq_sql::ValueRef::Integer(rowid) => rowid,
+                ValueRef::Integer(rowid) => rowid,
                 _ => 0,
             };
             self.add(RowChange {
@@ -392,11 +484,20 @@ unsafe extern "C" fn before_change(
     let schema = unsafe { CStr::from_ptr(schema) };
     // SAFETY: SQLite passes a table name that ends in a NUL byte.
     let name = unsafe { CStr::from_ptr(table) };
+    if schema.to_bytes() != b"main" {
+        return;
+    }
+    // SAFETY: this is the hook.
+    unsafe { hook.record_history(database, operation, name, [old_rowid, new_rowid]) };
+    if !hook.has_listener.load(Ordering::Relaxed) || matches!(operation, CLEAR | VIRTUAL_WRITE) {
+        return;
+    }
     let mut recorded = hook.recorded();
-    if schema.to_bytes() != b"main" || recorded.loss_reason.is_some() {
+    if recorded.loss_reason.is_some() {
         return;
     }
     // SQLite reports an incremental BLOB write as a DELETE. Only extensions do such writes, to their own tables.
+    // This also skips the rows of a cleared table.
     // SAFETY: called within the hook.
     if unsafe { sqlite3_preupdate_blobwrite(database) } >= 0 {
         return;
@@ -418,7 +519,8 @@ unsafe extern "C" fn before_change(
             return Some(Vec::new());
         }
         // SAFETY: the pre-update hook is running, on the thread that uses the connection.
-        columns.iter().map(|column| unsafe { value(database, *column, read) }).collect()
+        let values = columns.iter().map(|column| unsafe { value(database, *column, read) });
+        values.map(|value| value.map(ValueRef::to_owned)).collect::<Option<Vec<Value>>>()
     };
     let before = row(kind != ChangeKind::Insert, sqlite3_preupdate_old);
     let after = row(kind != ChangeKind::Delete, sqlite3_preupdate_new);
@@ -440,7 +542,6 @@ unsafe extern "C" fn on_statement_start(
     let _uncharged = memory::UnchargedScope::begin();
     // SAFETY: the argument is the hook, which lives as long as the callback is set.
     let hook = unsafe { &*argument.cast::<PreUpdateHook>() };
-    hook.set_hook(true);
     // SAFETY: SQLite passes the text of the statement, which ends in a NUL byte.
     let text = unsafe { CStr::from_ptr(text.cast()) };
     // SQLite reports a trigger step as an SQL comment.
@@ -471,8 +572,12 @@ fn truncated_table(step: &str) -> Option<String> {
 /// Reads a value of the row that is being changed; `None` if out of memory.
 ///
 /// # Safety
-/// Must be called from within the hook.
-unsafe fn value(database: *mut ffi::sqlite3, column: c_int, read: ReadValue) -> Option<Value> {
+/// Must be called from within the hook, and `'a` must end before the hook returns.
+unsafe fn value<'a>(
+    database: *mut ffi::sqlite3,
+    column: c_int,
+    read: ReadValue,
+) -> Option<ValueRef<'a>> {
     let mut value = ptr::null_mut();
     // SAFETY: the pre-update hook is running on this connection.
     if unsafe { read(database, column, &raw mut value) } != ffi::SQLITE_OK {
@@ -481,38 +586,37 @@ unsafe fn value(database: *mut ffi::sqlite3, column: c_int, read: ReadValue) -> 
     // SAFETY: SQLite has set `value`, which is valid until the hook returns.
     Some(match unsafe { ffi::sqlite3_value_type(value) } {
         // SAFETY: `value` is valid until the hook returns.
-        ffi::SQLITE_INTEGER => Value::Integer(unsafe { ffi::sqlite3_value_int64(value) }),
+        ffi::SQLITE_INTEGER => ValueRef::Integer(unsafe { ffi::sqlite3_value_int64(value) }),
         // SAFETY: `value` is valid until the hook returns.
-        ffi::SQLITE_FLOAT => Value::Real(unsafe { ffi::sqlite3_value_double(value) }),
+        ffi::SQLITE_FLOAT => ValueRef::Real(unsafe { ffi::sqlite3_value_double(value) }),
         ffi::SQLITE_TEXT => {
             // SAFETY: `value` is valid until the hook returns.
             let text = unsafe { ffi::sqlite3_value_text(value) };
             // SAFETY: `value` is valid, and SQLite has just returned this pointer to its content.
-            Value::Text(unsafe { bytes(value, text.cast()) }?)
+            ValueRef::Text(unsafe { bytes(value, text.cast()) }?)
         }
         ffi::SQLITE_BLOB => {
             // SAFETY: `value` is valid until the hook returns.
             let blob = unsafe { ffi::sqlite3_value_blob(value) };
             // SAFETY: `value` is valid, and SQLite has just returned this pointer to its content.
-            Value::Blob(unsafe { bytes(value, blob) }?)
+            ValueRef::Blob(unsafe { bytes(value, blob) }?)
         }
-        _ => Value::Null,
+        _ => ValueRef::Null,
     })
 }
 
-/// Copies the bytes of a value.
+/// The bytes of a value.
 ///
 /// # Safety
-/// `start` is the pointer that SQLite just returned for this value.
-unsafe fn bytes(value: *mut ffi::sqlite3_value, start: *const c_void) -> Option<Vec<u8>> {
+/// `start` is the pointer that SQLite just returned for this value, which is valid for `'a`.
+unsafe fn bytes<'a>(value: *mut ffi::sqlite3_value, start: *const c_void) -> Option<&'a [u8]> {
     // SAFETY: the value is alive.
     let length = usize::try_from(unsafe { ffi::sqlite3_value_bytes(value) }).unwrap_or_default();
     if length == 0 {
-        return Some(Vec::new());
+        return Some(&[]);
     }
     // SAFETY: SQLite guarantees that this many bytes are readable.
-    (!start.is_null())
-        .then(|| unsafe { slice::from_raw_parts(start.cast::<u8>(), length) }.to_vec())
+    (!start.is_null()).then(|| unsafe { slice::from_raw_parts(start.cast::<u8>(), length) })
 }
 
 /// Copies a string that SQLite owns.

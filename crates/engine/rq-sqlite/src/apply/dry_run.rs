@@ -108,8 +108,8 @@ impl Writer {
     /// Whether a dry run would see what the next entry will see. Rules and extensions change only with an entry, so
     /// otherwise an empty batch must be applied first.
     pub fn can_dry_run(&self, rules: u32, extensions: &[String]) -> bool {
-        // Statements behave alike under rules 2 to 4.
-        self.session.rules() >= (if rules >= RULES_5 { rules } else { PLAIN_SQL })
+        // Statements behave alike under rules 2 to 4, and under rules 6 and 7.
+        self.session.rules() >= (if rules >= RULES_5 { rules.min(RULES_6) } else { PLAIN_SQL })
             && !self.has_state_table()
             && self.session.extensions() == extensions
     }

@@ -27,6 +27,8 @@ pub(crate) struct StatementFacts {
     pub(crate) creates_table: Option<String>,
     /// Whether the statement alters a table.
     pub(crate) alters: bool,
+    /// The table that the statement alters or drops.
+    pub(crate) redefines: Option<String>,
     /// Whether the statement writes to the temporary database.
     pub(crate) temporary: bool,
     /// Whether the statement contains a SELECT.

@@ -129,7 +129,7 @@ impl WriterConnection {
     ) -> Result<Self, SqliteError> {
         let now = database_settings(&connection)?;
         let changes = ChangeRecorder::default();
-        let authorizer = Authorizer::install(&mut connection, now, Arc::clone(changes.hook()))?;
+        let authorizer = Authorizer::install(&mut connection, now)?;
         let steps = StepBudget::install(&mut connection)?;
         let enforced = connection.db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY)?;
         authorizer.set_virtual_tables(&connect_virtual_tables(&connection)?);
@@ -243,6 +243,7 @@ impl WriterConnection {
         settings: Settings,
     ) -> Result<(), SqliteError> {
         self.request_page_limit = None;
+        self.changes.history().begin_request(usize::try_from(number).unwrap_or_default());
         self.patterns = ChargedPatterns::default();
         if self.schema_is_stale {
             self.reload_schema()?;
@@ -250,6 +251,11 @@ impl WriterConnection {
         self.restore(settings)?;
         functions::begin_request(&self.connection, &self.entry_context, number);
         Ok(())
+    }
+
+    /// Records the rows that internal statements change, until [`ChangeRecorder::end_statement`].
+    pub(crate) fn record_internal_changes(&mut self) -> Result<(), SqliteError> {
+        self.changes.begin_statement(&self.connection, None)
     }
 
     /// Makes `changes()` return 0, as after a statement that SQLite has rolled back.

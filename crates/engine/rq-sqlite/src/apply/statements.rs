@@ -261,7 +261,7 @@ mod tests {
         let mut bare = BareDatabase::with(schema);
         let connection = &mut bare.parts.writer.connection;
         let now = crate::connection::database_settings(connection).unwrap();
-        let authorizer = Authorizer::install(connection, now, Arc::default()).unwrap();
+        let authorizer = Authorizer::install(connection, now).unwrap();
         (bare, authorizer)
     }
 

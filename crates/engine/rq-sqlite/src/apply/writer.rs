@@ -9,17 +9,23 @@
 
 use std::{path::PathBuf, sync::Arc};
 
+use rq_history::undo::UndoEntry;
 use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
     apply::dry_run::{DryRun, STALE_BASE, run_transaction},
     apply::execute::Execution,
+    apply::history::{
+        HistorySink,
+        catalog::{Catalog, HeaderField},
+    },
     apply::plan::{Plan, Stop},
     apply::position::Position,
     apply::rescue::Rescue,
     apply::rows::{Collector, ResultLimits},
     apply::session::WriterConnection,
+    apply::undo,
     checkpoint::{self, CheckpointOutcome, WalGauge},
     connection::VfsConnection,
     entry::MountState,
@@ -120,6 +126,8 @@ pub struct Writer {
     pub(crate) options: WriterOptions,
     /// Receives the row changes of each entry.
     listener: Option<Arc<dyn ChangeListener>>,
+    /// Receives the writes of the next entry.
+    history: Option<Arc<dyn HistorySink>>,
 }
 
 impl Writer {
@@ -159,6 +167,7 @@ impl Writer {
             rules: stored.rules,
             options,
             listener: files.listener,
+            history: None,
         })
     }
 
@@ -239,6 +248,12 @@ impl Writer {
         self.session.connection()
     }
 
+    /// Sets the sink for the entries that run SQL from now on. Before rules 5 recording could change pages, so the sink
+    /// receives nothing for such entries.
+    pub fn set_history(&mut self, sink: Option<Arc<dyn HistorySink>>) {
+        self.history = sink;
+    }
+
     /// Applies the next entry. Results are built only if `wants_results` is set; otherwise [`Applied::requests`] is
     /// empty, except for a transaction.
     ///
@@ -268,10 +283,12 @@ impl Writer {
             Operation::Transaction(transaction) => self.apply_transaction(entry, transaction),
             Operation::Pages(commit) => self.apply_pages(entry, commit),
             Operation::Mounts(mounts) => self.apply_mounts(entry, mounts),
+            Operation::Undo(undo) => self.apply_undo(entry, undo),
         }?;
         let may_change_data = match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => false,
             Operation::Pages(PageCommit { base, .. })
+            | Operation::Undo(UndoEntry { base, .. })
             | Operation::Transaction(EntryTransaction { base, .. }) => *base == self.base(),
             Operation::Batch(_) | Operation::Maintenance(_) => true,
         };
@@ -355,6 +372,7 @@ impl Writer {
             | Operation::Maintenance(_)
             | Operation::Transaction(_)
             | Operation::Pages(_)
+            | Operation::Undo(_)
             | Operation::Mounts(_) => (None, Some(entry.rules.max(self.rules))),
         };
         if let Some(rules) = rules.filter(|rules| *rules > NEWEST_RULES) {
@@ -498,6 +516,14 @@ impl Writer {
         })
     }
 
+    /// Applies an undo if it directly follows its base, so that no write has come after its check for conflicts.
+    fn apply_undo(&mut self, entry: &Entry<'_>, undo: &UndoEntry) -> Result<Applied, ApplyError> {
+        let mut plan = Plan::default();
+        plan.failure_reason = (undo.base != self.base()).then(|| STALE_BASE.to_owned());
+        let entry = Entry { settings: undo::SETTINGS, ..*entry };
+        self.apply_requests(&entry, plan, 1, |session, plan| undo::run_entry(session, plan, undo))
+    }
+
     /// Calls `run` for an entry of `count` requests, and repeats the attempt until the plan no longer changes.
     fn apply_requests(
         &mut self,
@@ -539,6 +565,11 @@ impl Writer {
         run: &impl Fn(&mut WriterConnection, &mut Plan) -> Result<Vec<RequestOutcome>, Stop>,
     ) -> Result<Vec<RequestOutcome>, Stop> {
         self.session.begin_for_sql()?;
+        let sink = self
+            .history
+            .clone()
+            .filter(|sink| self.session.rules() >= RULES_5 && sink.accepts(self.application_id()));
+        self.session.changes.history().restart(sink);
         if let Some(reason) = &plan.failure_reason {
             let void = RequestOutcome { error: Some(reason.clone()), ..RequestOutcome::default() };
             self.notify_listener(entry);
@@ -570,8 +601,13 @@ impl Writer {
         }
     }
 
-    /// Tells the listener which rows the entry changed.
+    fn application_id(&self) -> u32 {
+        Catalog::of(self.connection()).header(HeaderField::ApplicationId)
+    }
+
+    /// Tells the listener and the history which rows the entry changed.
     fn notify_listener(&mut self, entry: &Entry<'_>) {
+        self.session.changes.history().finish(self.application_id());
         if let Some(listener) = self.listener.as_ref().filter(|_| self.session.changes.is_on()) {
             listener.changes(entry.id, entry.clock_ms, self.session.changes.take());
         }

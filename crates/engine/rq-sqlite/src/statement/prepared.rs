@@ -19,7 +19,7 @@ use std::{
     slice,
 };
 
-use rq_sql::{Column, ValueRef};
+use rq_sql::{Column, Value, ValueRef};
 use rusqlite::{Connection, ffi};
 
 use crate::{error::SqliteError, memory, statement::text::SqlText};
@@ -274,6 +274,16 @@ impl PreparedStatement {
             }
             _ => ValueRef::Null,
         }
+    }
+
+    /// Copies the current row.
+    pub(crate) fn owned_row(&self) -> Vec<Value> {
+        (0..self.column_count()).map(|column| self.value(column).to_owned()).collect()
+    }
+
+    /// Whether the statement has ever scanned a table or an index without a constraint.
+    pub(crate) fn has_scanned(&self) -> bool {
+        self.status(ffi::SQLITE_STMTSTATUS_FULLSCAN_STEP, false) != 0
     }
 
     /// Reads the current row only for the side effects: for instance, SQLite expands a blob of zeros when it is first

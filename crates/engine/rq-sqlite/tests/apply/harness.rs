@@ -1,12 +1,13 @@
 //! Test harness: builds entries, and engines to apply them to.
 
-use std::{sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
+use rq_history::{Chunk, Write};
 use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, Budget, ChangeListener, Database, Entry, EntryId, EntryRequest,
-    EntryTransaction, Image, LocalError, Maintenance, Mode, MountState, NEWEST_RULES, OpenError,
-    Operation, Options, PageCommit, Query, QueryEnd, Settings, WriterOptions,
+    EntryTransaction, HistorySink, Image, LocalError, Maintenance, Mode, MountState, NEWEST_RULES,
+    OpenError, Operation, Options, PageCommit, Query, QueryEnd, Settings, WriterOptions,
 };
 use tempfile::TempDir;
 
@@ -88,6 +89,32 @@ impl Item {
 pub(crate) const UNLIMITED: Settings =
     Settings { foreign_keys: false, budget: Budget { steps: 0, pages: 0, memory: 0 } };
 
+/// Has the history recorded in small chunks, and keeps nothing. Recording must change no page and no result.
+#[derive(Debug)]
+struct DiscardingSink;
+
+impl HistorySink for DiscardingSink {
+    fn accepts(&self, _application_id: u32) -> bool {
+        true
+    }
+
+    fn chunk_bytes(&self) -> usize {
+        256
+    }
+
+    fn store_chunk(
+        &self,
+        _request: usize,
+        offset: u64,
+        changes: &[u8],
+    ) -> io::Result<Option<Chunk>> {
+        let length = changes.len() as u64;
+        Ok(Some(Chunk { start: offset, end: offset + length, length }))
+    }
+
+    fn store_writes(&self, _writes: Vec<Write>) {}
+}
+
 /// A database in a directory of its own, with the index of the next entry.
 pub(crate) struct Engine {
     directory: TempDir,
@@ -115,7 +142,7 @@ impl Engine {
         Options { listener: self.listener.clone(), ..options }
     }
 
-    /// Tells `listener` which rows are changed from now on.
+    /// Tells `listener` which rows are changed from now on, and turns on the recording of the history.
     pub(crate) fn tell(&mut self, listener: Arc<dyn ChangeListener>) {
         self.listener = Some(listener);
         self.reopen();
@@ -132,7 +159,10 @@ impl Engine {
 
     pub(crate) fn try_reopen_with(&mut self, options: &Options) -> Result<(), OpenError> {
         self.close();
-        let parts = Database::open(options, self.options)?;
+        let mut parts = Database::open(options, self.options)?;
+        if self.listener.is_some() {
+            parts.writer.set_history(Some(Arc::new(DiscardingSink)));
+        }
         self.next_index = parts.writer.applied().map_or(1, |id| id.index + 1);
         self.parts = Some(parts);
         Ok(())

@@ -17,7 +17,8 @@ use std::{
     time::Duration,
 };
 
-use rq_node::{EffectKnown, Error, Request, Route, TimedOutcome};
+use rq_history::Origin;
+use rq_node::{ClientScope, EffectKnown, Error, Request, Route, TimedOutcome};
 use rq_security::Credentials;
 use rq_sql::{ErrorKind, Outcome, SqlError, Statement, classify::begins_with, split::has_several};
 use rq_sync::lock;
@@ -113,6 +114,7 @@ struct QueuedRequest {
     waiter: Waiter,
     /// The caller; requests of different callers never share a write.
     credentials: Option<Credentials>,
+    scope: ClientScope,
     /// Whether all statements are plain, so that the request may share a write with other requests.
     is_plain: bool,
     _capacity: OwnedSemaphorePermit,
@@ -228,6 +230,7 @@ impl Queue {
             sequence,
             waiter,
             credentials,
+            scope: ClientScope::current(),
             is_plain,
             _capacity: capacity,
         });
@@ -431,7 +434,13 @@ impl Worker {
             retries: 0,
         };
         let write = Request { transaction, ..Request::execute(statements) };
-        Ok(node.run(write, &route).await?.collect().await?.0)
+        let scope = ClientScope::new(common_origin(items));
+        let accepted = scope.run(node.run(write, &route)).await?;
+        let writes = scope.writes();
+        for item in items {
+            item.scope.add_writes(&writes);
+        }
+        Ok(accepted.collect().await?.0)
     }
 
     fn count_statement_failures(&self, written: &[TimedOutcome]) {
@@ -474,6 +483,21 @@ impl Worker {
         };
         counter.increment();
     }
+}
+
+/// The origin of a batch, whose requests have the same credentials but may come from several clients.
+fn common_origin(items: &[QueuedRequest]) -> Option<Origin> {
+    let mut origins = items.iter().filter_map(|item| item.scope.origin());
+    let mut common = Origin { queued_requests: items.len() as u64, ..origins.next()?.clone() };
+    for origin in origins {
+        if origin.address != common.address {
+            "several addresses".clone_into(&mut common.address);
+        }
+        if origin.program != common.program {
+            "several clients".clone_into(&mut common.program);
+        }
+    }
+    Some(common)
 }
 
 /// Whether the same batch may succeed later on this node, without the risk of running twice.

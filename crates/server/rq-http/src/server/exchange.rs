@@ -56,10 +56,15 @@ pub(crate) fn run(
         };
         link.activity.enter(phase, link.monitor.now());
     }
+    // A stream of HTTP/2 runs in a task of its own.
+    let address = rq_node::client_address();
     async move {
         match stream {
             None => run_http1(&link, request).await,
-            Some(end) => Box::pin(run_http2(&link, request, end)).await,
+            Some(end) => {
+                Box::pin(rq_node::with_client_address(address, run_http2(&link, request, end)))
+                    .await
+            }
         }
     }
 }
@@ -164,6 +169,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Boot
         | Endpoint::MountCall
         | Endpoint::Directory
+        | Endpoint::Undo
         | Endpoint::Skip
         | Endpoint::Apply
         | Endpoint::Repair
@@ -181,6 +187,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Running
         | Endpoint::Transactions
         | Endpoint::Changes
+        | Endpoint::History
         | Endpoint::Statements
         | Endpoint::MountPages
         | Endpoint::Snapshot

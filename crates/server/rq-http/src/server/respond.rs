@@ -21,6 +21,7 @@ const X_RQLITE_VERSION: HeaderName = HeaderName::from_static(rq_api::headers::VE
 const X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static(rq_api::headers::SERVED_BY);
 pub(crate) const X_RQ_ERROR: HeaderName = HeaderName::from_static(rq_api::headers::ERROR);
 const X_RQ_DETAIL: HeaderName = HeaderName::from_static(rq_api::headers::DETAIL);
+const X_RQ_WRITE: HeaderName = HeaderName::from_static(rq_api::headers::WRITE);
 const X_RQ_LEVEL: HeaderName = HeaderName::from_static(rq_api::headers::LEVEL);
 const X_RQ_INDEX: HeaderName = HeaderName::from_static(rq_api::headers::INDEX);
 pub(crate) const X_RQ_SHA256: HeaderName = HeaderName::from_static(rq_api::headers::SHA256);
@@ -78,6 +79,8 @@ pub(crate) struct Reply {
     pub(crate) location: Option<String>,
     /// The value of `X-Rq-Error`.
     pub(crate) error: Option<String>,
+    /// The value of `X-Rq-Write`.
+    pub(crate) writes: Option<String>,
     /// The value of `X-Rq-Detail`: details about an error whose body must stay unchanged, because clients compare it.
     pub(crate) detail: Option<String>,
     /// Headers that only this kind of response has, in lower case.
@@ -106,6 +109,7 @@ impl Reply {
             retry_after: None,
             location: None,
             error: None,
+            writes: None,
             detail: None,
             headers: &[],
             overrides: None,
@@ -255,6 +259,9 @@ impl CommonHeaders {
         }
         if let Some(Ok(detail)) = reply.detail.map(HeaderValue::try_from) {
             headers.insert(X_RQ_DETAIL, detail);
+        }
+        if let Some(Ok(writes)) = reply.writes.map(HeaderValue::try_from) {
+            headers.insert(X_RQ_WRITE, writes);
         }
         for (name, value) in reply.headers {
             headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));

@@ -40,6 +40,10 @@ pub(crate) enum Endpoint {
     Statements,
     /// The stream of row changes.
     Changes,
+    /// The history of writes. The node checks the permissions, which depend on the write.
+    History,
+    /// Undoing writes. The node checks the permissions.
+    Undo,
     /// The calls of mounts.
     MountCall,
     /// The pages that a mount lacks.
@@ -168,7 +172,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 34] = {
+static ROUTES: [Route; 36] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -202,6 +206,8 @@ static ROUTES: [Route; 34] = {
             Some(JSON),
         ),
         row(paths::CHANGES, Exact, E::Changes, &[P::Query], M::Get, Some(JSON)),
+        row(paths::HISTORY, Exact, E::History, &[], M::Get, Some(JSON)),
+        row(paths::UNDO, Exact, E::Undo, &[], M::Post, Some(JSON)),
         row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::PAGES_PATH, Exact, E::MountPages, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::directory::PATH_PREFIX, Prefix, E::Directory, &[], M::Post, None),

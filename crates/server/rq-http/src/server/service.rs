@@ -24,7 +24,11 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode, header::AUTHORIZATION, request::Parts};
 use jiff::Timestamp;
-use rq_api::{error::Code, params::Params, results::MemoryBudget};
+use rq_api::{
+    error::{Code, Outcome, read_header},
+    params::Params,
+    results::MemoryBudget,
+};
 use rq_node::{Error, Node, RequestKind};
 use rq_security::{Credentials, Users};
 use tokio_rustls::rustls::ServerConfig;
@@ -32,15 +36,16 @@ use tokio_rustls::rustls::ServerConfig;
 use crate::{
     console,
     handlers::{
-        archived, backup, changes, enqueue, hold, hrana, leader, licenses, load, mount, nodes,
-        queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running, snapshot, sql,
-        transactions, vote,
+        archived, backup, changes, enqueue, history, hold, hrana, leader, licenses, load, mount,
+        nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running,
+        snapshot, sql, transactions, vote,
     },
     limits::Limits,
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
     options::Options,
     server::{
         activity::{Activity, ConnectionMonitor},
+        attribution,
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
         error,
@@ -265,10 +270,14 @@ impl Service {
             query,
             began,
         };
-        match head.extensions.get() {
-            Some(recipient) => Box::pin(relay::send(call, route, recipient)).await,
-            None => dispatch(route.endpoint, call).await,
-        }
+        let scope = attribution::scope(&call, route.endpoint).await;
+        let reply = match head.extensions.get() {
+            Some(recipient) => scope.run(Box::pin(relay::send(call, route, recipient))).await,
+            None => scope.run(dispatch(route.endpoint, call)).await,
+        };
+        let is_not_done =
+            reply.error.as_deref().is_some_and(|error| read_header(error).1 == Outcome::NotDone);
+        Reply { writes: attribution::write_ids(&scope).filter(|_| !is_not_done), ..reply }
     }
 }
 
@@ -281,7 +290,7 @@ fn is_cross_site(head: &Parts) -> bool {
 
 /// Whether a browser script sent this with credentials. A 401 must not trigger the login prompt then: the browser would
 /// discard a password that is valid for other endpoints.
-fn is_script(headers: &HeaderMap) -> bool {
+pub(crate) fn is_script(headers: &HeaderMap) -> bool {
     headers.contains_key("x-requested-with") && headers.contains_key(AUTHORIZATION)
 }
 
@@ -331,6 +340,8 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Transactions => Box::pin(transactions::transactions(&call)).await,
         Endpoint::Statements => Box::pin(running::statements(&call)).await,
         Endpoint::Changes => Box::pin(changes::follow(&call)).await,
+        Endpoint::History => Box::pin(history::history(&call)).await,
+        Endpoint::Undo => Box::pin(history::undo(&mut call)).await,
         Endpoint::MountCall => Box::pin(mount::call(&mut call)).await,
         Endpoint::MountPages => Box::pin(mount::pages(&mut call)).await,
         Endpoint::Directory => Box::pin(mount::directory(&mut call)).await,

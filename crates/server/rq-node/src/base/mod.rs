@@ -2,6 +2,7 @@
 
 pub(crate) mod archiving;
 pub(crate) mod call_kind;
+pub(crate) mod client_scope;
 pub(crate) mod command;
 pub(crate) mod disk_state;
 pub(crate) mod environment;

@@ -82,11 +82,21 @@ pub struct Recording {
     /// Whether to keep undelivered changes beyond `bytes_max`, as long as they take less than the free disk space
     /// (`-cdc-config`).
     pub keeps_undelivered: bool,
+    /// How long the history keeps a write; zero turns the history off and deletes it (`-history-keep`).
+    pub history_keep: Duration,
+    /// The maximum size of the history in bytes (`-limit-history-bytes`).
+    pub history_bytes_max: u64,
 }
 
 impl Default for Recording {
     fn default() -> Self {
-        Self { always: false, bytes_max: 256 << 20, keeps_undelivered: false }
+        Self {
+            always: false,
+            bytes_max: 256 << 20,
+            keeps_undelivered: false,
+            history_keep: Duration::ZERO,
+            history_bytes_max: 1 << 30,
+        }
     }
 }
 

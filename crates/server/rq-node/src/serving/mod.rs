@@ -1,5 +1,6 @@
 //! Layer 4: serves the reads, writes, transactions, loads, mounts and directories of clients.
 
+pub(crate) mod history;
 pub(crate) mod hosting;
 pub(crate) mod kind;
 pub(crate) mod load;

@@ -31,6 +31,7 @@ use crate::{
             incoming_loads::{self, IncomingLoads},
         },
         cdc::Changes,
+        history::History,
         parking::Parking,
         progress::Progress,
     },
@@ -64,6 +65,7 @@ pub(crate) struct Engine {
     /// The interactive transactions that were applied recently.
     pub(crate) commits: Arc<Commits>,
     pub(crate) parking: Arc<Parking>,
+    history: Arc<History>,
     pub(crate) readers: Readers,
     pub(crate) wal: WalSize,
     /// How many times the WAL file was found too large.
@@ -88,7 +90,7 @@ impl Engine {
     pub(crate) fn start(
         database: Database,
         parking: Arc<Parking>,
-        changes: &Arc<Changes>,
+        (changes, history): (&Arc<Changes>, &Arc<History>),
         progress: &Arc<Progress>,
         metrics: &Arc<Metrics>,
         environment: &Environment,
@@ -112,6 +114,7 @@ impl Engine {
             durability: Arc::clone(&durability),
             incoming_loads: Arc::clone(&incoming_loads),
             changes: Arc::clone(changes),
+            history: Arc::clone(history),
             progress: Arc::clone(progress),
             clock: Arc::clone(&environment.clock),
             metrics: Arc::clone(metrics),
@@ -125,6 +128,7 @@ impl Engine {
             incoming_loads,
             commits,
             parking,
+            history: Arc::clone(history),
             checks: AtomicU64::new(0),
             last_bytes: AtomicU64::new(0),
             idle_checks: AtomicU64::new(0),
@@ -179,7 +183,11 @@ impl Engine {
 
     /// Derives the page budget of writes from the free disk space.
     pub(crate) fn disk_limit(&self) -> DiskLimit {
-        DiskLimit { directory: self.directory.clone(), wal: self.wal.clone() }
+        DiskLimit {
+            directory: self.directory.clone(),
+            wal: self.wal.clone(),
+            history_bytes: Arc::clone(&self.history.used_bytes),
+        }
     }
 
     /// Frees the memory of reader connections that nobody has used for a while.
@@ -189,6 +197,12 @@ impl Engine {
 
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         self.environment.files.free_space(&self.directory).ok()
+    }
+
+    /// The free space after the history has given up what is missing to `needed` bytes.
+    pub(crate) fn free_bytes_for(&self, needed: u64) -> Option<u64> {
+        self.history.release_space(needed);
+        self.free_bytes()
     }
 
     /// Another process that has the database open.
@@ -278,7 +292,7 @@ impl Engine {
     /// [`Error::DiskFull`] with the space that is needed.
     pub(crate) fn check_space_for_vacuum(&self, reserve: u64) -> Result<(), Error> {
         let needed = self.readers.size().map_or(0, |size| 2 * size.used).saturating_add(reserve);
-        match self.free_bytes() {
+        match self.free_bytes_for(needed) {
             Some(free) if free < needed => Err(Error::DiskFull { free, floor: needed }),
             _ => Ok(()),
         }

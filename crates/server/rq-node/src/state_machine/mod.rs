@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod cdc;
 pub(crate) mod current_entry;
 pub(crate) mod engine;
+pub(crate) mod history;
 pub(crate) mod parking;
 pub(crate) mod progress;
 pub(crate) mod space;
@@ -18,4 +19,5 @@ pub(crate) struct StateLayer {
     pub(crate) space: Arc<space::DiskSpace>,
     pub(crate) copier: backup::DatabaseCopier,
     pub(crate) changes: Arc<cdc::Changes>,
+    pub(crate) history: Arc<history::History>,
 }

@@ -97,7 +97,8 @@ impl DiskSpace {
 
     /// Checks that a temporary file of this size fits beside the reserve.
     pub(crate) fn admit(&self, needed: u64) -> Result<(), SpaceShortage> {
-        let (free, reserve) = (self.engine.free_bytes().unwrap_or(u64::MAX), self.reserve());
+        let reserve = self.reserve();
+        let free = self.engine.free_bytes_for(needed.saturating_add(reserve)).unwrap_or(u64::MAX);
         if free < needed.saturating_add(reserve) {
             return Err(SpaceShortage { needed, reserve, free });
         }

@@ -95,6 +95,10 @@ impl WriterConnection {
         steps: u64,
     ) -> Result<(), SqliteError> {
         let emptied = facts.deletes.as_deref().filter(|_| prepared.empties_table());
+        if self.schema_is_stale {
+            self.changes.history().forget_schema();
+        }
+        self.changes.watch_schema(&self.connection, facts);
         self.changes.begin_statement(&self.connection, emptied)?;
         if let Some(limit) = self.request_page_limit {
             self.pages.set(&self.connection, limit)?;
@@ -146,6 +150,7 @@ impl WriterConnection {
             self.patterns = ChargedPatterns::leave();
         }
         self.changes.end_statement();
+        self.changes.record_schema_changes(&self.connection);
         let needs_rollback = virtual_tables::take_needs_rollback() && self.rules >= RULES_6;
         let Observations { facts, refusal } = self.authorizer.end();
         if self.request_page_limit.is_some() {

@@ -71,6 +71,7 @@ impl WriterConnection {
             self.set_foreign_keys(false)?;
         }
         self.statements.clear();
+        self.changes.history().forget_schema();
         self.connection.execute_batch("PRAGMA writable_schema=RESET")?;
         self.authorizer.set_virtual_tables(&connect_virtual_tables(&self.connection)?);
         let DatabaseSettings { page_size, auto_vacuum, is_utf8, .. } =

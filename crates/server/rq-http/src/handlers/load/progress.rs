@@ -37,14 +37,14 @@ pub(super) fn replace(
     let metrics = Arc::clone(&call.service.metrics);
     let progress = Arc::new(LoadProgress::default());
     let observed = Arc::clone(&progress);
-    let mut load = tokio::spawn(async move {
+    let mut load = tokio::spawn(rq_node::ClientScope::current().run(async move {
         let replaced =
             node.replace_database_unless_changed(replacement, mark, &route, &progress).await;
         if replaced.is_ok() {
             metrics.loads_done.increment();
         }
         replaced
-    });
+    }));
     let write_timeout = call.service.limits().request_time_max;
     let stream = outgoing::start("load", None, write_timeout, move |outlet| {
         let mut write_line = |line: &LoadStage| {

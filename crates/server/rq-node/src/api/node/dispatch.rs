@@ -21,7 +21,7 @@ use rq_security::{Access, AccessDecision, Credentials, Permission};
 use rq_transport::{Handler, IdentityProbe, Lane};
 
 use crate::{
-    Error, Node, RequestKind,
+    ClientScope, Error, Node, RequestKind,
     api::node::Inner,
     base::{
         call_kind::{RAFT, SERVICE},
@@ -92,15 +92,17 @@ impl Handler for Service {
             SERVICE => {
                 let inner = self.inner.upgrade();
                 Box::pin(async move {
+                    let mut scope = ClientScope::default();
                     let response = match (inner, Envelope::decode(request)) {
                         (_, Err(reason)) => malformed_request(&reason).into(),
                         (None, Ok(_)) => Error::ShuttingDown.into(),
-                        (Some(inner), Ok(request)) => {
-                            let response = Node { inner }.handle(request).await;
+                        (Some(inner), Ok(mut request)) => {
+                            scope = ClientScope::new(request.origin.take());
+                            let response = scope.run(Node { inner }.handle(request)).await;
                             response.unwrap_or_else(RpcResponse::from)
                         }
                     };
-                    response.into_bytes()
+                    response.encode_with(scope.writes())
                 })
             }
             _ => Box::pin(std::future::ready(Bytes::new())),
@@ -155,6 +157,10 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Directory(_) => return None,
         // The HTTP server checks the credentials in the request.
         RpcRequest::Relay(_) => return None,
+        // The permissions depend on the write.
+        RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {
+            return None;
+        }
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -179,6 +185,9 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::Relay(_)
         | RpcRequest::Mount(_)
         | RpcRequest::Directory(_)
+        | RpcRequest::HistoryPage(_)
+        | RpcRequest::HistoryChunk(_)
+        | RpcRequest::Undo(_)
         | RpcRequest::DirectLoad(_) => return,
         RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -199,7 +208,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
 impl Node {
     /// Handles a request from another node.
     async fn handle(&self, envelope: Envelope) -> Result<RpcResponse, Error> {
-        let Envelope { cluster, credentials, time_left, operation } = envelope;
+        let Envelope { cluster, credentials, time_left, operation, .. } = envelope;
         let inner = self.open_inner()?;
         count(&inner.base.metrics, &operation);
         let is_for_members = match &operation {
@@ -301,6 +310,9 @@ impl Node {
             RpcRequest::Mount(call) => mounts.serve(call).await.map(RpcResponse::Mount),
             RpcRequest::Directory(call) => inner.serve_directory(call, credentials).await,
             RpcRequest::Relay(call) => inner.serve_relay(call).await,
+            RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {
+                Box::pin(inner.serve_history(operation, credentials)).await
+            }
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {
@@ -317,10 +329,8 @@ impl Node {
             }
             RpcRequest::Notify(newcomer) => membership.notified(newcomer).await,
             RpcRequest::Bootstrap(BootstrapProposal { founder, cluster, name, raft_id }) => {
-                membership
-                    .accept_bootstrap(founder, &cluster, (&name, raft_id))
-                    .await
-                    .map(RpcResponse::Done)
+                let accepted = membership.accept_bootstrap(founder, &cluster, (&name, raft_id));
+                accepted.await.map(RpcResponse::Done)
             }
             RpcRequest::Load(LoadStep { step, unless_changed, is_restore, client }) => {
                 let condition = unless_changed.map(|mark| LoadCondition { mark, is_restore });

@@ -24,8 +24,8 @@ impl Node {
     /// Whether the disk has space for this many more bytes, in addition to the minimum of free space.
     pub fn has_space_for(&self, bytes: u64) -> bool {
         let inner = self.inner();
-        let free = inner.state.engine.free_bytes().unwrap_or(u64::MAX);
-        free >= bytes.saturating_add(inner.base.options.limits.free_bytes_min)
+        let needed = bytes.saturating_add(inner.base.options.limits.free_bytes_min);
+        inner.state.engine.free_bytes_for(needed).is_none_or(|free| free >= needed)
     }
 
     /// Replaces the database on all nodes, or nothing. Returns the index of the entry that did it.

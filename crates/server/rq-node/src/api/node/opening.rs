@@ -158,14 +158,15 @@ impl LowerLayers {
     ) -> Result<(Self, RepairInbox), OpenError> {
         let stores = Stores::open(options, environment)?;
         let parking = parking(environment, &stores)?;
-        let Stores { cluster, paths, log, database, metrics, changes } = stores;
+        let Stores { cluster, paths, log, database, metrics, changes, history } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
         let stored = raft::membership::stored(membership.as_ref()).map_err(OpenError::Log)?;
         let progress = Progress::new(applied, options.limits.free_bytes_min);
         let progress = Arc::new(progress.with_fence(Arc::clone(&parking.fence)));
         let root = &options.directory;
+        let recorders = (&changes, &history);
         let engine =
-            Engine::start(database, parking, &changes, &progress, &metrics, environment, root)?;
+            Engine::start(database, parking, recorders, &progress, &metrics, environment, root)?;
         if stored.membership().nodes().any(|(_, it)| it.sqlite_version() != environment.sqlite()) {
             // Rule 3 of `control/upgrading`.
             engine.durability.make_durable().await.map_err(OpenError::Log)?;
@@ -215,7 +216,7 @@ impl LowerLayers {
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });
-        let state = Arc::new(StateLayer { engine, progress, space, copier, changes });
+        let state = Arc::new(StateLayer { engine, progress, space, copier, changes, history });
         let router = router(&base, &consensus);
         let client = router.client.clone();
         let replication = ReplicationLayer { consensus, log, client, router, transfers, receiver };

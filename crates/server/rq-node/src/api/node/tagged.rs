@@ -22,7 +22,7 @@ use rq_sqlite::SESSIONS;
 use tokio::time::sleep;
 
 use crate::{
-    AcceptedRequest, Error, Request, RequestKind, Route,
+    AcceptedRequest, ClientScope, Error, Request, RequestKind, Route,
     api::node::Inner,
     base::{command::tag::Tag, disk_state::DiskState},
     replication::rpc::{
@@ -96,12 +96,14 @@ impl Inner {
         // Boxed, to keep the future of every write small.
         let is_final = Box::pin(self.wait_until_final(&watched, attempt.time_left())).await;
         match watched.finish() {
-            AttemptStatus::Committed(outcome, index) => {
+            AttemptStatus::Committed(outcome, id) => {
+                let index = id.index;
                 self.base.metrics.writes_recovered.add(1);
                 self.serving.writes.leases.wait_until_visible(index, None).await;
                 match outcome.error {
                     Some(error) => Err(Error::Request(error)),
                     None => {
+                        ClientScope::current().add_writes(&[id]);
                         Ok(AcceptedRequest::from_write(outcome.results, index, served_by.cloned()))
                     }
                 }

@@ -1,5 +1,6 @@
 //! The protobuf messages of a command. They are a stored format, so internal types are converted and never serialized.
 
+use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Parameter, Statement, Value};
 use rq_sqlite::{Budget, EntryRequest, Maintenance, Mode, OLDEST_RULES, Settings};
 
@@ -46,6 +47,11 @@ pub(super) struct CommandMessage {
     transaction: Option<TransactionMessage>,
     #[prost(message, repeated, tag = "16")]
     tags: Vec<Tag>,
+    /// Older versions ignore this field, and apply the entry alike.
+    #[prost(message, repeated, tag = "17")]
+    origins: Vec<Origin>,
+    #[prost(message, optional, boxed, tag = "18")]
+    undo: Option<Box<UndoEntry>>,
     #[prost(uint32, tag = "30")]
     sqlite: u32,
     #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
@@ -152,12 +158,14 @@ impl From<&Command> for CommandMessage {
             budget_memory: command.settings.budget.memory,
             extensions: command.extensions.clone(),
             tags: command.tags.clone(),
+            origins: command.origins.clone(),
             sqlite: command.sqlite,
             ..Self::default()
         };
         match &command.work {
             Work::Batch(requests) => message.requests = requests.iter().map(Into::into).collect(),
             Work::Maintenance(maintenance) => message.maintenance = Some(maintenance.into()),
+            Work::Undo(undo) => message.undo = Some(undo.clone()),
             Work::Replace(step) => message.step = Some(step.clone().into()),
             Work::Transaction(transaction) => message.transaction = Some(transaction.into()),
             Work::Pages(commit) => message.mount = Some(commit.clone().into()),
@@ -239,6 +247,11 @@ impl TryFrom<CommandMessage> for Command {
             ),
             _ => return Err(damaged("it does several things at once")),
         };
+        let work = match (work, message.undo) {
+            (work, None) => work,
+            (Work::Batch(requests), Some(undo)) if requests.is_empty() => Work::Undo(undo),
+            _ => return Err(damaged("it does several things at once")),
+        };
         let budget = Budget {
             steps: message.budget_steps,
             pages: message.budget_pages,
@@ -248,7 +261,17 @@ impl TryFrom<CommandMessage> for Command {
         // The caller sets the rules: they are encoded before the message.
         let (clock_ms, extensions, tags) = (message.clock_ms, message.extensions, message.tags);
         let sqlite = message.sqlite;
-        Ok(Self { clock_ms, seed, settings, rules: OLDEST_RULES, sqlite, extensions, work, tags })
+        Ok(Self {
+            clock_ms,
+            seed,
+            settings,
+            rules: OLDEST_RULES,
+            sqlite,
+            extensions,
+            work,
+            tags,
+            origins: message.origins,
+        })
     }
 }
 

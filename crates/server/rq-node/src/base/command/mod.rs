@@ -29,15 +29,23 @@ pub(crate) mod step;
 pub(crate) mod tag;
 pub(crate) mod transaction;
 
-use std::{fmt, path::PathBuf, sync::Arc};
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use bytes::Bytes;
 use prost::Message as _;
+use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, Maintenance, Mode,
-    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5, SESSIONS, Settings,
-    WalSize, versioned_extensions,
+    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5, RULES_6, SESSIONS,
+    Settings, UNDO, WalSize, versioned_extensions,
 };
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
@@ -80,6 +88,8 @@ pub(crate) struct Command {
     work: Work,
     /// One tag for each request; empty if no request is tagged.
     tags: Vec<Tag>,
+    /// The origin of each request, up to the last that has one.
+    origins: Vec<Origin>,
 }
 
 /// What a command does.
@@ -97,13 +107,15 @@ pub(crate) enum Work {
     Pages(PageCommit),
     /// Replaces the registry of the mounts.
     Mounts(MountState),
+    /// Reverts earlier writes.
+    Undo(Box<UndoEntry>),
 }
 
 impl Work {
     /// Whether the effect of the work may depend on the version of SQLite.
     pub(crate) fn runs_sql(&self) -> bool {
         match self {
-            Self::Batch(_) | Self::Maintenance(_) | Self::Transaction(_) => true,
+            Self::Batch(_) | Self::Maintenance(_) | Self::Undo(_) | Self::Transaction(_) => true,
             Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) => false,
         }
     }
@@ -113,7 +125,11 @@ impl Work {
         match self {
             Self::Batch(requests) => requests.iter().any(|it| matches!(it.mode, Mode::Session(_))),
             Self::Transaction(_) => true,
-            Self::Maintenance(_) | Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) => false,
+            Self::Maintenance(_)
+            | Self::Replace(_)
+            | Self::Undo(_)
+            | Self::Pages(_)
+            | Self::Mounts(_) => false,
         }
     }
 }
@@ -154,6 +170,8 @@ pub(crate) struct DiskLimit {
     pub(crate) directory: PathBuf,
     /// The WAL, whose frame size gives the disk space that a page takes.
     pub(crate) wal: WalSize,
+    /// The size of the history, which gives its space up for writes.
+    pub(crate) history_bytes: Arc<AtomicU64>,
 }
 
 impl DiskLimit {
@@ -161,6 +179,8 @@ impl DiskLimit {
     /// space is freed. The limit is stored in the entry, so all nodes refuse the same statement.
     fn limit(&self, pages: u64, free: Option<u64>) -> u64 {
         let Some(free) = free else { return pages };
+        // At least half of this sum is free already, and the pages take no more.
+        let free = free.saturating_add(self.history_bytes.load(Ordering::Relaxed).min(free));
         let affordable = affordable_pages(free, self.wal.frame_bytes());
         if pages == 0 { affordable } else { pages.min(affordable) }
     }
@@ -212,6 +232,7 @@ impl Stamper {
         &self,
         work: Work,
         tags: Vec<Tag>,
+        origins: Vec<Origin>,
         rules: u32,
         free_bytes: Option<u64>,
     ) -> Payload {
@@ -223,15 +244,17 @@ impl Stamper {
         }
         let extensions =
             if rules < EXTENSIONS { Vec::new() } else { versioned_extensions().to_vec() };
-        // Before rules 5, a database stays readable by older programs until it uses what they lack.
+        // Except for rules 5 and 6, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
-            _ if rules >= RULES_5 => rules,
+            _ if matches!(work, Work::Undo(_)) => UNDO,
+            _ if rules >= RULES_5 => rules.min(RULES_6),
             (true, _) => SESSIONS,
             (false, false) => EXTENSIONS,
             (false, true) => rules.min(EXTENSIONS - 1),
         };
         let sqlite = self.environment.sqlite().encode(rules);
-        let command = Command { clock_ms, seed, settings, rules, sqlite, extensions, work, tags };
+        let command =
+            Command { clock_ms, seed, settings, rules, sqlite, extensions, work, tags, origins };
         Payload { bytes: command.encode(), command: Some(Arc::new(command)) }
     }
 }
@@ -304,6 +327,7 @@ impl Command {
             Work::Transaction(transaction) => Operation::Transaction(transaction),
             Work::Pages(commit) => Operation::Pages(commit),
             Work::Mounts(state) => Operation::Mounts(state),
+            Work::Undo(undo) => Operation::Undo(undo),
             // A load step does not change the current database.
             Work::Replace(_) => Operation::Blank,
         };
@@ -333,6 +357,11 @@ impl Command {
     /// The tag of each request; empty if none is tagged.
     pub(crate) fn tags(&self) -> &[Tag] {
         &self.tags
+    }
+
+    /// The sender of a request, if it is known.
+    pub(crate) fn origin(&self, request: usize) -> Option<&Origin> {
+        self.origins.get(request).filter(|origin| **origin != Origin::default())
     }
 
     /// The load step, if the command is part of a database replacement.
@@ -372,6 +401,7 @@ impl Command {
                 };
                 return name.to_owned();
             }
+            Work::Undo(_) => return "an undo".to_owned(),
             Work::Replace(_) => return "a step of a load".to_owned(),
             Work::Pages(_) => return "a commit on a mount".to_owned(),
             Work::Mounts(_) => return "a change of the leases of mounts".to_owned(),
@@ -462,6 +492,10 @@ mod tests {
             extensions: vec!["a.so".to_owned()],
             work,
             tags: vec![Tag::default(), Tag { origin: u64::MAX, sequence: 2, term: 3 }],
+            origins: vec![
+                Origin::default(),
+                Origin { user: "ada".to_owned(), ..Origin::default() },
+            ],
         }
     }
 

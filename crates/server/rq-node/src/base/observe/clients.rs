@@ -23,6 +23,11 @@ pub fn with_client_address<F: Future>(
     ADDRESS.scope(address, connection)
 }
 
+/// The address that [`with_client_address`] has set for the running task.
+pub fn client_address() -> Option<SocketAddr> {
+    ADDRESS.try_with(|address| *address).ok().flatten()
+}
+
 /// The sender of a write.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
@@ -34,7 +39,7 @@ impl Client {
     /// The client for which the current task works.
     pub(crate) fn current(user: Option<&str>) -> Self {
         let user = user.map(|name| name[..name.floor_char_boundary(USER_BYTES_MAX)].to_owned());
-        Self { user, address: ADDRESS.try_with(|address| *address).ok().flatten() }
+        Self { user, address: client_address() }
     }
 }
 

@@ -64,6 +64,11 @@ pub(crate) fn start(maintainer: &Arc<Maintainer>) -> std::io::Result<Vec<Periodi
         threads.push(PeriodicThread::start("rq-checkpoint", CHECKPOINT_INTERVAL, checkpoint)?);
         let disk = DiskPoller::new(maintainer);
         threads.push(PeriodicThread::start("rq-disk", POLL_INTERVAL, move || disk.poll_disk())?);
+        let (history, clock) =
+            (Arc::clone(&maintainer.state.history), Arc::clone(&maintainer.base.environment.clock));
+        threads.push(PeriodicThread::start("rq-history", POLL_INTERVAL, move || {
+            history.maintain(clock.now_ms());
+        })?);
     }
     tokio::spawn(MaintenanceTask::new(maintainer).run(Arc::downgrade(maintainer)));
     Ok(threads)
@@ -160,6 +165,7 @@ impl MaintenanceTask {
                 return;
             }
             if let Some((checkpoints, disk)) = &self.inline {
+                maintainer.state.history.maintain(maintainer.base.environment.clock.now_ms());
                 disk.poll_disk();
                 checkpoints.start_maintenance();
             }

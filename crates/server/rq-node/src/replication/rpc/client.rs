@@ -47,7 +47,8 @@ impl Client {
         let has_effect = operation.has_effect();
         let (lane, revocable) = (operation.lane(), operation.accesses_data());
         let (cluster, time_left) = (self.cluster.id(), Some(timeout));
-        let request = Envelope { cluster, credentials, time_left, operation }.encode();
+        let origin = has_effect.then(|| crate::ClientScope::current().origin().cloned()).flatten();
+        let request = Envelope { cluster, credentials, origin, time_left, operation }.encode();
         if request.len() > lane.request_bytes_max() {
             let (bytes, max) = (request.len() as u64, lane.request_bytes_max() as u64);
             return Err(Error::TooLarge { bytes, max });
@@ -102,7 +103,8 @@ pub(crate) fn identity_probe(raft_ids: Vec<u64>) -> Option<IdentityProbe> {
     }
     let operation = RpcRequest::Metadata(());
     let request =
-        Envelope { cluster: None, credentials: None, time_left: None, operation }.encode();
+        Envelope { origin: None, cluster: None, credentials: None, time_left: None, operation }
+            .encode();
     let identify = move |response| match RpcResponse::decode(response) {
         Ok(RpcResponse::Metadata(node)) if raft_ids.contains(&node.raft_id) => Occupant::Expected,
         _ => Occupant::Stranger,
@@ -123,6 +125,7 @@ pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
         RpcResponse::Relay(_) => "a relayed response",
         RpcResponse::Index(_) => "an index",
         RpcResponse::Changes(_) => "changes",
+        RpcResponse::History(_) => "a part of the history",
         RpcResponse::Joined(_) => "a membership",
         RpcResponse::Done(()) => "an acknowledgement",
         RpcResponse::Excluded(_) => "an exclusion",
@@ -149,6 +152,7 @@ impl RpcRequest {
             | Self::DirectLoad(_)
             | Self::Remove(_)
             | Self::StepDown(_)
+            | Self::Undo(_)
             | Self::SetVote(_) => true,
             Self::Relay(call) => call.has_effect(),
             Self::Metadata(())
@@ -162,6 +166,8 @@ impl RpcRequest {
             | Self::Notify(_)
             | Self::Archived(_)
             | Self::Changes(_)
+            | Self::HistoryPage(_)
+            | Self::HistoryChunk(_)
             | Self::Repair(_) => false,
         }
     }
@@ -179,6 +185,7 @@ impl RpcRequest {
                 | Self::Session(_)
                 | Self::Mount(_)
                 | Self::Directory(_)
+                | Self::Undo(_)
                 | Self::Relay(_)
                 | Self::ReadIndex(())
         )

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
+use rq_history::{Origin, WriteId};
 use rq_security::Credentials;
 
 use super::{
@@ -28,6 +29,7 @@ use crate::{
         command::{step::StepMessage, tag::Tag},
     },
     state_machine::cdc::excerpt::{Excerpt, Wanted},
+    state_machine::history::reading::ChunkQuery,
 };
 
 /// A request, with its sender's cluster, credentials and timeout.
@@ -37,6 +39,8 @@ pub(crate) struct Envelope {
     pub(crate) cluster: Option<String>,
     /// The credentials that the client provided.
     pub(crate) credentials: Option<Credentials>,
+    /// The client to which the history attributes the writes of the request.
+    pub(crate) origin: Option<Origin>,
     /// How long the sender waits for the response, counted from when it sent the request.
     pub(crate) time_left: Option<Duration>,
     /// The operation.
@@ -128,6 +132,15 @@ pub(crate) enum RpcRequest {
     /// Runs a step of an HTTP request that a client has addressed to the recipient.
     #[prost(message, tag = "80")]
     Relay(RelayCall),
+    /// Returns a page of the history of writes, given an encoded query.
+    #[prost(bytes = "bytes", tag = "90")]
+    HistoryPage(Bytes),
+    /// Returns recorded changes of a large write.
+    #[prost(message, tag = "91")]
+    HistoryChunk(ChunkQuery),
+    /// Plans or commits an undo, given the JSON of the client's request.
+    #[prost(bytes = "bytes", tag = "92")]
+    Undo(Bytes),
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -283,6 +296,9 @@ pub(crate) enum RpcResponse {
     /// A part of the response to a relayed HTTP request.
     #[prost(message, tag = "80")]
     Relay(RelayedChunk),
+    /// The encoded response to a request for the history or for an undo.
+    #[prost(bytes = "bytes", tag = "90")]
+    History(Bytes),
 }
 
 /// The result of a successful join.
@@ -308,29 +324,37 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
     time_left_ns: Option<u64>,
+    #[prost(message, optional, tag = "93")]
+    origin: Option<Origin>,
 }
 
 /// The outer message of a response.
 #[derive(prost::Message)]
 struct ResponseMessage {
-    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80")]
+    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80, 90")]
     response: Option<RpcResponse>,
+    /// The writes that the request has committed.
+    #[prost(message, repeated, tag = "91")]
+    writes: Vec<WriteId>,
 }
 
 impl Envelope {
     /// Encodes the request, including its protocol byte.
     pub(crate) fn encode(self) -> Bytes {
-        let Self { cluster, credentials, time_left, operation } = self;
+        let Self { cluster, credentials, origin, time_left, operation } = self;
         let (username, password) = credentials
             .map(|caller| (caller.username().to_owned(), caller.password().to_owned()))
             .unwrap_or_default();
         let (operation, time_left_ns) = (Some(operation), time_left.map(nanoseconds));
-        tagged(SERVICE, &EnvelopeMessage { cluster, username, password, operation, time_left_ns })
+        tagged(
+            SERVICE,
+            &EnvelopeMessage { cluster, username, password, operation, time_left_ns, origin },
+        )
     }
 
     /// Decodes a request without its protocol byte. Statements remain encoded.
@@ -341,6 +365,7 @@ impl Envelope {
         let message = EnvelopeMessage::decode(bytes).map_err(|error| error.to_string())?;
         Ok(Self {
             cluster: message.cluster,
+            origin: message.origin,
             credentials: Credentials::new(message.username, message.password),
             time_left: message.time_left_ns.map(Duration::from_nanos),
             operation: message.operation.ok_or("empty request")?,
@@ -365,17 +390,23 @@ impl From<Error> for RpcResponse {
 }
 
 impl RpcResponse {
-    /// Encodes the response.
-    pub(crate) fn into_bytes(self) -> Bytes {
-        ResponseMessage { response: Some(self) }.encode_to_vec().into()
+    /// Encodes the response, with the IDs of the writes that the request has committed.
+    pub(crate) fn encode_with(self, writes: Vec<WriteId>) -> Bytes {
+        ResponseMessage { response: Some(self), writes }.encode_to_vec().into()
     }
 
-    /// Decodes a response.
+    /// Encodes the response to a request that has written nothing.
+    pub(crate) fn into_bytes(self) -> Bytes {
+        self.encode_with(Vec::new())
+    }
+
+    /// Decodes a response, and adds its writes to the scope of the running task.
     ///
     /// # Errors
     /// The bytes are not a valid response.
     pub(crate) fn decode(bytes: Bytes) -> Result<Self, String> {
         let message = ResponseMessage::decode(bytes).map_err(|error| error.to_string())?;
+        crate::ClientScope::current().add_writes(&message.writes);
         message.response.ok_or_else(|| "empty response".to_owned())
     }
 }

@@ -24,7 +24,7 @@ use crate::{
         observe::metrics::Metrics,
         options::Options,
     },
-    state_machine::cdc::Changes,
+    state_machine::{cdc::Changes, history::History},
 };
 
 /// The name of the database's metadata file, within `raft/`.
@@ -40,6 +40,7 @@ pub(crate) struct Stores {
     pub(crate) database: Database,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) changes: Arc<Changes>,
+    pub(crate) history: Arc<History>,
 }
 
 impl Stores {
@@ -78,13 +79,21 @@ impl Stores {
         log_truncation(&recovery, applied.unwrap_or_default());
         check_agreement(&log, database.opened.state.applied)?;
         changes.resume(applied.unwrap_or_default());
+        let files = Arc::clone(&environment.files);
+        let history = Arc::new(History::new(
+            files,
+            &options.directory,
+            options.recording,
+            options.limits.free_bytes_min,
+        ));
+        history.resume(cluster.raft_id, applied.unwrap_or_default());
         // A simulated disk gains no space from a real file.
         if matches!(execution, Execution::Threads)
             && let Err(error) = reserve.refill(free_bytes)
         {
             tracing::warn!(component = "store", "cannot write raft/reserve: {error}");
         }
-        Ok(Self { cluster, paths, log, database, metrics, changes })
+        Ok(Self { cluster, paths, log, database, metrics, changes, history })
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use super::{LoadCondition, Loads, STEP_TIMEOUT};
 use crate::{
-    Error, Route,
+    ClientScope, Error, Route,
     base::command::step::{NO_SUCH_LOAD, Part, ReplacementStep},
     base::observe::clients::Client,
     replication::rpc::{
@@ -16,6 +16,7 @@ use crate::{
     },
     state_machine::apply::incoming_loads::LoadOutcome,
 };
+use rq_history::Origin;
 
 /// How long a step is retried while no leader accepts it.
 const STEP_RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -152,8 +153,14 @@ impl Loads {
         let leases = &self.writes.leases;
         let _pause =
             if is_commit { Some(Box::pin(leases.revoke_directories()).await?) } else { None };
-        let proposed =
-            self.writes.batcher.step(step, condition.map(|condition| condition.mark)).await?;
+        let client = ClientScope::current();
+        let is_script = condition.is_some_and(|condition| !condition.is_restore);
+        let scope =
+            ClientScope::new(client.origin().map(|origin| Origin { is_script, ..origin.clone() }));
+        let proposed = scope
+            .run(self.writes.batcher.step(step, condition.map(|condition| condition.mark)))
+            .await?;
+        client.add_writes(&scope.writes());
         if is_commit {
             leases.wait_until_visible(proposed.index, None).await;
             if condition.is_none_or(|condition| condition.is_restore)

@@ -25,7 +25,7 @@ pub(crate) mod writer_use;
 use std::{sync::Arc, time::Duration};
 
 use crate::{
-    Error, Route,
+    ClientScope, Error, Route,
     base::{BaseLayer, command::Stamper},
     replication::{
         ReplicationLayer,
@@ -190,6 +190,7 @@ impl Transactions {
         }
         let outcome = TransactionOutcome::in_log(&self.state.engine.commits, id, base);
         if matches!(outcome, TransactionOutcome::Committed) {
+            ClientScope::current().add_writes(&[rq_history::WriteId::of_request(base + 1, 0)]);
             self.writes.leases.wait_until_visible(base + 1, None).await;
         }
         outcome

@@ -38,6 +38,7 @@ use std::{
     time::Duration,
 };
 
+use rq_history::{Origin, WriteId};
 use rq_sqlite::{EntryRequest, Maintenance, MountState};
 use rq_storage::Log;
 use rq_sync::lock;
@@ -47,7 +48,7 @@ use tokio::{
 };
 
 use crate::{
-    Error,
+    ClientScope, Error,
     base::{
         command::{
             Stamper, Work, estimate,
@@ -96,6 +97,7 @@ pub(crate) struct Batcher {
 /// A queued write, not yet part of an entry.
 struct Proposal {
     item: WriteItem,
+    origin: Option<Origin>,
     bytes: usize,
     since: Instant,
     /// The request must not be proposed after this time.
@@ -140,6 +142,17 @@ enum WriteItem {
 }
 
 impl WriteItem {
+    /// The client to which the history attributes the item. Entries that only prepare a write have none.
+    fn scope(&self) -> ClientScope {
+        match self {
+            Self::Step(step, _) if !matches!(step.part, Part::Commit { .. }) => {
+                ClientScope::default()
+            }
+            Self::Locked(Work::Batch(_)) | Self::Mounts(..) => ClientScope::default(),
+            _ => ClientScope::current(),
+        }
+    }
+
     fn tag(&self) -> Option<Tag> {
         match self {
             Self::Request(_, tag) | Self::Conditional(_, tag, _) | Self::Maintenance(_, tag) => {
@@ -366,8 +379,10 @@ impl Batcher {
         let waiter = Waiter { response, _backlog_permit: permit };
         let claim = ClaimOnDrop(Claim::default());
         let claimed = claim.0.clone();
+        let scope = item.scope();
+        let origin = scope.origin().cloned();
         let proposal =
-            Proposal { item, bytes, since, deadline, is_exclusive, claim: claimed, waiter };
+            Proposal { item, origin, bytes, since, deadline, is_exclusive, claim: claimed, waiter };
         // The request is counted before it is queued: the task may take it out at once, and the count must not fall
         // below zero.
         self.pipeline.request_queued();
@@ -385,6 +400,11 @@ impl Batcher {
             },
             None => outcome.await,
         };
+        if let Ok(Ok(proposed)) = &wait_result
+            && proposed.outcome.error.is_none()
+        {
+            scope.add_writes(&[WriteId::of_request(proposed.index, proposed.request)]);
+        }
         wait_result.unwrap_or_else(|_| {
             Err(Error::OutcomeUnknown(
                 "the node stopped while the write was in progress".to_owned(),
@@ -492,9 +512,9 @@ impl BatchLoop {
         let now = Instant::now();
         let mut requests = Vec::with_capacity(batch.len());
         let mut waiters = Vec::with_capacity(batch.len());
-        let (mut work, mut tags) = (None, Vec::new());
+        let (mut work, mut tags, mut origins) = (None, Vec::new(), Vec::new());
         let (revoked, term) = (self.revoked.lock().await, self.consensus.term());
-        for Proposal { item, since, deadline, claim, waiter, .. } in batch {
+        for Proposal { item, origin, since, deadline, claim, waiter, .. } in batch {
             if !claim.take() {
                 // The client was already told that the deadline passed, or has gone.
                 continue;
@@ -528,21 +548,37 @@ impl BatchLoop {
                 WriteItem::Step(step, _) => work = Some(Work::Replace(step)),
             }
             self.metrics.write_times.queue.observe(now - since);
+            if let Some(origin) = origin {
+                origins.resize_with(waiters.len(), Origin::default);
+                origins.push(origin);
+            }
             waiters.push(waiter);
             tags.push(tag);
         }
         drop(revoked);
         if !waiters.is_empty() {
-            self.propose(work.unwrap_or(Work::Batch(requests)), &tags, waiters, slot).await;
+            self.propose(work.unwrap_or(Work::Batch(requests)), &tags, origins, waiters, slot)
+                .await;
         }
     }
 
     /// Stamps an entry, and proposes it if the log has space. `tags` and `waiters` have one element per request.
-    async fn propose(&self, work: Work, tags: &[Option<Tag>], waiters: Vec<Waiter>, slot: Slot) {
+    async fn propose(
+        &self,
+        work: Work,
+        tags: &[Option<Tag>],
+        origins: Vec<Origin>,
+        waiters: Vec<Waiter>,
+        slot: Slot,
+    ) {
         let writes = match &work {
             Work::Replace(step) => matches!(step.part, Part::Commit { .. }),
             Work::Mounts(_) => false,
-            Work::Batch(_) | Work::Maintenance(_) | Work::Transaction(_) | Work::Pages(_) => true,
+            Work::Batch(_)
+            | Work::Maintenance(_)
+            | Work::Transaction(_)
+            | Work::Undo(_)
+            | Work::Pages(_) => true,
         };
         let write_count = writes.then(|| self.write_count.clone());
         self.metrics.batches.add(1);
@@ -559,7 +595,7 @@ impl BatchLoop {
         if work.runs_sql() && !may_lead {
             return waiters.into_iter().for_each(|it| it.respond(Err(Error::LeaderNotFound)));
         }
-        let payload = self.stamper.stamp(work, logged, rules, free);
+        let payload = self.stamper.stamp(work, logged, origins, rules, free);
         debug_assert!(
             payload.command().is_ok_and(|command| command
                 .sqlite()

@@ -40,6 +40,8 @@ const SWEEP_THRESHOLD: usize = 64;
 /// The outcome of a proposal.
 #[derive(Debug)]
 pub(crate) struct ProposalOutcome {
+    /// The number of the request in its entry.
+    pub(crate) request: usize,
     /// The results of the request.
     pub(crate) outcome: RequestOutcome,
     /// The index of the log entry that carried the request.
@@ -161,8 +163,8 @@ impl PendingEntry {
         match result {
             Ok((Applied { requests }, index)) => {
                 self.recorder.record(&requests);
-                for (waiter, outcome) in waiters.into_iter().zip(requests) {
-                    waiter.respond(Ok(ProposalOutcome { outcome, index }));
+                for (request, (waiter, outcome)) in waiters.into_iter().zip(requests).enumerate() {
+                    waiter.respond(Ok(ProposalOutcome { request, outcome, index }));
                 }
             }
             Err(error) => waiters.into_iter().for_each(|waiter| waiter.respond(Err(error.clone()))),

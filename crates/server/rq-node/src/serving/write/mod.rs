@@ -151,6 +151,14 @@ impl Writes {
     /// Checks that this node is the leader, and may accept writes now.
     pub(crate) fn admit(&self) -> Result<(), Error> {
         self.base.options.check_own_database()?;
+        if self.state.progress.is_short_of_space()
+            && self.state.history.used_bytes.load(Ordering::Relaxed) > 0
+        {
+            self.state.history.enforce_limit();
+            if let Some(free) = self.state.engine.free_bytes() {
+                self.state.progress.set_free_bytes(free);
+            }
+        }
         self.state.progress.admit_write()?;
         if !self.replication.consensus.leads() || !self.may_lead() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
+use rq_history::WriteId;
 use rq_sqlite::{Applied, EntryId, RequestOutcome};
 use rq_sync::lock;
 use tokio::sync::Notify;
@@ -35,7 +36,7 @@ pub(crate) enum AttemptStatus {
     /// No applied entry contains the attempt.
     Absent,
     /// The attempt had this outcome, in the entry with this index.
-    Committed(RequestOutcome, u64),
+    Committed(RequestOutcome, WriteId),
     /// The attempt may be in an entry that this node has skipped.
     Skipped,
 }
@@ -77,8 +78,9 @@ impl Attempts {
                     "a request is committed at most once"
                 );
                 let outcome = applied.requests.get(position).cloned();
-                *status = outcome
-                    .map_or(AttemptStatus::Skipped, |it| AttemptStatus::Committed(it, id.index));
+                *status = outcome.map_or(AttemptStatus::Skipped, |outcome| {
+                    AttemptStatus::Committed(outcome, WriteId::of_request(id.index, position))
+                });
             }
         }
         self.reach_term(&mut state, id.term);
@@ -168,7 +170,10 @@ mod tests {
         assert_eq!(absent.wait_for_later_term().now_or_never(), None);
         attempts.record(EntryId { term: 3, index: 6 }, &[], &Applied::default());
         assert_eq!(absent.wait_for_later_term().now_or_never(), Some(()));
-        assert_eq!(found.finish(), AttemptStatus::Committed(outcome("c"), 5));
+        assert_eq!(
+            found.finish(),
+            AttemptStatus::Committed(outcome("c"), WriteId::of_request(5, 2))
+        );
         assert_eq!(absent.finish(), AttemptStatus::Absent);
         drop(attempts.watch(7, 3));
         assert!(lock(&attempts.state).watched.is_empty());

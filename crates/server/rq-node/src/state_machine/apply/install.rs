@@ -71,6 +71,7 @@ impl Worker {
         }
         rq_sqlite::mark_adopted(&path, id, command.seed())
             .map_err(|error| format!("{}: {error}", path.display()))?;
+        self.history.begin_load(id, command);
         self.install(&Arrival { path, state }, faults, on_stall)?;
         self.incoming_loads.end(step.load, LoadOutcome::Committed(id.index));
         Ok(LoadStepEffect::Replaced(Applied { requests: vec![RequestOutcome::default()] }))
@@ -100,6 +101,7 @@ impl Worker {
     ) -> Result<StoredState, String> {
         let state = self.replace_file(arrival, faults, on_stall)?;
         let applied = arrival.state.applied.unwrap_or_default();
+        self.history.commit(applied.index);
         self.progress.set_applied(applied, self.clock.now_ms());
         self.progress.record_change(applied.index);
         self.changes.replaced(applied.index);

@@ -63,6 +63,7 @@ use crate::{
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
         cdc::Changes,
+        history::History,
         parking::Parking,
         progress::Progress,
     },
@@ -130,6 +131,7 @@ pub(crate) struct ApplierParts {
     pub(crate) durability: Arc<Durability>,
     pub(crate) incoming_loads: Arc<IncomingLoads>,
     pub(crate) changes: Arc<Changes>,
+    pub(crate) history: Arc<History>,
     pub(crate) commits: Arc<Commits>,
     pub(crate) parking: Arc<Parking>,
 }

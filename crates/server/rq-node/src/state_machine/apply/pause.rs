@@ -97,6 +97,11 @@ impl Worker {
                 self.skips_up_to = Some(index);
                 self.incoming_loads.forget_before(index);
                 self.changes.replaced(index);
+                // A copy during an upgrade of SQLite replaces a database that was right.
+                if !self.progress.awaits_copy() {
+                    self.history.discard();
+                }
+                self.history.commit(index);
             }
             Err(reason) => self.progress.set_stopped(reason.clone()),
         }

@@ -20,6 +20,7 @@ use crate::{
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
         cdc::Changes,
+        history::History,
         parking::{Admission, Obstacle, Parking},
         progress::Progress,
     },
@@ -36,6 +37,7 @@ pub(super) struct Worker {
     pub(super) durability: Arc<Durability>,
     pub(super) incoming_loads: Arc<IncomingLoads>,
     pub(super) changes: Arc<Changes>,
+    pub(super) history: Arc<History>,
     commits: Arc<Commits>,
     pub(super) check_entries: Arc<CheckEntries>,
     pub(super) attempts: Arc<Attempts>,
@@ -77,6 +79,7 @@ impl Worker {
             durability,
             incoming_loads,
             changes,
+            history,
             commits,
             parking,
         } = core;
@@ -91,6 +94,7 @@ impl Worker {
             durability,
             incoming_loads,
             changes,
+            history,
             commits,
             check_entries,
             attempts: Arc::default(),
@@ -323,6 +327,7 @@ impl Worker {
         };
         let _applying = self.progress.begin_applying(id.index, command, writer.position());
         let mut stall = StallGuard::new(&self.progress, id.index);
+        writer.set_history(self.history.begin_entry(entry, command));
         loop {
             self.parking.begin_attempt(id.index);
             #[cfg(not(test))]
@@ -336,6 +341,8 @@ impl Worker {
             match attempt {
                 Ok(applied) => {
                     stall.end();
+                    writer.set_history(None);
+                    self.history.commit(id.index);
                     let is_step = matches!(command, Some(command) if command.step().is_some());
                     let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
                     let applied =

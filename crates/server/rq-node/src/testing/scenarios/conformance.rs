@@ -217,6 +217,7 @@ impl StoreBuilder<TypeConfig, Orderly, Orderly, Guard> for Builder {
         let durability =
             Arc::new(Durability::new(checkpointer, Arc::clone(&progress), self.execution));
         let core = ApplierParts {
+            history: crate::testing::simulator::node::no_history(),
             parking: crate::testing::simulator::node::parking(&raft, &writer),
             commits: Arc::default(),
             writer,

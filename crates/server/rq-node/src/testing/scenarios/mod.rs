@@ -13,6 +13,7 @@
 //! | [`schedules`] | what a whole cluster promises, through thousands of seeded schedules of faults |
 //! | [`addresses`] | members find each other after their IP addresses are reassigned |
 //! | [`snapshot`] | a snapshot on its way arrives, whatever happens to the way, the sender, the receiver |
+//! | [`undo`] | an undo happens whole and at most once, and loses no later write, under seeded faults |
 //! | [`scripted`] | the exact outcome of chosen schedules |
 //! | [`replay`] | what is applied late takes bounded memory and keeps nobody from the writer |
 //! | [`waiting`], [`workers`] | what waits ends and is bounded, and nobody waits on an async worker |
@@ -34,6 +35,7 @@ mod schedules;
 mod scripted;
 mod simulation;
 mod snapshot;
+mod undo;
 mod waiting;
 mod wire_format;
 mod workers;

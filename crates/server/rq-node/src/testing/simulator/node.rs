@@ -10,6 +10,7 @@ use crate::{
     AcceptedRequest, Environment, Error, Level, Limits, Node, Options, Request, RequestKind, Route,
     ServiceReport, Snapshots, TimedOutcome, Timing,
     serving::read::{ROUND_TIMEOUT, gather::ValueCollector},
+    state_machine::history::History,
     testing::simulator::seeded::Seeded,
 };
 
@@ -299,4 +300,14 @@ impl Node {
     ) -> Result<(ValueCollector, ServiceReport), Error> {
         self.query_here(mixed(request), sink).await
     }
+}
+
+/// A history that is turned off.
+pub(crate) fn no_history() -> Arc<History> {
+    Arc::new(History::new(
+        Arc::new(rq_storage::RealFiles),
+        "nowhere".as_ref(),
+        crate::Recording::default(),
+        0,
+    ))
 }

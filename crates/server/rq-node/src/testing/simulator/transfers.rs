@@ -122,6 +122,7 @@ impl Party {
         let durability = Durability::new(checkpointer, Arc::clone(&progress), execution);
         let durability = Arc::new(durability);
         let core = ApplierParts {
+            history: crate::testing::simulator::node::no_history(),
             parking: crate::testing::simulator::node::parking(&path(""), &writer),
             commits: Arc::default(),
             writer,

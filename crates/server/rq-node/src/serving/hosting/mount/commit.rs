@@ -130,7 +130,8 @@ impl Mounts {
         }
         // The pages go into the log, the WAL and the database file.
         let floor = self.base.options.limits.free_bytes_min.saturating_add(3 * bytes);
-        match self.state.progress.free_bytes() {
+        let is_short = self.state.progress.free_bytes().is_some_and(|free| free < floor);
+        match is_short.then(|| self.state.engine.free_bytes_for(floor)).flatten() {
             Some(free) if free < floor => Err(Error::DiskFull { free, floor }.into()),
             _ => Ok(self.writes.admit()?),
         }

@@ -182,7 +182,7 @@ impl Mounts {
     /// Appends to the scratch file, which is created if there is none yet.
     fn spool(&self, spool: Option<Spool>, bytes: &[u8]) -> Result<Spool, Error> {
         let floor = self.base.options.limits.free_bytes_min.saturating_add(16 * bytes.len() as u64);
-        if let Some(free) = self.state.engine.free_bytes().filter(|free| *free < floor) {
+        if let Some(free) = self.state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
             return Err(Error::Request(format!(
                 "only {free} bytes are free for a temporary copy of the pages that the mount lacks; free disk space \
                  on this node"

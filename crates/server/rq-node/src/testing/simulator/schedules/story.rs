@@ -54,7 +54,7 @@ pub(crate) struct Story {
     pub(crate) history: History,
     pub(crate) reference: Reference,
     pub(crate) trace: Trace,
-    pub(super) clients: Vec<JoinHandle<()>>,
+    pub(crate) clients: Vec<JoinHandle<()>>,
     /// Administrative requests in progress.
     admin_requests: Vec<JoinHandle<()>>,
     /// Whether a member is being removed or has lost its disk in this round.
@@ -310,7 +310,7 @@ impl Story {
     }
 
     /// Injects one random event.
-    pub(super) async fn step(&mut self) {
+    pub(crate) async fn step(&mut self) {
         let some = self.index_below(self.machines.len());
         let name = self.machines[some].name.clone();
         match self.below(25) {

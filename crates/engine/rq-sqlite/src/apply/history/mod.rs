@@ -1,0 +1,239 @@
+//! Records the changes of each request for the history of writes. The hook of `changes` feeds the recorder.
+//!
+//! Recording never fails a statement. After a failure, the sink receives nothing for the entry, and so has a gap.
+
+pub(crate) mod catalog;
+pub(crate) mod pending;
+pub(crate) mod schema_watch;
+
+use std::{
+    collections::BTreeMap,
+    ffi::{CStr, CString, c_int},
+    fmt, io,
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use rq_history::{
+    Chunk, Note, NoteKind, Write,
+    row::{Cell, Change, Column, Operation, Side, Table},
+};
+use rq_sql::ValueRef;
+
+use self::{
+    catalog::{Catalog, ColumnSource, Layout, TableKind},
+    pending::{Mark, PendingWrite},
+};
+
+/// How many chunks' worth of rows the finished requests of an entry may keep in memory.
+const BUFFERED_CHUNKS_MAX: usize = 8;
+
+/// Stores the history of one entry. An entry can be run several times, and only the last attempt counts.
+pub trait HistorySink: fmt::Debug + Send + Sync {
+    /// Whether a database with this application ID has a history. Called at the start and the end of each attempt.
+    fn accepts(&self, application_id: u32) -> bool;
+
+    /// The size from which the changes of a request are passed to [`Self::store_chunk`].
+    fn chunk_bytes(&self) -> usize;
+
+    /// Writes changes at an offset of the request's file. Returns `None` if the write is too large to be kept.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    fn store_chunk(&self, request: usize, offset: u64, changes: &[u8])
+    -> io::Result<Option<Chunk>>;
+
+    /// Receives the effects of the requests just before the commit, unless recording has failed. The sink adds the
+    /// index, the time, the origins and the statements.
+    fn store_writes(&self, writes: Vec<Write>);
+}
+
+#[derive(Debug)]
+struct RecordedTable {
+    layout: Layout,
+    description: Bytes,
+}
+
+/// What the recorder does when the hook names a table.
+#[derive(Debug)]
+enum Treatment {
+    Record(Arc<RecordedTable>),
+    Note(Note),
+    Ignore,
+}
+
+/// Collects the writes of the entry that is being applied.
+#[derive(Debug, Default)]
+pub(crate) struct HistoryRecorder {
+    sink: Option<Arc<dyn HistorySink>>,
+    /// A cache by the name of the table.
+    treatments: BTreeMap<CString, Treatment>,
+    finished: Vec<Write>,
+    /// The size of the rows in `finished`.
+    buffered_bytes: usize,
+    current: PendingWrite,
+    has_failed: bool,
+}
+
+impl HistoryRecorder {
+    /// Discards what is recorded, and records for `sink` from now on.
+    pub(crate) fn restart(&mut self, sink: Option<Arc<dyn HistorySink>>) {
+        *self = Self { sink, treatments: std::mem::take(&mut self.treatments), ..Self::default() };
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        self.sink.is_some() && !self.has_failed
+    }
+
+    pub(crate) fn fail(&mut self) {
+        self.has_failed = true;
+    }
+
+    pub(crate) fn forget_schema(&mut self) {
+        self.treatments.clear();
+    }
+
+    /// Ends the previous request, and attributes further changes to the request with this number.
+    pub(crate) fn begin_request(&mut self, number: usize) {
+        let Some(sink) = &self.sink else { return };
+        let mut previous = std::mem::replace(&mut self.current, PendingWrite::new(number));
+        if self.buffered_bytes > BUFFERED_CHUNKS_MAX * sink.chunk_bytes()
+            && previous.buffer.len() > 4096
+        {
+            self.has_failed |= previous.store_buffer(&**sink).is_err();
+        }
+        self.buffered_bytes += previous.buffer.len();
+        self.finished.extend(previous.finish());
+    }
+
+    /// Passes the writes to the sink, and stops recording.
+    pub(crate) fn finish(&mut self, application_id: u32) {
+        self.begin_request(0);
+        if let Some(sink) =
+            self.sink.take().filter(|sink| sink.accepts(application_id) && !self.has_failed)
+        {
+            sink.store_writes(std::mem::take(&mut self.finished));
+        }
+    }
+
+    pub(crate) fn mark(&mut self) -> Mark {
+        self.current.mark()
+    }
+
+    pub(crate) fn roll_back_to(&mut self, mark: Mark) {
+        self.current.roll_back_to(mark);
+    }
+
+    pub(crate) fn add_note(&mut self, note: Note) {
+        self.current.add_note(note);
+    }
+
+    /// Records that a table is about to be written, and returns whether its rows are wanted.
+    pub(crate) fn touch(&mut self, catalog: Catalog<'_>, name: &CStr) -> bool {
+        self.table(catalog, name).is_some()
+    }
+
+    /// Records a changed row. `read` returns a column, or the row ID for `None`; it fails if memory runs out.
+    pub(crate) fn add_row<'a>(
+        &mut self,
+        catalog: Catalog<'_>,
+        name: &CStr,
+        operation: Operation,
+        read: impl Fn(Option<c_int>, Side) -> Option<ValueRef<'a>>,
+    ) {
+        let Some(table) = self.table(catalog, name) else { return };
+        let position = self.current.count(&table, operation);
+        if self.current.is_too_large {
+            return;
+        }
+        let Layout { table, sources, .. } = &table.layout;
+        let mut change =
+            Change { table: position, operation, cells: Vec::with_capacity(sources.len()) };
+        for (column, source) in sources.iter().enumerate() {
+            let before = read(
+                source.number,
+                if operation == Operation::Insert { Side::After } else { Side::Before },
+            );
+            let after = if operation == Operation::Update {
+                read(source.number, Side::After)
+            } else {
+                before
+            };
+            let Some((before, after)) = before.zip(after) else { return self.fail() };
+            change.cells.push(Cell { column, before, after });
+        }
+        if operation == Operation::Update {
+            if !change.cells.iter().any(Cell::differs) {
+                return;
+            }
+            if !table.is_keyed_by_rowid(&change) {
+                let is_composite = |cell: &Cell<'_>| sources[cell.column].is_in_composite_key;
+                let changes_composite =
+                    change.cells.iter().any(|cell| is_composite(cell) && cell.differs());
+                change.cells.retain(|cell| {
+                    table.identifies_rows(cell.column)
+                        || cell.differs()
+                        || (changes_composite && is_composite(cell))
+                });
+            }
+        }
+        change.encode(&mut self.current.buffer);
+        if let Some(sink) =
+            self.sink.as_deref().filter(|sink| self.current.buffer.len() >= sink.chunk_bytes())
+        {
+            self.has_failed |= self.current.store_buffer(sink).is_err();
+        }
+    }
+
+    fn table(&mut self, catalog: Catalog<'_>, name: &CStr) -> Option<Arc<RecordedTable>> {
+        if !self.is_on() {
+            return None;
+        }
+        let treatment = match self.treatments.get(name) {
+            Some(treatment) => treatment,
+            None => self
+                .treatments
+                .entry(name.to_owned())
+                .or_insert(treatment(catalog, &name.to_string_lossy())),
+        };
+        match treatment {
+            Treatment::Record(table) => return Some(Arc::clone(table)),
+            Treatment::Note(note) => self.current.add_note(note.clone()),
+            Treatment::Ignore => {}
+        }
+        None
+    }
+}
+
+fn treatment(catalog: Catalog<'_>, name: &str) -> Treatment {
+    let layout = match catalog.kind(name) {
+        TableKind::Ordinary(layout) => layout,
+        TableKind::Shadow => {
+            match name.rsplit_once('_').map(|(owner, suffix)| (catalog.kind(owner), suffix)) {
+                Some((TableKind::FullText(layout), "content")) => layout,
+                Some((TableKind::ExternalIndex(index), "docsize")) => Layout {
+                    table: Table {
+                        name: index.name,
+                        columns: vec![Column::default()],
+                        primary_key: vec![0],
+                        has_hidden_rowid: false,
+                    },
+                    sources: vec![ColumnSource::default()],
+                    is_index: true,
+                },
+                _ => return Treatment::Ignore,
+            }
+        }
+        // The hook reports the schema table only if a client writes it directly.
+        TableKind::Internal if name == "sqlite_master" => {
+            return Treatment::Note(Note::new(NoteKind::Unknown, ""));
+        }
+        TableKind::Internal | TableKind::FullText(_) | TableKind::ExternalIndex(_) => {
+            return Treatment::Ignore;
+        }
+        TableKind::Unrecordable => {
+            return Treatment::Note(Note::new(NoteKind::TableUnrecorded, name));
+        }
+    };
+    Treatment::Record(Arc::new(RecordedTable { description: layout.table.description(), layout }))
+}

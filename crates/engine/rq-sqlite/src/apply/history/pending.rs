@@ -1,0 +1,137 @@
+//! The record of the running request. It grows in chunks that leave the memory, and can be rolled back to a mark.
+
+use std::{io, sync::Arc};
+
+use rq_history::{Chunk, Note, NoteKind, TableChanges, Write, WriteId, row::Operation};
+
+use super::{HistorySink, RecordedTable};
+
+/// A point to which a [`PendingWrite`] can be rolled back.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Mark {
+    bytes: u64,
+    tallies: usize,
+    notes: usize,
+    is_too_large: bool,
+}
+
+/// What a request has done so far.
+#[derive(Debug, Default)]
+pub(super) struct PendingWrite {
+    /// The number of the request in its entry.
+    request: usize,
+    tables: Vec<Arc<RecordedTable>>,
+    /// A position in `tables`, and the number of rows for each [`Operation`].
+    tallies: Vec<(usize, [u64; 3])>,
+    /// The number of tallies before the last mark. Those no longer change.
+    closed_tallies: usize,
+    notes: Vec<Note>,
+    chunks: Vec<Chunk>,
+    /// The sum of the lengths of `chunks`.
+    stored_bytes: u64,
+    /// The encoded changes after those of `chunks`.
+    pub(super) buffer: Vec<u8>,
+    /// Whether rows are only counted.
+    pub(super) is_too_large: bool,
+}
+
+impl PendingWrite {
+    pub(super) fn new(request: usize) -> Self {
+        Self { request, ..Self::default() }
+    }
+
+    pub(super) fn mark(&mut self) -> Mark {
+        self.closed_tallies = self.tallies.len();
+        Mark {
+            bytes: self.stored_bytes + self.buffer.len() as u64,
+            tallies: self.tallies.len(),
+            notes: self.notes.len(),
+            is_too_large: self.is_too_large,
+        }
+    }
+
+    pub(super) fn roll_back_to(&mut self, mark: Mark) {
+        self.tallies.truncate(mark.tallies);
+        self.closed_tallies = self.tallies.len();
+        self.notes.truncate(mark.notes);
+        self.is_too_large = mark.is_too_large;
+        self.buffer.truncate(
+            usize::try_from(mark.bytes.saturating_sub(self.stored_bytes)).unwrap_or(usize::MAX),
+        );
+        while self.stored_bytes > mark.bytes
+            && let Some(chunk) = self.chunks.last_mut()
+        {
+            let excess = chunk.length.min(self.stored_bytes - mark.bytes);
+            chunk.length -= excess;
+            self.stored_bytes -= excess;
+            self.chunks.pop_if(|chunk| chunk.length == 0);
+        }
+    }
+
+    pub(super) fn add_note(&mut self, note: Note) {
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
+    }
+
+    /// Counts a change, and returns the position of its table.
+    pub(super) fn count(&mut self, table: &Arc<RecordedTable>, operation: Operation) -> usize {
+        let is_same = |known: &Arc<RecordedTable>| {
+            Arc::ptr_eq(known, table) || known.description == table.description
+        };
+        let position = self.tables.iter().rposition(is_same).unwrap_or_else(|| {
+            self.tables.push(Arc::clone(table));
+            self.tables.len() - 1
+        });
+        let open = (self.closed_tallies..self.tallies.len())
+            .rfind(|tally| self.tallies[*tally].0 == position);
+        let tally = open.unwrap_or_else(|| {
+            self.tallies.push((position, [0; 3]));
+            self.tallies.len() - 1
+        });
+        self.tallies[tally].1[operation as usize] += 1;
+        position
+    }
+
+    /// Moves the buffer to the sink.
+    pub(super) fn store_buffer(&mut self, sink: &dyn HistorySink) -> io::Result<()> {
+        let offset = self.chunks.last().map_or(0, |chunk| chunk.end);
+        match sink.store_chunk(self.request, offset, &self.buffer)? {
+            Some(chunk) => {
+                self.stored_bytes += chunk.length;
+                self.chunks.push(chunk);
+                self.buffer.clear();
+            }
+            // The buffer stays, because a rollback may make the write small enough again.
+            None => self.is_too_large = true,
+        }
+        Ok(())
+    }
+
+    /// The record, with only the position in its ID; `None` if the request has changed nothing.
+    pub(super) fn finish(self) -> Option<Write> {
+        if self.tallies.is_empty() && self.notes.is_empty() {
+            return None;
+        }
+        let tables = self.tables.iter().map(|table| TableChanges {
+            name: table.layout.table.name.clone(),
+            description: table.description.clone(),
+            is_index: table.layout.is_index,
+            ..TableChanges::default()
+        });
+        let id = WriteId::of_request(0, self.request);
+        let mut write =
+            Write { id, tables: tables.collect(), notes: self.notes, ..Write::default() };
+        for (position, [inserted, updated, deleted]) in self.tallies {
+            let table = &mut write.tables[position];
+            table.inserted += inserted;
+            table.updated += updated;
+            table.deleted += deleted;
+        }
+        if self.is_too_large {
+            write.notes.insert(0, Note::new(NoteKind::TooLarge, ""));
+            return Some(write);
+        }
+        Some(Write { chunks: self.chunks, rows: self.buffer.into(), ..write })
+    }
+}

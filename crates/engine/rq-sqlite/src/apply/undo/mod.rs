@@ -1,0 +1,157 @@
+//! Applies the entry of an undo, which needs rules 7. The statements here and in `rows` and `full_text` decide the
+//! pages, so they are part of those rules.
+//!
+//! No trigger and no action of a foreign key fires, because their effects are among the rows. There is no budget: the
+//! work is that of writes which had one, and the leader has run the entry once already (`trial`).
+
+mod full_text;
+mod references;
+mod rows;
+pub(crate) mod trial;
+
+use rq_history::{
+    Definition, Note, NoteKind, row,
+    undo::{TrialResult, UndoEntry},
+};
+use rq_sql::{ValueRef, quote_identifier};
+use rusqlite::{config::DbConfig, ffi};
+
+use self::rows::RowWriter;
+use crate::{
+    apply::history::schema_watch::read_definition,
+    apply::plan::{Plan, Stop},
+    apply::session::WriterConnection,
+    entry::{Budget, RequestOutcome, Settings},
+    error::SqliteError,
+    statement::{prepared::PreparedStatement, text::SqlText},
+};
+
+/// The settings of every undo.
+pub(super) const SETTINGS: Settings =
+    Settings { foreign_keys: false, budget: Budget { steps: 0, pages: 0, memory: 0 } };
+
+/// Runs an undo inside the transaction of its entry. If any part fails, the entry has no effect.
+pub(super) fn run_entry(
+    session: &mut WriterConnection,
+    plan: &mut Plan,
+    undo: &UndoEntry,
+) -> Result<Vec<RequestOutcome>, Stop> {
+    let reason = match run(session, undo) {
+        Ok(result) if result.failures.is_empty() && result.occupied_tables.is_empty() => {
+            return Ok(vec![RequestOutcome::default()]);
+        }
+        Ok(_) => "the rows are not as the undo expects them".to_owned(),
+        Err(error) if error.is_local() => return Err(error.into()),
+        Err(error) => error.message,
+    };
+    plan.failure_reason = Some(format!("not done, nothing could be committed: {reason}"));
+    Err(Stop::Retry)
+}
+
+fn run(session: &mut WriterConnection, undo: &UndoEntry) -> Result<TrialResult, SqliteError> {
+    // A reload before and after keeps the virtual tables and the cached statements independent of a trial.
+    session.schema_changed();
+    session.begin_request(0, SETTINGS)?;
+    session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
+    let result = run_without_triggers(session, undo);
+    session.changes.end_statement();
+    session.schema_changed();
+    session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, true)?;
+    result
+}
+
+fn run_without_triggers(
+    session: &mut WriterConnection,
+    undo: &UndoEntry,
+) -> Result<TrialResult, SqliteError> {
+    let mut result = TrialResult::default();
+    for definition in &undo.creates {
+        create_table(session, definition)?;
+        session.changes.history().add_note(Note::new(NoteKind::TableRecreated, &definition.table));
+    }
+    session.record_internal_changes()?;
+    let removed: Vec<_> = undo
+        .indexes
+        .iter()
+        .map(|update| full_text::remove_documents(session, update))
+        .collect::<Result<_, _>>()?;
+    let mut writer = RowWriter::new(undo);
+    for (position, change) in row::changes(&undo.rows, &undo.tables).enumerate() {
+        let change = change.map_err(|error| malformed(&error.to_string()))?;
+        if let Err(reason) = writer.apply(session, &change)? {
+            result.failures.push((position, reason));
+        }
+    }
+    let moved = writer.finish();
+    for (update, removed) in undo.indexes.iter().zip(removed) {
+        result.has_moved_documents |= full_text::add_documents(session, update, &removed, &moved)?;
+    }
+    session.changes.end_statement();
+    for table in &undo.drops {
+        if !drop_empty_table(session, table)? {
+            result.occupied_tables.push(table.clone());
+        }
+    }
+    session.flush()?;
+    Ok(result)
+}
+
+fn create_table(
+    session: &mut WriterConnection,
+    definition: &Definition,
+) -> Result<(), SqliteError> {
+    for sql in &definition.statements {
+        execute(&mut compile(session, sql)?, [])?;
+    }
+    if let Some(sequence) = definition.sequence {
+        let values = [ValueRef::Text(definition.table.as_bytes()), ValueRef::Integer(sequence)];
+        execute(&mut compile(session, "INSERT INTO main.sqlite_sequence VALUES (?, ?)")?, values)?;
+    }
+    Ok(())
+}
+
+fn drop_empty_table(session: &mut WriterConnection, table: &str) -> Result<bool, SqliteError> {
+    let name = quote_identifier(table);
+    if execute(&mut compile(session, &format!("SELECT 1 FROM main.{name}"))?, [])? {
+        return Ok(false);
+    }
+    let definition = Some(read_definition(session.connection(), table)?);
+    session
+        .changes
+        .history()
+        .add_note(Note { definition, ..Note::new(NoteKind::TableDropped, table) });
+    execute(&mut compile(session, &format!("DROP TABLE main.{name}"))?, [])?;
+    Ok(true)
+}
+
+/// Compiles a statement as a client's, so that the schema cannot make it use anything that differs between nodes.
+fn compile(session: &mut WriterConnection, sql: &str) -> Result<PreparedStatement, SqliteError> {
+    let statement = session.compile(&mut SqlText::new(sql)).map_err(|refused| refused.error)?;
+    statement.compiled.statement.ok_or_else(|| malformed("a statement is empty"))
+}
+
+/// Runs a statement up to its first row, and passes that row to `read`.
+fn query<'a, T>(
+    statement: &mut PreparedStatement,
+    values: impl IntoIterator<Item = ValueRef<'a>>,
+    read: impl FnOnce(&PreparedStatement) -> T,
+) -> Result<Option<T>, SqliteError> {
+    for (slot, value) in (1..).zip(values) {
+        statement.bind(slot, value)?;
+    }
+    let result = statement.step().map(|has_row| has_row.then(|| read(statement)));
+    statement.reset();
+    result
+}
+
+/// Runs a statement, and returns whether it has a row.
+fn execute<'a>(
+    statement: &mut PreparedStatement,
+    values: impl IntoIterator<Item = ValueRef<'a>>,
+) -> Result<bool, SqliteError> {
+    Ok(query(statement, values, |_| ())?.is_some())
+}
+
+fn malformed(reason: &str) -> SqliteError {
+    SqliteError { code: ffi::SQLITE_ERROR, message: format!("the undo is malformed: {reason}") }
+}

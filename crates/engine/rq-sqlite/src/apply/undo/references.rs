@@ -1,0 +1,62 @@
+//! Finds the references that an undo would leave dangling, whether or not foreign keys are enforced.
+
+use std::collections::BTreeMap;
+
+use rq_history::undo::{ReferenceCheck, Schema};
+use rq_sql::quote_identifier;
+use rusqlite::Connection;
+
+use super::{execute, rows::equality};
+use crate::{error::SqliteError, statement::prepared::PreparedStatement};
+
+/// Returns the positions of the changes at fault, each with the reason.
+pub(super) fn violations(
+    connection: &Connection,
+    schema: &Schema,
+    check: &ReferenceCheck<'_>,
+) -> Result<Vec<(usize, String)>, SqliteError> {
+    let link = check.link;
+    let (parent, child) = (&schema.tables[link.parent], &schema.tables[link.child]);
+    let parent_columns = || link.parent_columns.iter().map(|column| &parent.columns[*column]);
+    let child_columns = || link.child_columns.iter().map(|column| &child.columns[*column]);
+    let select = |columns: &str, table: &str, condition: &str| {
+        PreparedStatement::internal(
+            connection,
+            &format!("SELECT {columns} FROM main.{} WHERE {condition}", quote_identifier(table)),
+        )
+    };
+    let mut find_parent =
+        select("1", &parent.name, &equality(parent_columns().zip(parent_columns())))?;
+    let mut missing = BTreeMap::new();
+    for (key, (values, positions)) in &check.keys {
+        if !execute(&mut find_parent, values.iter().copied())? {
+            missing.insert(*key, (values, positions));
+        }
+    }
+    let mut at_fault = Vec::new();
+    // An index of the child finds all references only if both sides store a value alike.
+    let has_same_affinity = child_columns()
+        .zip(parent_columns())
+        .all(|(child, parent)| child.affinity == parent.affinity);
+    let mut find_child =
+        select("1", &child.name, &equality(child_columns().zip(parent_columns())))?;
+    while has_same_affinity
+        && !find_child.has_scanned()
+        && let Some((_, (values, positions))) = missing.pop_first()
+    {
+        if execute(&mut find_child, values.iter().copied())? {
+            at_fault.extend(positions);
+        }
+    }
+    // Without an index, one scan serves all remaining keys.
+    let names: Vec<_> = child_columns().map(|column| quote_identifier(&column.name)).collect();
+    let mut scan = select(&names.join(", "), &child.name, "1")?;
+    while !missing.is_empty() && scan.step()? {
+        let values: Vec<_> = (0..names.len()).map(|column| scan.value(column)).collect();
+        if let Some((_, positions)) = missing.remove(&link.key(schema, &values)) {
+            at_fault.extend(positions);
+        }
+    }
+    let reason = format!("a row of {} would refer to a missing row of {}", child.name, parent.name);
+    Ok(at_fault.into_iter().map(|position| (position, reason.clone())).collect())
+}

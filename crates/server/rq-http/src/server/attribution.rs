@@ -1,0 +1,57 @@
+//! Determines the origin that the history records for a request, and reports the IDs of the request's writes.
+
+use http::header::USER_AGENT;
+use rq_history::{Origin, WriteId};
+use rq_node::ClientScope;
+use rq_security::{AccessDecision, Permission};
+
+use crate::server::{authorize, routes::Endpoint, service::HttpCall};
+
+/// The length at which a name is cut that no credentials file limits.
+const NAME_BYTES_MAX: usize = 64;
+
+/// The scope of a request that has passed the checks of its route.
+pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScope {
+    let (credentials, checked) = match endpoint {
+        Endpoint::Execute | Endpoint::Request => (call.credentials(), Some(Permission::Execute)),
+        Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Permission::Execute)),
+        Endpoint::Load | Endpoint::Boot => (call.credentials(), Some(Permission::Load)),
+        Endpoint::MountCall => (call.credentials(), Some(Permission::Mount)),
+        Endpoint::Undo => (call.credentials(), None),
+        _ => return ClientScope::default(),
+    };
+    if let Some(relayed) = ClientScope::current().origin() {
+        return ClientScope::new(Some(relayed.clone()));
+    }
+    let users = call.service.users();
+    let needs_password =
+        |permission| users.check_at_once(None, permission) == Some(AccessDecision::Deny);
+    let user = match (credentials, call.service.slot.get()) {
+        (Some(credentials), _) if !users.is_restricted() => shortened(credentials.username()),
+        (Some(credentials), _) if checked.is_some_and(needs_password) => {
+            credentials.username().to_owned()
+        }
+        (Some(credentials), Some(node)) => {
+            Box::pin(node.verified_user(&credentials)).await.unwrap_or_default()
+        }
+        _ => String::new(),
+    };
+    let agent = call.head.headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+    ClientScope::new(Some(Origin {
+        user,
+        address: rq_node::client_address()
+            .map(|address| address.ip().to_canonical().to_string())
+            .unwrap_or_default(),
+        program: shortened(agent.unwrap_or_default()),
+        ..Origin::default()
+    }))
+}
+
+/// The value of `X-Rq-Write`, unless the request has committed nothing.
+pub(crate) fn write_ids(scope: &ClientScope) -> Option<String> {
+    scope.writes().iter().map(WriteId::to_string).reduce(|list, id| list + ", " + &id)
+}
+
+fn shortened(name: &str) -> String {
+    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
+}

@@ -1,0 +1,231 @@
+//! Plans and proposes an undo on the leader.
+//!
+//! The history is read without the write lock. The lock is held only for the last few entries, the trial and the commit,
+//! so other writes wait for a time that depends on the undo alone. Correctness does not depend on the lock: the entry
+//! takes effect only directly after the last entry that the plan has seen.
+
+use bytes::Bytes;
+use prost::Message as _;
+use rq_history::{
+    Viewer, WriteId,
+    document::{UndoOutcome, UndoReport, UndoRequest},
+    undo::{Plan, Planner, Selection, UndoEntry},
+};
+use rq_security::Credentials;
+use rq_sqlite::{EntryRequest, LocalError, Mode, UNDO, UndoError, Writer, versioned_extensions};
+
+use super::search::Search;
+use crate::{
+    Error,
+    base::{command::Work, identity},
+    serving::{
+        read::ROUND_TIMEOUT,
+        transaction::{
+            Transactions,
+            error::SessionError,
+            lock::{Claimant, LockUseGuard, WriteLock},
+        },
+    },
+};
+
+/// How often an undo is planned while other entries keep making the plan outdated.
+const ATTEMPTS_MAX: usize = 8;
+/// The most rounds in which the planner catches up with new writes before it takes the lock.
+const CATCH_UP_ROUNDS: usize = 8;
+/// The number of unread entries that is small enough to be read under the lock.
+const LOCKED_ENTRIES: u64 = 16;
+
+/// The response to a request to undo.
+#[derive(Debug)]
+pub struct UndoResponse {
+    /// The plan or the result.
+    pub report: UndoReport,
+    /// A line of JSON for each row that a committed undo has skipped.
+    pub skipped_rows: Bytes,
+}
+
+impl UndoResponse {
+    /// The report as a line of JSON, followed by the skipped rows.
+    pub fn encode(&self) -> Bytes {
+        [&serde_json::to_vec(&self.report).unwrap_or_default()[..], b"\n", &self.skipped_rows]
+            .concat()
+            .into()
+    }
+
+    pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
+        let end = bytes.iter().position(|byte| *byte == b'\n')?;
+        Some(Self {
+            report: serde_json::from_slice(&bytes[..end]).ok()?,
+            skipped_rows: bytes.slice(end + 1..),
+        })
+    }
+}
+
+impl From<UndoReport> for UndoResponse {
+    fn from(report: UndoReport) -> Self {
+        Self { report, skipped_rows: Bytes::new() }
+    }
+}
+
+/// One request to undo.
+pub(crate) struct Undo<'a> {
+    pub(crate) transactions: &'a Transactions,
+    pub(crate) request: &'a UndoRequest,
+    pub(crate) viewer: Viewer,
+    pub(crate) credentials: Option<Credentials>,
+}
+
+/// Releases the write lock when dropped.
+struct HeldLock<'a> {
+    lock: &'a WriteLock,
+    id: u64,
+    _in_use: LockUseGuard<'a>,
+}
+
+impl Drop for HeldLock<'_> {
+    fn drop(&mut self) {
+        self.lock.release(self.id);
+    }
+}
+
+impl Undo<'_> {
+    /// Dropping the future is safe at any point.
+    pub(crate) async fn run(self) -> Result<UndoResponse, Error> {
+        let Transactions { writes, reads, .. } = self.transactions;
+        for _ in 0..ATTEMPTS_MAX {
+            writes.admit()?;
+            writes.kind.check_accepts_sql()?;
+            reads.sync(ROUND_TIMEOUT).await?;
+            if let Some(response) = Box::pin(self.attempt()).await? {
+                return Ok(response);
+            }
+        }
+        Err(Error::Request(
+            "nothing was undone, because the schema or the cluster kept changing; try again"
+                .to_owned(),
+        ))
+    }
+
+    /// Returns `None` if nothing was done, and the undo must be planned again.
+    async fn attempt(&self) -> Result<Option<UndoResponse>, Error> {
+        let Transactions { writes, reads, state, base, .. } = self.transactions;
+        let mut search = Search::new(reads, self.credentials.clone());
+        let shape = search.shape(&self.request.writes, &self.viewer).await?;
+        let selection = Box::new(Selection::new(self.request.clone(), shape, self.viewer.clone()));
+        let mut selection = search
+            .scan(selection.filter.clone(), search.range(&self.request.writes), selection)
+            .await?;
+        let mut next = match selection.finish() {
+            Ok(first) => first,
+            Err(report) => return Ok(Some((*report).into())),
+        };
+        let mut refusal = selection.refusal_with_restore("SQLite rejects the undo: ".to_owned());
+        let failure = |error| match error {
+            UndoError::Local(fault) => Err(self.local_failure(&fault)),
+            UndoError::Rejected(message) => {
+                refusal.message.push_str(&message);
+                Ok(Some(UndoReport::rejected(UndoOutcome::Refused, refusal).into()))
+            }
+        };
+
+        let lock = self.lock().await?;
+        let creates = selection.creates.clone();
+        let mut planner =
+            match self.on_writer(move |writer| writer.schema_for_undo(&creates)).await? {
+                Ok(schema) => Box::new(Planner::new(*selection, schema)),
+                Err(error) => return failure(error),
+            };
+        drop(lock);
+        for _ in 0..CATCH_UP_ROUNDS {
+            let last = state.progress.applied().index;
+            planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
+            next = last + 1;
+            if state.progress.applied().index < next + LOCKED_ENTRIES {
+                break;
+            }
+        }
+
+        let lock = self.lock().await?;
+        let last = self.on_writer(|writer| writer.base()).await?;
+        let planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
+        let clock_ms = base.environment.clock.now_ms();
+        let Plan { mut report, entry, skipped_rows } =
+            match self.on_writer(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
+                Ok(Some(plan)) => plan,
+                Ok(None) => return Ok(None),
+                Err(error) => return failure(error),
+            };
+        if let Some(entry) = entry {
+            let Some(id) = self.propose(entry).await? else { return Ok(None) };
+            drop(lock);
+            writes.leases.wait_until_visible(id.index, None).await;
+            (report.outcome, report.id) = (UndoOutcome::Done, Some(id));
+        }
+        Ok(Some(UndoResponse { report, skipped_rows: skipped_rows.into() }))
+    }
+
+    /// Returns `None` if another entry came first.
+    async fn propose(&self, entry: UndoEntry) -> Result<Option<WriteId>, Error> {
+        let Transactions { writes, state, base, replication, .. } = self.transactions;
+        writes.admit()?;
+        // A change of the membership after this check makes the entry miss its base.
+        if replication.consensus.rules() < UNDO {
+            return Err(Error::Refused("a member runs a version without undo".to_owned()));
+        }
+        let (bytes, limits) = (entry.encoded_len(), &base.options.limits);
+        if bytes > limits.request_bytes_max {
+            return Err(Error::TooLarge {
+                bytes: bytes as u64,
+                max: limits.request_bytes_max as u64,
+            });
+        }
+        // The rows go into the log, the WAL and the database file.
+        let floor = limits.free_bytes_min.saturating_add(3 * bytes as u64);
+        if let Some(free) = state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
+            return Err(Error::DiskFull { free, floor });
+        }
+        let expected = entry.base + 1;
+        let proposed = writes.batcher.propose_locked(Work::Undo(Box::new(entry)), bytes).await?;
+        match proposed.outcome.error {
+            None => Ok(Some(WriteId::of_request(proposed.index, 0))),
+            Some(_) if proposed.index != expected => Ok(None),
+            Some(reason) => Err(Error::Request(reason)),
+        }
+    }
+
+    /// Takes the write lock, and gives the writer the rules and the extensions of the next entry.
+    async fn lock(&self) -> Result<HeldLock<'_>, Error> {
+        let Transactions { writes, base, lock, .. } = self.transactions;
+        let id = identity::random(&base.environment);
+        let user = self.credentials.as_ref().map(|credentials| credentials.username().to_owned());
+        let lock = match self
+            .transactions
+            .take_lock(Claimant { id, user, node: base.identity.name.clone() })
+            .await
+        {
+            Ok(in_use) => HeldLock { lock, id, _in_use: in_use },
+            Err(SessionError::Node(error)) => return Err(error),
+            Err(SessionError::Statement(error) | SessionError::Aborted(error)) => {
+                return Err(Error::Request(error.message));
+            }
+        };
+        if !self.on_writer(|writer| writer.can_dry_run(UNDO, versioned_extensions())).await? {
+            let empty =
+                EntryRequest { mode: Mode::Execute, transaction: false, statements: Vec::new() };
+            writes.batcher.propose_locked(Work::Batch(vec![empty]), 0).await?;
+        }
+        Ok(lock)
+    }
+
+    async fn on_writer<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Writer) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        self.transactions.state.engine.applier.borrow_writer(work).await.ok_or(Error::ShuttingDown)
+    }
+
+    fn local_failure(&self, fault: &LocalError) -> Error {
+        self.transactions.state.engine.durability.record_failure(fault);
+        Error::Request(fault.to_string())
+    }
+}

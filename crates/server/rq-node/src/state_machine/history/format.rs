@@ -1,0 +1,103 @@
+//! The files of the history, which consist of frames.
+//!
+//! ```text
+//! frame = length (4 bytes)  CRC-32C of the rest (4)  number (8)  payload      little-endian
+//! ```
+//!
+//! | file | frames |
+//! |---|---|
+//! | `INDEX.journal` | one for each entry from `INDEX` on: its index, and its length-delimited [`Write`]s |
+//! | `INDEX.segment` | the time of the newest write with a [`SegmentSummary`](rq_history::SegmentSummary); then the compressed journal |
+//! | `INDEX.POSITION.rows` | the compressed chunks of one large write |
+//!
+//! The number of a compressed frame is the length of its content.
+
+use std::io;
+
+use bytes::Bytes;
+use prost::Message as _;
+use rq_history::{Damaged, Write};
+use rq_storage::File;
+
+const HEADER_BYTES: usize = 16;
+const COMPRESSION_LEVEL: i32 = 1;
+
+/// A frame whose checksum is valid.
+pub(super) struct Frame {
+    pub(super) number: u64,
+    pub(super) payload: Bytes,
+}
+
+impl Frame {
+    pub(super) fn encode(number: u64, payload: &[u8]) -> io::Result<Vec<u8>> {
+        let length = u32::try_from(payload.len()).map_err(io::Error::other)?;
+        let number = number.to_le_bytes();
+        let checksum = crc32c::crc32c_append(crc32c::crc32c(&number), payload);
+        Ok([&length.to_le_bytes()[..], &checksum.to_le_bytes(), &number, payload].concat())
+    }
+
+    pub(super) fn encode_compressed(content: &[u8]) -> io::Result<Vec<u8>> {
+        Self::encode(content.len() as u64, &zstd::bulk::compress(content, COMPRESSION_LEVEL)?)
+    }
+
+    /// Takes the next frame; `None` at the end, and if the frame is incomplete or damaged.
+    pub(super) fn decode(bytes: &mut Bytes) -> Option<Self> {
+        let (length, rest) = bytes.split_first_chunk()?;
+        let (checksum, rest) = rest.split_first_chunk()?;
+        let end = HEADER_BYTES + u32::from_le_bytes(*length) as usize;
+        if crc32c::crc32c(bytes.get(8..end)?) != u32::from_le_bytes(*checksum) {
+            return None;
+        }
+        let number = u64::from_le_bytes(*rest.first_chunk()?);
+        Some(Self { number, payload: bytes.split_to(end).slice(HEADER_BYTES..) })
+    }
+
+    pub(super) fn read(file: &dyn File, offset: u64) -> io::Result<Self> {
+        let length =
+            read_range(file, offset, 4)?.first_chunk().copied().map_or(0, u32::from_le_bytes);
+        let mut bytes = read_range(file, offset, HEADER_BYTES as u64 + u64::from(length))?;
+        Self::decode(&mut bytes).ok_or_else(damaged)
+    }
+
+    pub(super) fn encoded_length(&self) -> usize {
+        HEADER_BYTES + self.payload.len()
+    }
+
+    pub(super) fn decompress(&self) -> io::Result<Bytes> {
+        let length = u32::try_from(self.number).map_err(|_| damaged())?;
+        zstd::bulk::decompress(&self.payload, length as usize).map(Bytes::from)
+    }
+
+    /// The writes in a frame of a journal.
+    pub(super) fn writes(&self) -> impl Iterator<Item = Result<Write, Damaged>> + use<> {
+        let mut rest = self.payload.clone();
+        std::iter::from_fn(move || {
+            if rest.is_empty() {
+                return None;
+            }
+            Some(
+                Write::decode_length_delimited(&mut rest)
+                    .map_err(|_| Damaged)
+                    .inspect_err(|_| rest.clear()),
+            )
+        })
+    }
+}
+
+/// Reads up to `length` bytes.
+pub(super) fn read_range(file: &dyn File, offset: u64, length: u64) -> io::Result<Bytes> {
+    let length = length.min(file.length()?.saturating_sub(offset));
+    let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+    let mut filled = 0;
+    while filled < bytes.len() {
+        match file.read_at(&mut bytes[filled..], offset + filled as u64)? {
+            0 => bytes.truncate(filled),
+            count => filled += count,
+        }
+    }
+    Ok(bytes.into())
+}
+
+pub(super) fn damaged() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, Damaged)
+}
