@@ -29,7 +29,7 @@ use tokio::{
     sync::watch,
 };
 
-use crate::{diagnostic, server::Server};
+use crate::{diagnostic, own_writes::OwnWrites, server::Server};
 
 /// The timeout for listing the members.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -52,6 +52,8 @@ pub(crate) struct Connection {
     members: Arc<Mutex<Members>>,
     /// The server program, once it is known.
     pub(crate) server: Option<Server>,
+    /// What `.undo` can revert.
+    pub(crate) own_writes: OwnWrites,
 }
 
 #[derive(Default)]
@@ -112,14 +114,31 @@ impl Connection {
         let (interrupt, _) = watch::channel(false);
         let members = Members { nodes: Vec::new(), requested_at: Some(Instant::now()) };
         let members = Arc::new(Mutex::new(members));
-        Ok(Self { runtime, client, interrupt, catches_interrupts: false, members, server: None })
+        Ok(Self {
+            runtime,
+            client: attributed(client),
+            own_writes: OwnWrites::default(),
+            interrupt,
+            catches_interrupts: false,
+            members,
+            server: None,
+        })
     }
 
     /// Switches to another client, and discards what is cached about the old cluster.
     pub(crate) fn change(&mut self, client: Client) {
-        self.client = client;
+        self.client = attributed(client);
+        self.own_writes.clear();
         self.members = Arc::default();
         self.server = None;
+    }
+
+    /// Assigns the latest writes to a statement or a command that has ended with `result`.
+    pub(crate) fn record_writes(&mut self, group: u64, result: &Result<(), Failure>) {
+        let is_unknown =
+            result.as_ref().is_err_and(|failure| matches!(failure.exit, Exit::OutcomeUnknown));
+        let ids = self.client.take_write_ids().into_iter().map(|id| id.parse().ok());
+        self.own_writes.end_group(group, ids.chain(is_unknown.then_some(None)));
     }
 
     /// The underlying HTTP client.
@@ -427,4 +446,9 @@ impl Read for Body<'_> {
         self.rest.copy_to_slice(&mut buffer[..length]);
         Ok(length)
     }
+}
+
+/// Names the shell in the history of writes, and collects the IDs of its writes.
+fn attributed(client: Client) -> Client {
+    client.with_header("user-agent", "rqsh").with_write_ids()
 }

@@ -41,6 +41,7 @@ impl Shell {
             let text = if history::is_storable(&item.text) { &item.text } else { "…" };
             self.target.note(&format!("> {text}"));
         }
+        let group = self.connection.own_writes.begin_group();
         let done = match item.kind {
             ItemKind::Command => (self.run_command)(self, &item.text),
             ItemKind::Statement => {
@@ -50,6 +51,7 @@ impl Shell {
         };
         // A script may have left writes of a transaction on the server queued.
         let done = if self.scripts.depth == 0 { done.and(self.catch_up()) } else { done };
+        self.connection.record_writes(group, &done);
         let counts = self.last.counts.take();
         let is_queued = self.session.transaction.as_ref().is_some_and(|open| {
             open.live.as_ref().is_none_or(|live| live.affected.len() < open.statements.len())

@@ -14,6 +14,7 @@ mod diagnostic;
 mod exports;
 mod keywords;
 mod output;
+mod own_writes;
 mod parameters;
 mod plan;
 mod script;

@@ -13,10 +13,11 @@ const GLOBAL_OPTIONS: &str =
     "Global options (--host, --profile, --output, --dry-run, --yes and more): see rqctl --help";
 
 /// The headings in the help of `rqctl` itself, each with its commands.
-const TASKS: [(&str, &[&str]); 9] = [
+const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
     ("Check a cluster", &["status", "health", "doctor", "bench", "diag"]),
     ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "recover"]),
+    ("Find and undo a mistake", &["history", "undo"]),
     ("Back up", &["backup", "archive", "store"]),
     ("Restore and load data", &["restore", "boot", "load"]),
     ("Run applications", &["app", "mount", "handover"]),

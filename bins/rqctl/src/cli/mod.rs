@@ -13,8 +13,8 @@ use clap::{
     error::ErrorKind,
 };
 use rq_admin::cli::{
-    Archive, Backup, Boot, Doctor, GlobalOptions, Health, Leader, Load, Node, Restore, Snapshot,
-    Status, Store, Transaction,
+    Archive, Backup, Boot, Doctor, GlobalOptions, Health, History, Leader, Load, Node, Restore,
+    Snapshot, Status, Store, Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
@@ -132,6 +132,10 @@ pub enum Command {
     /// List and abort open transactions
     #[command(subcommand, arg_required_else_help = true)]
     Transaction(Transaction),
+    /// List recent writes: who changed which rows, when, and with which statement
+    History(History),
+    /// Revert wrong writes, and keep all later ones
+    Undo(Undo),
     /// Send any request to the HTTP API
     Api(Api),
     /// Create, list, verify and prune backups

@@ -20,6 +20,7 @@ use rq_admin::{
     commands::{
         archive,
         backup::{self, store},
+        history,
         maintenance::{snapshot, transaction},
         members::{leader, node},
         monitoring::{diag, doctor, health, status, tls},
@@ -63,6 +64,8 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
             snapshot::reap(context, node.as_deref()).await
         }
         Command::Transaction(command) => transaction::run(context, &command).await,
+        Command::History(args) => history::run(context, &args).await,
+        Command::Undo(args) => history::undo(context, &args).await.map(drop),
         Command::Api(args) => api::run(context, &args).await,
         Command::Backup(command) => backup::run(context, &command).await,
         Command::Restore(Restore::Plan(from)) => plan::plan(context, &from).await,

@@ -16,6 +16,7 @@ mod schema;
 mod settings;
 mod shapes;
 mod watch;
+mod writes;
 
 use rq_terminal::failure::Failure;
 
@@ -127,6 +128,8 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Expvar => cluster::expvar,
         CommandId::Extensions => cluster::extensions,
         CommandId::Sysdump => cluster::sysdump,
+        CommandId::Writes => writes::writes,
+        CommandId::Undo => writes::undo,
         CommandId::Import => import::import,
         CommandId::Backup => cluster::backup,
         CommandId::Dump => cluster::dump,

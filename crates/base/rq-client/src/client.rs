@@ -56,6 +56,8 @@ pub struct Client {
     pub(crate) relaying_cluster: Arc<Mutex<Option<String>>>,
     /// The member for which all requests are meant; see [`Client::for_node`].
     pub(crate) recipient: Option<Arc<Recipient>>,
+    /// The IDs that [`Client::take_write_ids`] has not returned yet.
+    pub(crate) write_ids: Option<Arc<Mutex<Vec<String>>>>,
 }
 
 /// The result of a host's readiness check.
@@ -117,6 +119,7 @@ impl Client {
             headers,
             relaying_cluster,
             recipient: None,
+            write_ids: None,
         })
     }
 
@@ -142,7 +145,24 @@ impl Client {
             return Err(Error::Settings(reason));
         }
         let client = Self::new(Options { hosts, ..Options::clone(&self.options) })?;
-        Ok(Self { trace: self.trace, headers: self.headers.clone(), ..client })
+        Ok(Self {
+            trace: self.trace,
+            headers: self.headers.clone(),
+            write_ids: self.write_ids.clone(),
+            ..client
+        })
+    }
+
+    /// Returns a client that collects the IDs of its writes and those of its clones, for [`Client::take_write_ids`].
+    #[must_use]
+    pub fn with_write_ids(self) -> Self {
+        Self { write_ids: Some(Arc::default()), ..self }
+    }
+
+    /// Returns the IDs under which the history lists the writes since the last call, such as `5012.3`. Nodes before
+    /// 0.6.0 report none.
+    pub fn take_write_ids(&self) -> Vec<String> {
+        self.write_ids.as_ref().map(|ids| std::mem::take(&mut *lock(ids))).unwrap_or_default()
     }
 
     /// Returns a client that logs each request and its response as one line, without credentials or bodies.
@@ -257,6 +277,12 @@ impl Client {
                     continue;
                 }
                 Ok(response) => {
+                    if let Some(ids) = &self.write_ids
+                        && let Some(Ok(list)) =
+                            response.headers().get(rq_api::headers::WRITE).map(|list| list.to_str())
+                    {
+                        lock(ids).extend(list.split(',').map(|id| id.trim().to_owned()));
+                    }
                     self.preferred.store(index, Ordering::Relaxed);
                     return Ok(response);
                 }

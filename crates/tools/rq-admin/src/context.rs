@@ -78,7 +78,8 @@ impl Context {
     pub fn client(&self) -> Result<Client, Failure> {
         let client = match &self.client {
             Some(client) => client.clone(),
-            None => Client::new(self.settings()?.options(self.limits())?)?,
+            None => Client::new(self.settings()?.options(self.limits())?)?
+                .with_header("user-agent", "rqctl"),
         };
         Ok(client.with_trace(self.global.verbose.then_some(terminal::say)))
     }
@@ -271,10 +272,10 @@ impl Context {
         self.done(&format!("{text}\nTo undo: {undo}"), name, data)
     }
 
-    /// Tells the user that only a restore undoes a data change. The shell omits this, as for any statement.
+    /// Tells the user how to undo a script or an import. The shell omits this, as for any statement.
     pub fn print_undo_hint(&self) {
         if self.global.output == Format::Table && !self.global.dry_run && !self.is_in_shell() {
-            self.say("To undo, restore an earlier backup or restore point");
+            self.say("To undo, find the writes with rqctl history, or restore an earlier backup");
         }
     }
 

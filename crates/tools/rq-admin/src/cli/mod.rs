@@ -5,6 +5,7 @@ mod backup;
 mod cluster;
 mod doctor;
 mod global;
+mod history;
 mod load;
 mod parsing;
 mod retention;
@@ -21,6 +22,7 @@ pub use self::{
     cluster::{Health, Leader, Node, NodeState, Snapshot, Status, Transaction},
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},
+    history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},
     load::{Boot, ColumnType, Decimal, Existing, Load, RowFormat, Rows},
     parsing::{attach_compress_value, reason, unless_accidental_help},
     retention::Retention,

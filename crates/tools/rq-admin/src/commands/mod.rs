@@ -2,6 +2,7 @@
 
 pub mod archive;
 pub mod backup;
+pub mod history;
 pub mod maintenance;
 pub mod members;
 pub mod monitoring;

@@ -1,0 +1,58 @@
+//! Remembers the IDs of this shell's writes, in the groups that one `.undo` reverts.
+
+use std::collections::VecDeque;
+
+use rq_history::WriteId;
+
+/// How many writes are remembered, which is also the most that one undo takes.
+const WRITES_MAX: usize = 1_000_000;
+
+/// The writes by statement or dot command. A command's group includes the writes of the scripts that it runs.
+#[derive(Debug, Default)]
+pub(crate) struct OwnWrites {
+    /// The number of the group, and the ID unless it is unknown.
+    writes: VecDeque<(u64, Option<WriteId>)>,
+    last_group: u64,
+}
+
+impl OwnWrites {
+    pub(crate) fn begin_group(&mut self) -> u64 {
+        self.last_group += 1;
+        self.last_group
+    }
+
+    pub(crate) fn end_group(&mut self, group: u64, ids: impl Iterator<Item = Option<WriteId>>) {
+        for (nested, _) in self.writes.iter_mut().rev().take_while(|(nested, _)| *nested > group) {
+            *nested = group;
+        }
+        self.writes.extend(ids.map(|id| (group, id)));
+        if self.writes.len() > WRITES_MAX {
+            self.writes.drain(..self.writes.len() - WRITES_MAX);
+            // The oldest group may be incomplete now.
+            self.writes[0].1 = None;
+        }
+    }
+
+    /// The IDs of the last group, or none if there is no group. `None` if an ID is unknown.
+    pub(crate) fn last(&self) -> Option<Vec<WriteId>> {
+        self.writes.range(self.start_of_last()..).map(|(_, id)| *id).collect()
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.writes.clear();
+    }
+
+    pub(crate) fn forget_last(&mut self) {
+        self.writes.truncate(self.start_of_last());
+    }
+
+    /// Forgets writes that were undone by their IDs.
+    pub(crate) fn forget(&mut self, undone: &[WriteId]) {
+        self.writes.retain(|(_, id)| id.is_none_or(|id| !undone.contains(&id)));
+    }
+
+    fn start_of_last(&self) -> usize {
+        let last = self.writes.back().map_or(0, |(group, _)| *group);
+        self.writes.partition_point(|(group, _)| *group < last)
+    }
+}

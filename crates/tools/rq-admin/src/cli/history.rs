@@ -1,0 +1,148 @@
+//! The arguments of `history` and `undo`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueHint};
+use jiff::{
+    Timestamp, Zoned,
+    civil::{DateTime, Time},
+};
+use rq_archive::At;
+use rq_history::{WriteId, document::Criteria};
+
+/// The conditions that choose writes.
+#[derive(Args, Clone, Debug, Default)]
+pub struct WriteFilters {
+    /// Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub since: Option<Timestamp>,
+    /// Only writes at or before this time
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub until: Option<Timestamp>,
+    /// Only the changes to this table; may be repeated
+    #[arg(long = "table", value_name = "NAME")]
+    pub tables: Vec<String>,
+    /// Only the writes of this user
+    #[arg(long, value_name = "USER")]
+    pub by: Option<String>,
+    /// Only writes that changed at least this many rows
+    #[arg(long, value_name = "COUNT")]
+    pub min_rows: Option<u64>,
+    /// Only writes with the same statements as this write, with any values
+    #[arg(long, value_name = "ID")]
+    pub like: Option<WriteId>,
+    /// Only writes that precede this write
+    #[arg(long, value_name = "ID")]
+    pub before: Option<WriteId>,
+}
+
+/// The arguments of `history`.
+#[derive(Args, Clone, Debug)]
+pub struct History {
+    /// The subcommand, if any.
+    #[command(subcommand)]
+    pub command: Option<HistoryCommand>,
+    /// The writes to list.
+    #[command(flatten)]
+    pub list: HistoryList,
+}
+
+/// The arguments of a list of writes.
+#[derive(Args, Clone, Debug)]
+pub struct HistoryList {
+    /// The conditions.
+    #[command(flatten)]
+    pub filters: WriteFilters,
+    /// Show the changes of one row of --table: its primary key, with commas between the parts, or else its row ID
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
+    pub row: Option<String>,
+    /// Maximum number of writes, newest first; 0 means all [default: 50 in a table, otherwise all]
+    #[arg(long, value_name = "COUNT")]
+    pub limit: Option<usize>,
+}
+
+/// The subcommands of `history`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum HistoryCommand {
+    /// Show one write with its rows
+    Show {
+        /// ID of the write, like 5012.3
+        id: WriteId,
+        /// Maximum number of rows
+        #[arg(long, value_name = "COUNT", default_value_t = 100)]
+        rows: usize,
+    },
+}
+
+/// The arguments of `undo`.
+#[derive(Args, Clone, Debug)]
+pub struct Undo {
+    /// IDs of the writes, like 5012.3; rqctl history lists them
+    #[arg(value_name = "ID")]
+    pub ids: Vec<WriteId>,
+    /// The conditions.
+    #[command(flatten)]
+    pub filters: WriteFilters,
+    /// Leave this column of updated rows as it is now, like updated_at or orders.updated_at; may be repeated
+    #[arg(long = "keep-column", value_name = "NAME")]
+    #[expect(clippy::doc_markdown, reason = "the comment is the help")]
+    pub keep_columns: Vec<String>,
+    /// Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
+    #[arg(long)]
+    pub skip_conflicts: bool,
+    /// Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
+    #[arg(long, value_name = "DIR", requires = "skip_conflicts", value_hint = ValueHint::DirPath)]
+    pub skipped_dir: Option<PathBuf>,
+}
+
+impl WriteFilters {
+    /// The criteria for the writes that meet these conditions, and have one of the IDs if any are given.
+    pub fn criteria(&self, ids: &[WriteId]) -> Criteria {
+        let Self { since, until, tables, by, min_rows, like, before } = self.clone();
+        Criteria {
+            ids: ids.to_vec(),
+            since,
+            until,
+            tables,
+            by,
+            min_rows: min_rows.unwrap_or_default(),
+            like,
+            before,
+        }
+    }
+}
+
+/// Parses what `--at` accepts as a time, and the local times that `history` prints.
+fn time(text: &str) -> Result<Timestamp, &'static str> {
+    if let Ok(At::Time(time)) = text.parse() {
+        return Ok(time);
+    }
+    local_time(text.trim(), &Zoned::now()).ok_or(
+        "use a time such as 10:00, \"1 hour ago\", \"2026-11-20 10:00\" or 2026-11-20T10:00Z",
+    )
+}
+
+fn local_time(text: &str, now: &Zoned) -> Option<Timestamp> {
+    // The general parser of a time of day would ignore an offset, and read `12` as noon.
+    let of_day =
+        || ["%H:%M", "%H:%M:%S%.f"].iter().find_map(|format| Time::strptime(format, text).ok());
+    let local =
+        text.parse::<DateTime>().ok().or_else(|| Some(now.date().to_datetime(of_day()?)))?;
+    now.time_zone().to_timestamp(local).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_without_a_zone_is_local() {
+        let now = "2026-12-31T12:00+02:00[+02:00]".parse().unwrap();
+        for text in ["9:05", "09:05:00", "2026-12-31 09:05"] {
+            assert_eq!(local_time(text, &now), "2026-12-31T07:05Z".parse().ok(), "{text}");
+        }
+        for text in ["", "12", "10:00+01:00", "25:00", "5012.3"] {
+            assert_eq!(local_time(text, &now), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! `history` and `undo`: finds a wrong write, and reverts it. The nodes do the work; these commands present it.
+
+mod list;
+mod text;
+mod undo;
+
+pub use self::{
+    list::{list, run},
+    undo::undo,
+};

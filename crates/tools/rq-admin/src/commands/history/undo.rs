@@ -1,0 +1,325 @@
+//! `undo`: shows the plan, asks, and has the leader revert the writes.
+
+use std::{
+    env,
+    io::{self, Write as _},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rq_api::paths;
+use rq_client::{Client, Effect, Request, Response};
+use rq_history::{
+    WriteId,
+    document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
+};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    report::{Format, Report},
+    terminal::{self, Danger},
+};
+use serde_json::json;
+
+use super::text;
+use crate::{Context, cli::Undo, command_line};
+
+/// How long the leader may work on a request without sending anything.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+const SKIPPING_WARNING: &str = "skipping rows can revert only one side of a transfer, or of any other change that belongs together";
+
+/// A report, and the rest of its response, which lists the skipped rows.
+struct Received {
+    report: UndoReport,
+    rest: Vec<u8>,
+    response: Response,
+}
+
+/// `undo`. Returns the outcome, which is `Planned` after a dry run.
+pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure> {
+    let mut request = first_request(context, args)?;
+    let directory =
+        args.skip_conflicts.then(|| skipped_directory(args.skipped_dir.as_deref())).transpose()?;
+    let client = context.without_default_timeout(&context.client()?);
+    let mut is_plan_shown = false;
+    loop {
+        let received = send(context, &client, &request).await?;
+        let report = &received.report;
+        if !is_plan_shown {
+            report.warnings.iter().for_each(|warning| terminal::warn(warning));
+        }
+        let danger = match report.outcome {
+            UndoOutcome::Done => return finish(context, received, directory, is_plan_shown).await,
+            UndoOutcome::Planned if request.dry_run => {
+                context.production.clone().map_or(Danger::Moderate, Danger::Severe)
+            }
+            UndoOutcome::Unconfirmed if !request.confirm => {
+                Danger::Severe(report.newest.unwrap_or_default().to_string())
+            }
+            _ => return stop(context, args, report),
+        };
+        if context.global.dry_run || context.global.output == Format::Table {
+            print(context, report, text::plan(report))?;
+        }
+        is_plan_shown = true;
+        if !report.conflicts.is_empty() {
+            terminal::warn(SKIPPING_WARNING);
+        }
+        if context.global.dry_run {
+            let consent = if let Danger::Severe(name) = danger {
+                format!("--confirm={name}")
+            } else {
+                "--yes".to_owned()
+            };
+            context.say(&format!(
+                "Nothing was changed; to revert the rows, use {consent} instead of --dry-run"
+            ));
+            return context.end_dry_run(true).map(|()| UndoOutcome::Planned);
+        }
+        context.consent.ask(&format!("This reverts {}", summary(report)), &danger)?;
+        // Writes that have come since the plan are not what the user agreed to.
+        request.writes.before = report.newest.map(|id| WriteId { position: id.position + 1, ..id });
+        request.confirm = report.outcome == UndoOutcome::Unconfirmed;
+        request.dry_run = false;
+    }
+}
+
+fn first_request(context: &Context, args: &Undo) -> Result<UndoRequest, Failure> {
+    let writes = args.filters.criteria(&args.ids);
+    if !writes.is_selective() {
+        let list = context.command(&["history"]);
+        let message = format!(
+            "name the writes by ID, or with --since, --like, --by or --min-rows; to find them, run: {list}"
+        );
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    Ok(UndoRequest {
+        writes,
+        keep_columns: args.keep_columns.clone(),
+        skip_conflicts: args.skip_conflicts,
+        dry_run: context.global.dry_run || !context.consent.yes || context.production.is_some(),
+        ..UndoRequest::default()
+    })
+}
+
+async fn send(
+    context: &Context,
+    client: &Client,
+    request: &UndoRequest,
+) -> Result<Received, Failure> {
+    let request = Request {
+        content_type: Some("application/json".to_owned()),
+        effect: if request.dry_run { Effect::Read } else { Effect::Write },
+        patience: Some(RESPONSE_TIMEOUT),
+        ..Request::post(paths::UNDO, serde_json::to_vec(request).unwrap_or_default().into())
+    };
+    exchange(client, request).await.map_err(|error| {
+        let mut failure = text::request_failure(error, "load");
+        if failure.exit == Exit::OutcomeUnknown {
+            let list = context.command(&["history"]);
+            failure.message += &format!(
+                "\nThe undo has happened whole or not at all. To find out which, run: {list}"
+            );
+        }
+        failure
+    })
+}
+
+async fn exchange(client: &Client, request: Request) -> Result<Received, rq_client::Error> {
+    let mut response = client.send(request).await?;
+    let is_json = response
+        .headers()
+        .get("content-type")
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
+    if !(is_json && matches!(response.status().as_u16(), 403 | 409 | 501)) {
+        response = response.accept().await?;
+    }
+    let (mut line, mut rest) = (Vec::new(), Vec::new());
+    while let Some(chunk) = response.chunk().await? {
+        let end = chunk.iter().position(|byte| *byte == b'\n');
+        line.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
+        if let Some(end) = end {
+            rest.extend_from_slice(&chunk[end + 1..]);
+            break;
+        }
+    }
+    let report = serde_json::from_slice(&line)
+        .map_err(|error| response.lost(format!("invalid response: {error}")))?;
+    Ok(Received { report, rest, response })
+}
+
+fn print(context: &Context, report: &UndoReport, text: String) -> Result<(), Failure> {
+    context.print_unless_quiet(&Report { data: json!(report), names: Vec::new(), text })
+}
+
+fn summary(report: &UndoReport) -> String {
+    let rows = text::quantity(report.tables.values().map(|table| table.rows).sum(), "row");
+    match (report.write_count, report.newest) {
+        (1, Some(id)) => format!("{rows} of write {id}"),
+        (count, _) => format!("{rows} of {}", text::quantity(count, "write")),
+    }
+}
+
+/// Reports a committed undo. If the leader's first response was lost, the report has only the ID.
+async fn finish(
+    context: &Context,
+    mut received: Received,
+    directory: Option<PathBuf>,
+    is_plan_shown: bool,
+) -> Result<UndoOutcome, Failure> {
+    let report = std::mem::take(&mut received.report);
+    let id = report.id.unwrap_or_default().to_string();
+    let skipped: u64 = report.tables.values().map(|table| table.conflicts).sum();
+    let mut data = json!(report);
+    let mut failure = None;
+    if !is_plan_shown && context.global.output == Format::Table {
+        print(context, &report, text::plan(&report))?;
+    }
+    match directory {
+        Some(directory) if skipped > 0 => {
+            if !is_plan_shown {
+                terminal::warn(SKIPPING_WARNING);
+            }
+            match save_skipped(&directory, &id, received).await {
+                Ok(path) => {
+                    context.say_despite_quiet(&format!(
+                        "saved {} in {}",
+                        text::quantity(skipped, "skipped row"),
+                        path.display()
+                    ));
+                    data["skipped_file"] = json!(path.to_string_lossy());
+                }
+                Err(error) => failure = Some(format!("{}: {error}", directory.display())),
+            }
+        }
+        Some(_) if report.write_count == 0 => {
+            failure = Some("the leader failed before it listed them".to_owned());
+        }
+        _ => {}
+    }
+    let done = if report.write_count == 0 { "the writes".to_owned() } else { summary(&report) };
+    let redo =
+        if context.is_in_shell() { format!(".undo {id}") } else { context.command(&["undo", &id]) };
+    context.changed(&format!("reverted {done}"), &id, data, &redo)?;
+    failure.map_or(Ok(UndoOutcome::Done), |cause| {
+        let message = format!("the undo is done, but any skipped rows were not saved: {cause}. The history still has their old values");
+        Err(Failure::new(Exit::Sql, message))
+    })
+}
+
+/// Finds a writable directory before anything is changed.
+fn skipped_directory(named: Option<&Path>) -> Result<PathBuf, Failure> {
+    let check = |directory: PathBuf| match tempfile::tempfile_in(&directory) {
+        Ok(_) => Ok(directory),
+        Err(error) => Err(Failure::new(
+            Exit::Usage,
+            format!(
+                "cannot save skipped rows in {}: {}; name another directory with --skipped-dir",
+                directory.display(),
+                error.kind()
+            ),
+        )),
+    };
+    match named {
+        Some(directory) => check(directory.to_owned()),
+        None => check(env::current_dir().unwrap_or_else(|_| env::temp_dir()))
+            .or_else(|_| check(env::temp_dir())),
+    }
+}
+
+/// Writes a new file that only its owner can read.
+async fn save_skipped(directory: &Path, id: &str, mut received: Received) -> io::Result<PathBuf> {
+    let mut file = tempfile::Builder::new()
+        .prefix(&format!("skipped-{id}-"))
+        .suffix(".ndjson")
+        .tempfile_in(directory)?;
+    file.write_all(&received.rest)?;
+    while let Some(chunk) = received.response.chunk().await.map_err(io::Error::other)? {
+        file.write_all(&chunk)?;
+    }
+    file.as_file().sync_all()?;
+    Ok(file.keep()?.1)
+}
+
+/// Reports why nothing was changed.
+fn stop(context: &Context, args: &Undo, report: &UndoReport) -> Result<UndoOutcome, Failure> {
+    let has_conflicts = report.outcome == UndoOutcome::Conflicts;
+    print(context, report, if has_conflicts { text::plan(report) } else { String::new() })?;
+    let refusal = report.refusal.clone().unwrap_or_default();
+    Err(match report.outcome {
+        // A write that changed nothing is as good as undone, unless the user may have mistyped its name.
+        UndoOutcome::NothingToUndo
+            if report.write_count > 0
+                || (context.is_in_shell() && args.filters.tables.is_empty()) =>
+        {
+            context.say("there is nothing to revert");
+            return Ok(UndoOutcome::NothingToUndo);
+        }
+        UndoOutcome::NothingToUndo => Failure::new(
+            Exit::Refused,
+            format!(
+                "no write to undo was found; to list the writes, run: {}",
+                context.command(&["history"])
+            ),
+        ),
+        UndoOutcome::Conflicts => Failure::new(Exit::Refused, conflict_advice(report)),
+        UndoOutcome::Unauthorized => Failure::new(Exit::Unauthorized, refusal.message),
+        UndoOutcome::Unsupported => Failure::new(Exit::Incompatible, refusal.message),
+        _ => Failure::new(Exit::Refused, refusal_advice(context, &refusal)),
+    })
+}
+
+fn conflict_advice(report: &UndoReport) -> String {
+    let conflicts = report.tables.values().map(|table| table.conflicts).sum();
+    let mut advice = format!(
+        "nothing was changed, because of a conflict in {}",
+        text::quantity(conflicts, "row")
+    );
+    // Keeping the only column that the writes have set would revert nothing.
+    let columns = report
+        .tables
+        .values()
+        .filter(|table| table.columns.len() > 1)
+        .flat_map(|table| &table.conflicts_by_column);
+    if let Some((column, _)) = columns.max_by_key(|(_, rows)| **rows) {
+        advice += &format!(
+            "\nTo leave {column} as it is now in all rows, add {}",
+            command_line(&["--keep-column", column])
+        );
+    }
+    if report.tables.values().any(|table| table.rows > 0 || table.created) {
+        advice += "\nTo revert the other rows, add --skip-conflicts";
+    } else if let Some(later) = report.conflicts.iter().filter_map(|conflict| conflict.write).max()
+    {
+        advice += &format!(
+            "\nIf the later write {later} was wrong too, undo it first; --skip-conflicts would leave no row to revert"
+        );
+    }
+    advice
+}
+
+fn refusal_advice(context: &Context, refusal: &Refusal) -> String {
+    fn table_flags(tables: &[String]) -> Vec<&str> {
+        tables.iter().flat_map(|table| ["--table", table]).collect()
+    }
+    let mut advice = refusal.message.clone();
+    if !refusal.undoable_tables.is_empty() {
+        advice += &format!(
+            "\nTo revert only the rows that can be reverted, add {}",
+            command_line(&table_flags(&refusal.undoable_tables))
+        );
+    }
+    if let Some(index) = refusal.restore_index.map(|index| index.to_string()) {
+        let mut words = vec!["restore", "run", "ARCHIVE", "--at", &index];
+        words.extend(if refusal.restore_tables.is_empty() {
+            vec!["--table", "NAME"]
+        } else {
+            table_flags(&refusal.restore_tables)
+        });
+        advice += &format!(
+            "\nA restore brings tables back, but discards their later writes: {}\nFor backups and other ways, see: rqctl runbook roll-back",
+            context.command(&words)
+        );
+    }
+    advice
+}
