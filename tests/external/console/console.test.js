@@ -356,6 +356,24 @@ describe("backup and restore", () => {
   });
 });
 
+describe("history", () => {
+  test("shows a write with its rows as text, and the command that undoes it", async () => {
+    await execute("UPDATE users SET name = '<img src=x>'");
+    const { page, faults } = await visit(`${address}#history`);
+    const write = page.locator("#history-list > details").first();
+    await write.getByText("users: 2 updated").click();
+    const id = await write.locator("strong").innerText();
+    await write.getByText(`rqctl undo ${id}`).waitFor();
+    assert.deepEqual(await write.getByRole("cell", { name: "id = " }).allTextContents(), ["id = 1", `id = ${BIG}`]);
+    await write.getByRole("cell", { name: "name = 'Ada'" }).waitFor();
+    assert.equal(await write.locator("img, script, button").count(), 0);
+    await page.getByRole("textbox", { name: "Changed table" }).fill("missing");
+    await page.getByRole("button", { name: "Search" }).click();
+    await page.getByText("No recorded write matches.").waitFor();
+    assert.deepEqual(faults, []);
+  });
+});
+
 describe("changes", () => {
   test("are shown as they arrive, and resume after the last one on reconnecting", async () => {
     /** @type {(string | null)[]} */
@@ -479,7 +497,7 @@ describe("everybody", () => {
   ])) {
     test(`sees each view whole: ${form}`, async () => {
       const { page } = await visit(address, options);
-      for (const view of ["overview", "activity", "tables/users", "sql", "cluster", "backup", "changes"]) {
+      for (const view of ["overview", "activity", "tables/users", "sql", "cluster", "backup", "history", "changes"]) {
         await page.goto(`${address}#${view}`);
         await page.locator("main > section:visible").waitFor();
         if (view === "sql") await run(page, "SELECT * FROM users; SELECT * FROM notes");

@@ -10,6 +10,7 @@ const PERMISSIONS = [
   ["db/statements", "query and status, and leader-ops to reset"],
   ["db/transactions", "query and status, and leader-ops to abort"],
   ["db/changes", "query"],
+  ["db/history", "backup, or query and execute for your own writes"],
   ["db/backup", "backup"],
   ["db/load", "load"],
   ["status", "status"],

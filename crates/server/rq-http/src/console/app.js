@@ -7,6 +7,7 @@ import * as changes from "./changes.js";
 import * as cluster from "./cluster.js";
 import { byId, make, problem } from "./dom.js";
 import * as editor from "./editor.js";
+import * as history from "./history.js";
 import { rememberChoice } from "./memory.js";
 import * as monitor from "./monitor.js";
 import * as names from "./names.js";
@@ -28,6 +29,7 @@ function route() {
   }
   if (view === "tables") tables.show(path, new URLSearchParams(parameters));
   if (view === "sql") names.load();
+  if (view === "history") history.show();
   if (view === "activity") activity.show();
   else activity.hide();
 }
@@ -70,7 +72,7 @@ byId("skip", HTMLElement).addEventListener("click", (event) => {
   main.focus();
 });
 if ("rawJSON" in JSON) {
-  for (const view of [overview, activity, editor, cluster, backup, changes]) view.start();
+  for (const view of [overview, activity, editor, cluster, backup, history, changes]) view.start();
   monitor.subscribe(showNode);
   monitor.refresh();
   window.addEventListener("hashchange", route);

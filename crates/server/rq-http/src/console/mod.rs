@@ -36,6 +36,7 @@ const FILES: &[(&str, &str, &str)] = &[
     script!("hrana.js"),
     script!("lines.js"),
     script!("members.js"),
+    script!("history.js"),
     script!("memory.js"),
     script!("monitor.js"),
     script!("names.js"),

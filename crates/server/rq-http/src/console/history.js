@@ -1,0 +1,128 @@
+// The history of writes: who changed which rows. It shows the command that undoes a write, and never runs it.
+
+import { call } from "./api.js";
+import { byId, hint, make, problem, records } from "./dom.js";
+import { asText, parse } from "./values.js";
+
+/** @import { Value } from "./values.js" */
+
+/** Maximum number of rows shown for a write. */
+const ROWS = 100;
+/** Maximum number of characters shown of a value or a statement. */
+const CHARACTERS = 200;
+
+/** @typedef {Record<string, Value | {sql: string}>} Values */
+
+/**
+ * @typedef {object} Write
+ * @property {string} id
+ * @property {string} time
+ * @property {string | null} user
+ * @property {string | null} client
+ * @property {string[]} statements
+ * @property {string[]} notes
+ * @property {string[]} undoes
+ * @property {string | null} undone_by
+ * @property {string | null} cannot_undo
+ * @property {Record<string, Record<string, number>>} tables
+ * @property {{table: string, key: Values, before: Values | null, after: Values | null}[]} [rows]
+ * @property {boolean} [more_rows]
+ */
+
+const form = byId("history-form", HTMLFormElement);
+const list = byId("history-list", HTMLElement);
+const older = byId("history-older", HTMLButtonElement);
+
+/** The conditions of the list that is shown, with the position of its next page. */
+let conditions = new URLSearchParams();
+
+/** Initializes the form. */
+export function start() {
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    show();
+  });
+  older.addEventListener("click", () => load(conditions));
+}
+
+/** Lists the newest writes that match the form. */
+export function show() {
+  conditions = new URLSearchParams();
+  for (const { name, value } of form.querySelectorAll("input")) {
+    if (value.trim() !== "") conditions.set(name, value.trim());
+  }
+  load(conditions);
+}
+
+/**
+ * @param {URLSearchParams} query
+ * @returns {Promise<{writes: Write[], more: boolean, warnings: string[]}>}
+ */
+async function search(query) {
+  return parse(await (await call(`db/history?${query}`)).text());
+}
+
+/** @param {URLSearchParams} query */
+async function load(query) {
+  older.hidden = true;
+  try {
+    const { writes, more, warnings } = await search(query);
+    if (query !== conditions) return;
+    list.replaceChildren(...warnings.map((warning) => make("p", { className: "warning" }, warning)), ...writes.map(item));
+    if (writes.length === 0) list.append(hint("No recorded write matches."));
+    else query.set("before", writes[writes.length - 1].id);
+    older.hidden = !more;
+  } catch (error) {
+    if (query === conditions) list.replaceChildren(problem(error));
+  }
+}
+
+/**
+ * Renders a write, whose rows are fetched when it is opened.
+ * @param {Write} write
+ */
+function item(write) {
+  const counts = Object.entries(write.tables).flatMap(([table, rows]) =>
+    Object.entries(rows).flatMap(([verb, count]) => (count > 0 ? [`${table}: ${count.toLocaleString()} ${verb}`] : [])),
+  );
+  const origin = [new Date(write.time).toLocaleString(), write.user, write.client, ...counts].filter(Boolean);
+  const text = write.undoes.length > 0 ? `undo of ${write.undoes.join(", ")}` : write.statements.join("; ") || write.notes.join("; ");
+  const summary = make("summary", {}, make("strong", {}, write.id), ` ${origin.join(" · ")} `, make("code", {}, shortened(text)));
+  const element = make("details", {}, summary);
+  element.addEventListener("toggle", async () => element.append(...(await details(write))), { once: true });
+  return element;
+}
+
+/** @param {Write} write */
+async function details(write) {
+  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${write.id}`));
+  if (write.cannot_undo !== null) undo = make("p", {}, `Cannot be undone: ${write.cannot_undo}.`);
+  if (write.undone_by !== null) undo = make("p", {}, `Undone by write ${write.undone_by}.`);
+  try {
+    const found = write.rows ? write : (await search(new URLSearchParams({ id: write.id, rows: `${ROWS}` }))).writes[0];
+    if (found?.rows === undefined) return [undo, hint("No rows are recorded.")];
+    const rows = found.rows.map((row) => [row.table, ...[row.key, row.before, row.after].map(values)]);
+    const table = records(`Rows of write ${write.id}`, ["Table", "Key", "Before", "After"], rows);
+    return [undo, table, ...(found.more_rows ? [hint(`Only the first ${rows.length} rows are shown.`)] : [])];
+  } catch (error) {
+    return [undo, problem(error)];
+  }
+}
+
+/** @param {Values | null} row */
+function values(row) {
+  const cells = Object.entries(row ?? {}).map(([name, value]) => `${name} = ${shortened(literal(value))}`);
+  return cells.join(", ");
+}
+
+/** @param {Value | {sql: string}} value */
+function literal(value) {
+  if (value === null) return "NULL";
+  if (typeof value === "string") return `'${value}'`;
+  return typeof value === "object" && "sql" in value ? value.sql : asText(value);
+}
+
+/** @param {string} text */
+function shortened(text) {
+  return text.length > CHARACTERS ? `${text.slice(0, CHARACTERS)}…` : text;
+}
