@@ -78,6 +78,9 @@ mod hrana;
 /// Change data capture.
 mod changes;
 
+/// The history of writes, and undoing writes.
+mod history;
+
 /// SQLite extensions.
 mod extensions;
 

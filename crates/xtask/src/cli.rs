@@ -167,6 +167,8 @@ pub(crate) enum Benchmark {
     Archive,
     /// Encrypted backups and restores, beside unencrypted ones.
     Encryption,
+    /// The cost of recording writes, and the time to find and to undo one.
+    History,
     /// The requests that an archive sends to S3, for a busy and an idle database, and the time until a new leader archives.
     Requests,
     /// The shell: prompt, keys, rows; needs the program `script`.

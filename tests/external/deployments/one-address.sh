@@ -57,6 +57,9 @@ write_rows() {
   echo $'text\nimported' >rows.csv
   rqsh -c '.import rows.csv imported --create'
   rqctl load rows.csv --table notes
+  rqsh -c 'DELETE FROM notes' -c '.undo --yes' -c '.writes notes'
+  rqsh -c "UPDATE notes SET text = 'wrong'"
+  rqctl undo "$(rqctl history --limit 1 -o name)" --yes
   has_notes 'first\+imported'
 }
 

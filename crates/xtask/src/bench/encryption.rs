@@ -56,7 +56,7 @@ pub(super) fn measure(bench: &Bench, megabytes: u64) -> Result<(), Failure> {
 }
 
 /// Runs `rqctl`, and returns its duration in seconds and its peak memory.
-fn time(rqctl: &Path, words: &[&str]) -> Result<(f64, u64), Failure> {
+pub(super) fn time(rqctl: &Path, words: &[&str]) -> Result<(f64, u64), Failure> {
     let (began, mut process, mut memory) = (Instant::now(), Process::start(rqctl, words), 0);
     loop {
         match process.try_wait() {

@@ -19,6 +19,7 @@ mod encryption;
 mod endurance;
 mod figures;
 mod growth;
+mod history;
 mod mount;
 mod outages;
 mod pauses;
@@ -147,6 +148,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Data => data::measure(&mut bench, arguments.megabytes)?,
         Benchmark::Archive => archive::measure(&mut bench, arguments.megabytes)?,
         Benchmark::Encryption => encryption::measure(&bench, arguments.megabytes)?,
+        Benchmark::History => history::measure(&bench, arguments.quick)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,
     }
@@ -157,7 +159,12 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
 impl Bench {
     /// Starts a node with default flags in its own subdirectory of the data directory.
     fn node(&self, name: &str) -> Node {
-        Node::builder().program(&self.programs.rqd).directory(&self.directory.join(name)).start()
+        self.node_with(name, &[])
+    }
+
+    fn node_with(&self, name: &str, flags: &[&str]) -> Node {
+        let builder = Node::builder().program(&self.programs.rqd).flags(flags);
+        builder.directory(&self.directory.join(name)).start()
     }
 
     /// Starts the peer server in the same way, if there is one.
@@ -190,6 +197,7 @@ impl Bench {
             | Benchmark::Writes
             | Benchmark::Postgres
             | Benchmark::Growth
+            | Benchmark::History
             | Benchmark::Transactions => {
                 format!("each rate {rounds} × {seconds} s")
             }

@@ -60,7 +60,7 @@ pub(super) fn measure(bench: &mut Bench, is_quick: bool) -> Result<(), Failure> 
 }
 
 /// Runs `rqctl bench`, and returns the number at a JSON pointer of its result. A failed request is an error.
-fn load(
+pub(super) fn load(
     rqctl: &Path,
     node: &Node,
     flags: &[&str],

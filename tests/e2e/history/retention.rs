@@ -1,0 +1,78 @@
+//! The limits of the history, restarts, and lost files.
+
+use std::{fs, path::PathBuf};
+
+use rq_tests::Node;
+use serde_json::json;
+
+use super::{listed, numbers, undo, undo_with, write};
+use crate::members::wait;
+
+fn files(node: &Node, extension: &str) -> Vec<PathBuf> {
+    let paths =
+        fs::read_dir(node.directory().join("history")).unwrap().map(|entry| entry.unwrap().path());
+    paths.filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
+}
+
+fn insert_kilobytes(node: &Node, count: u32) -> String {
+    write(node, &format!("{} INSERT INTO large SELECT randomblob(1000) FROM n", numbers(count)))
+}
+
+#[test]
+fn a_killed_node_keeps_its_history_and_a_lost_file_is_a_gap() {
+    let mut node = Node::start();
+    write(&node, "CREATE TABLE t (a TEXT, b INT, PRIMARY KEY (b, a)); CREATE TABLE large (a)");
+    let ids =
+        [1, 2, 3].map(|number| write(&node, &format!("INSERT INTO t VALUES ('x', {number})")));
+    node.kill();
+    node.restart();
+    wait("the journal is not sealed", || !files(&node, "segment").is_empty());
+    let large = insert_kilobytes(&node, 1500);
+    for (query, id) in
+        [("table=T&row=2,x", &ids[1]), ("table=large&row=1400", &large), ("min_rows=2", &large)]
+    {
+        let found = node.get(&format!("/db/history?{query}")).json();
+        assert!(
+            found["writes"][0]["id"] == *id
+                && found["writes"][1].is_null()
+                && found["gaps"] == json!([]),
+            "{found}"
+        );
+    }
+    assert_eq!(node.get("/db/history?table=large&row=9999").json()["writes"], json!([]));
+
+    node.kill();
+    fs::write(&files(&node, "rows")[0], "").unwrap();
+    node.restart();
+    assert_eq!(node.get("/db/history").json()["gaps"].as_array().unwrap().len(), 1);
+    assert_eq!(undo_with(&node, &[&large], json!({}))["outcome"], "refused");
+    assert_eq!(undo_with(&node, &[&ids[0]], json!({}))["outcome"], "unconfirmed");
+    assert_eq!(undo_with(&node, &[&ids[0]], json!({ "confirm": true }))["outcome"], "done");
+}
+
+#[test]
+fn the_oldest_writes_go_first_and_an_oversized_one_evicts_nothing() {
+    let mut node = Node::builder().flags(["-limit-history-bytes", "400KiB"]).start();
+    write(&node, "CREATE TABLE t (a); CREATE TABLE large (a)");
+    let small = write(&node, "INSERT INTO t VALUES (1)");
+    let oversized = listed(&node, &insert_kilobytes(&node, 1000));
+    assert!(
+        oversized["tables"]["large"]["inserted"] == 1000
+            && oversized["cannot_undo"].to_string().contains("too large")
+    );
+    assert!(files(&node, "rows").is_empty());
+    undo(&node, &small);
+    let newest = [100; 5].map(|count| insert_kilobytes(&node, count));
+    wait("the limit is not enforced", || listed(&node, &newest[0]).is_null());
+    assert!(listed(&node, &small).is_null() && listed(&node, &newest[4]).is_object());
+
+    node.stop();
+    node.restart_with(&["-history-keep", "1s"]);
+    write(&node, "DELETE FROM large");
+    wait("the records do not expire", || {
+        ["journal", "segment", "rows"].iter().all(|kind| files(&node, kind).is_empty())
+    });
+    node.stop();
+    node.restart_with(&["-history-keep", "0"]);
+    assert!(!node.directory().join("history").exists());
+}
