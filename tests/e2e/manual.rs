@@ -35,6 +35,7 @@ executed! {
     connecting "connecting",
     multi_region "multi-region",
     clusters "clusters",
+    history "history",
     backups "backups",
     archive "archive",
     stores "stores",
