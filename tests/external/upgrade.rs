@@ -100,6 +100,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_6", FORMAT_6, backups_and_archives_restore, need_tools),
         suite!("format_6", FORMAT_6, the_change_stream_continues, need_tools),
         suite!("format_6", FORMAT_6, mixed_versions_interoperate, need_rqd_6),
+        suite!("format_6", FORMAT_6, undo_waits_for_the_last_member, need_rqd_6),
         suite!("format_6", FORMAT_6, rolling_upgrade_under_load, need_rqd_6),
     ]
 }
@@ -449,6 +450,30 @@ fn commit_a_row(cluster: &Cluster, member: usize) {
         Some(run_session(cluster, member, &transaction)).filter(|result| !needs_upgrade(result))
     });
     result.unwrap();
+}
+
+/// A write is recorded by the first upgraded member, and can be undone once all are upgraded.
+fn undo_waits_for_the_last_member(release: &Release) {
+    let directory = release.data();
+    let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
+    upgrade(&mut cluster, 0);
+    cluster.node(1).execute(r#"["CREATE TABLE mistakes AS SELECT 'old' AS state"]"#);
+    let mistake = cluster.node(0).post("/db/execute", r#"["DELETE FROM mistakes"]"#);
+    let mut undo = Command::new(binaries::rqctl());
+    undo.args([
+        "undo",
+        mistake.header("x-rq-write").unwrap(),
+        "--yes",
+        "--host",
+        cluster.node(0).http_addr(),
+    ]);
+    for member in [1, 2] {
+        assert_eq!(undo.output().unwrap().status.code(), Some(12));
+        upgrade(&mut cluster, member);
+    }
+    wait_until("the write is undone", || undo.output().unwrap().status.success());
+    assert_eq!(cluster.node(2).value("SELECT state FROM mistakes"), "old");
+    cluster.assert_equal_images();
 }
 
 /// Sessions can only read until the last member is upgraded.

@@ -243,8 +243,13 @@ impl Config {
             limits: Limits::check(&cli.own, memory::available())?,
             strict_infinity: cli.own.compat_strict_infinity.0,
             log: log(cli)?,
-            warnings: [cluster::warnings(cli), profiles::warnings(cli), archive::warnings(cli)]
-                .concat(),
+            warnings: [
+                cluster::warnings(cli),
+                profiles::warnings(cli),
+                archive::warnings(cli),
+                history_warnings(cli),
+            ]
+            .concat(),
             // Last, as rqlited notices these only when it opens its store.
             raft: raft(cli)?,
         })
@@ -255,6 +260,13 @@ impl Config {
         let scheme = if self.http.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.http.advertised)
     }
+}
+
+/// Warns about a retention such as `6m`, which may be meant as months.
+fn history_warnings(cli: &Cli) -> Vec<String> {
+    let keep = cli.own.history_keep;
+    let is_short = keep.positive().is_some_and(|keep| keep < Duration::from_secs(3600));
+    Vec::from_iter(is_short.then(|| format!("with -history-keep {keep}, a write can be undone for less than an hour; the unit for months is mo")))
 }
 
 /// Finds the data directory among the arguments after the flags.

@@ -151,8 +151,8 @@ commands! {
     Extensions "extensions" ("") ArgumentKind::Nothing, "List the loaded SQLite extensions";
     Sysdump "sysdump" ("FILE") ArgumentKind::File, "Write diagnostics from all members to a file";
     Import "import" ("FILE TABLE [--dry-run] [--create] [--existing skip|update] [--rejects FILE] [--no-header] ...") ArgumentKind::FileAndTable, "Insert the rows of a CSV, TSV or JSON file into a table; .import --help lists all flags";
-    Writes "writes" ("[TABLE [KEY]]") ArgumentKind::Table, "List the cluster's recent writes, those to a table, or the changes of one row";
-    Undo "undo" ("[ID]") ArgumentKind::Nothing, "Revert this shell's last write, or the one with this ID; later writes stay";
+    Writes "writes" ("[TABLE [KEY]]") ArgumentKind::Table, "List the cluster's recent writes, those to a table, or the changes of one row", abbreviable: false;
+    Undo "undo" ("[ID]") ArgumentKind::Nothing, "Revert this shell's last write, or the one with this ID; later writes stay", abbreviable: false;
     Backup "backup" ("FILE [--force] [--vacuum] [--compress] [--node NODE] [--encrypt-to KEY]") ArgumentKind::File, "Back up the database to a SQLite file";
     Dump "dump" ("[FILE [TABLE,TABLE]] [--force]") ArgumentKind::File, "Dump the database or some tables as SQL, to the output or a file";
     Restore "restore" ("FILE [--at TIME] [--identity FILE]") ArgumentKind::File, "Restore the database from a backup or an archive";
