@@ -295,9 +295,6 @@ impl fmt::Display for Gap {
 impl WriteDocument {
     pub(crate) fn new(write: &Write, landmarks: &Landmarks) -> Self {
         let origin = write.origin.clone().unwrap_or_default();
-        let unless_empty = |text: String| (!text.is_empty()).then_some(text);
-        let client: Vec<_> =
-            [origin.program, origin.address].into_iter().filter_map(unless_empty).collect();
         let mut tables = BTreeMap::<String, RowCounts>::new();
         for table in write.changed_tables() {
             let counts = tables.entry(table.name.clone()).or_default();
@@ -308,8 +305,8 @@ impl WriteDocument {
         Self {
             id: write.id,
             time: Timestamp::from_millisecond(write.time_ms).unwrap_or_default(),
-            user: unless_empty(origin.user),
-            client: unless_empty(client.join(", ")),
+            user: origin.named_user(),
+            client: origin.client(),
             statements: write.statements.clone(),
             tables,
             requests: origin.queued_requests.max(1),
@@ -361,7 +358,7 @@ pub(crate) fn row_values<'a>(
 }
 
 /// Converts a value without loss. What JSON cannot express becomes an object with a SQL expression.
-fn to_json(value: ValueRef<'_>) -> Value {
+pub fn to_json(value: ValueRef<'_>) -> Value {
     let sql = match value {
         ValueRef::Null => return Value::Null,
         ValueRef::Integer(integer) => return integer.into(),

@@ -177,6 +177,19 @@ pub struct Definition {
     pub sequence: Option<i64>,
 }
 
+impl Origin {
+    /// The user, unless the client was anonymous.
+    pub fn named_user(&self) -> Option<String> {
+        (!self.user.is_empty()).then(|| self.user.clone())
+    }
+
+    /// The client's name and address, as far as they are known.
+    pub fn client(&self) -> Option<String> {
+        let parts = [&self.program, &self.address].into_iter().filter(|part| !part.is_empty());
+        parts.cloned().reduce(|program, address| format!("{program}, {address}"))
+    }
+}
+
 impl Note {
     /// A note about a table, or about the database if `table` is empty.
     pub fn new(kind: NoteKind, table: &str) -> Self {

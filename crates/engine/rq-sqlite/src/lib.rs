@@ -124,6 +124,7 @@ pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted, raise_schema_cookie, sync_adopted};
+pub use copy::diff::{Comparison, Damage, DiffError, Difference, SchemaChange, Violation};
 pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;

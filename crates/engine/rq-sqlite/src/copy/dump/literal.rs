@@ -22,7 +22,7 @@ const CARRIAGE_RETURN_PLACEHOLDER: &str = r"\r";
 ///
 /// # Errors
 /// Writing to `out` fails.
-pub(super) fn write(value: ValueRef<'_>, out: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write(value: ValueRef<'_>, out: &mut impl Write) -> io::Result<()> {
     match value {
         ValueRef::Null => out.write_all(b"NULL"),
         ValueRef::Integer(integer) => write!(out, "{integer}"),

@@ -31,7 +31,7 @@
 //! database as a whole and are omitted.
 
 mod impact;
-mod literal;
+pub(super) mod literal;
 mod restore;
 mod schema_model;
 
@@ -52,6 +52,7 @@ use rusqlite::{
 };
 use thiserror::Error;
 
+pub(super) use self::restore::content_table;
 pub use self::{impact::RestoreImpact, restore::TableRestore};
 use crate::{
     connection::{Access, VfsConnection, open_copy, open_copy_through},
@@ -399,21 +400,8 @@ impl<W: Write> Dump<'_, W> {
         Ok(())
     }
 
-    /// Writes a definition and terminates it, even if it ends in a comment, as that of a view may.
     fn statement(&mut self, sql: &str) -> io::Result<()> {
-        self.out.write_all(sql.as_bytes())?;
-        let end = match tokens(sql).last() {
-            Some(last) if last.kind == TokenKind::Comment => {
-                let is_closed = last.text.len() >= 4 && last.text.ends_with("*/");
-                match last.text.starts_with("--") {
-                    true => "\n;\n",
-                    false if is_closed => ";\n",
-                    false => "*/;\n",
-                }
-            }
-            _ => ";\n",
-        };
-        self.out.write_all(end.as_bytes())
+        write_definition(sql, &mut self.out)
     }
 
     fn values<'v>(&mut self, values: impl IntoIterator<Item = ValueRef<'v>>) -> io::Result<()> {
@@ -443,6 +431,23 @@ impl<W: Write> Dump<'_, W> {
         }
         Ok(())
     }
+}
+
+/// Writes a definition and terminates it, even if it ends in a comment, as that of a view may.
+pub(super) fn write_definition(sql: &str, out: &mut dyn Write) -> io::Result<()> {
+    out.write_all(sql.as_bytes())?;
+    let end = match tokens(sql).last() {
+        Some(last) if last.kind == TokenKind::Comment => {
+            let is_closed = last.text.len() >= 4 && last.text.ends_with("*/");
+            match last.text.starts_with("--") {
+                true => "\n;\n",
+                false if is_closed => ";\n",
+                false => "*/;\n",
+            }
+        }
+        _ => ";\n",
+    };
+    out.write_all(end.as_bytes())
 }
 
 fn prepare(

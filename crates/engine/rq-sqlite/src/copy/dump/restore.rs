@@ -234,7 +234,7 @@ fn counter_names(table: &str) -> [String; 2] {
 }
 
 /// The external content table in the definition of an FTS4 or FTS5 table.
-fn content_table(sql: &str) -> Option<String> {
+pub(crate) fn content_table(sql: &str) -> Option<String> {
     let tokens: Vec<_> = tokens(sql).filter(Token::is_significant).collect();
     let module =
         tokens.windows(2).find(|pair| pair[0].is_word("USING"))?[1].name()?.to_ascii_lowercase();

@@ -1,0 +1,157 @@
+//! Compares two database files, which must not change meanwhile.
+//!
+//! Both tables are read in the order of their keys and merged (`merge`), so the memory depends only on the largest row.
+//! `script` writes the difference as SQL, and `damage` finds what a migration has lost.
+
+mod damage;
+mod file;
+mod merge;
+mod script;
+
+use std::{collections::BTreeSet, io, path::Path};
+
+use rq_history::document::{RowCounts, RowDocument};
+use thiserror::Error;
+
+pub use self::damage::{Damage, Violation};
+use self::{
+    file::{DatabaseFile, Object, Table},
+    merge::TablePair,
+};
+
+/// Why a comparison is incomplete.
+#[derive(Debug, Error)]
+pub enum DiffError {
+    /// A database cannot be read. The message names it.
+    #[error("{0}")]
+    Read(String),
+    /// The comparison was restricted to a table that does not exist.
+    #[error("neither side has a table {0}")]
+    NoSuchTable(String),
+    /// The output cannot be written.
+    #[error("cannot write the output: {0}")]
+    Write(#[from] io::Error),
+}
+
+/// A table, index, view, trigger or field of the header that differs.
+#[derive(Clone, Debug)]
+pub struct SchemaChange {
+    /// The type as in `sqlite_schema`, or `pragma`.
+    pub kind: String,
+    /// The name of the object.
+    pub name: String,
+    /// The old definition, unless the object was created.
+    pub before: Option<String>,
+    /// The new definition, unless the object was dropped.
+    pub after: Option<String>,
+}
+
+/// The summary of a comparison.
+#[derive(Clone, Debug, Default)]
+pub struct Difference {
+    /// The definitions that differ.
+    pub schema: Vec<SchemaChange>,
+    /// The tables whose rows differ.
+    pub tables: Vec<(String, RowCounts)>,
+    /// The tables whose rows were not compared, each with the reason.
+    pub not_compared: Vec<(String, String)>,
+}
+
+impl Difference {
+    /// Whether everything that was compared is equal.
+    pub fn is_empty(&self) -> bool {
+        self.schema.is_empty() && self.tables.is_empty()
+    }
+}
+
+/// Two open databases.
+#[derive(Debug)]
+pub struct Comparison {
+    before: DatabaseFile,
+    after: DatabaseFile,
+    /// The lowercase names of the tables to compare; empty for the whole database.
+    selection: BTreeSet<String>,
+}
+
+impl Comparison {
+    /// Opens two files, each with its name in messages. Temporary files for sorting go next to them.
+    ///
+    /// # Errors
+    /// A schema cannot be read, or neither has one of `tables`.
+    pub fn open(
+        before: (&Path, &str),
+        after: (&Path, &str),
+        tables: &[String],
+    ) -> Result<Self, DiffError> {
+        let (before, after) =
+            (DatabaseFile::open(before.0, before.1)?, DatabaseFile::open(after.0, after.1)?);
+        if let Some(name) =
+            tables.iter().find(|name| before.table(name).or(after.table(name)).is_none())
+        {
+            return Err(DiffError::NoSuchTable(name.clone()));
+        }
+        Ok(Self {
+            before,
+            after,
+            selection: tables.iter().map(|name| name.to_ascii_lowercase()).collect(),
+        })
+    }
+
+    /// Compares the schemas, and the rows in the columns that both sides have. `on_row` receives each row that differs.
+    ///
+    /// # Errors
+    /// A file is corrupt, or `on_row` fails.
+    pub fn compare(
+        &self,
+        mut on_row: Option<&mut dyn FnMut(RowDocument) -> io::Result<()>>,
+    ) -> Result<Difference, DiffError> {
+        let mut difference = Difference { schema: self.schema_changes(), ..Difference::default() };
+        let names: BTreeSet<_> =
+            self.before.tables.keys().chain(self.after.tables.keys()).collect();
+        for name in names.into_iter().filter(|name| self.is_selected(name)) {
+            let sides = [self.before.table(name), self.after.table(name)];
+            let obstacle = |table: &Table| Some((table.name.clone(), table.obstacle.clone()?));
+            if let Some(obstacle) = sides.into_iter().flatten().find_map(obstacle) {
+                difference.not_compared.push(obstacle);
+                continue;
+            }
+            let pair = TablePair::new(self, sides[0], sides[1]);
+            let mut counts = RowCounts::default();
+            pair.each_difference(|before, after| {
+                match (before, after) {
+                    (None, _) => counts.inserted += 1,
+                    (_, None) => counts.deleted += 1,
+                    _ => counts.updated += 1,
+                }
+                on_row.as_mut().map_or(Ok(()), |on_row| on_row(pair.document(before, after)))
+            })?;
+            if counts.inserted + counts.updated + counts.deleted > 0 {
+                difference.tables.push((pair.name().to_owned(), counts));
+            }
+        }
+        Ok(difference)
+    }
+
+    fn is_selected(&self, table: &str) -> bool {
+        self.selection.is_empty() || self.selection.contains(&table.to_ascii_lowercase())
+    }
+
+    fn schema_changes(&self) -> Vec<SchemaChange> {
+        let created =
+            self.after.objects.iter().filter(|object| self.before.definition(object).is_none());
+        let objects = self.before.objects.iter().chain(created);
+        let change = |object: &Object| SchemaChange {
+            kind: object.kind.clone(),
+            name: object.name.clone(),
+            before: self.before.definition(object).map(str::to_owned),
+            after: self.after.definition(object).map(str::to_owned),
+        };
+        objects.filter(|object| self.is_redefined(object)).map(change).collect()
+    }
+
+    /// Whether an object of either side is selected, and is missing or different on the other side.
+    fn is_redefined(&self, object: &Object) -> bool {
+        self.is_selected(&object.table)
+            && self.before.definition(object) != self.after.definition(object)
+    }
+}
