@@ -7,7 +7,7 @@ use rq_node::Node;
 use rq_text::duration::GoDuration;
 use serde_json::{Value, json};
 
-use crate::config::Config;
+use crate::config::{Config, Limits};
 
 /// Returns the `settings` that must agree among the voters, the flags of the `setup` that are in use, and the clusters that
 /// this node was `recovered_from`. The settings that affect SQL are compared through the log instead.
@@ -34,7 +34,28 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "encrypt-to": !archive.recipients.is_empty(),
             "identity": !archive.identities.is_empty(),
             "restore-from": archive.restore.is_some(),
+            "limits": migration_limits(&config.limits),
         },
         "recovered_from": rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default()),
+    })
+}
+
+/// The values of the `-limit-*` flags that a migration can reach, which `rqctl rehearse` gives to its copy.
+fn migration_limits(limits: &Limits) -> Value {
+    let duration = |time: Duration| GoDuration::from(time).to_string();
+    json!({
+        "body-bytes": limits.body_bytes.unwrap_or_default(),
+        "statements": limits.statements.unwrap_or_default(),
+        "result-rows": limits.result_rows.unwrap_or_default(),
+        "result-bytes": limits.result_bytes.unwrap_or_default(),
+        "write-steps": limits.write_steps.unwrap_or_default(),
+        "write-pages": limits.write_pages.unwrap_or_default(),
+        "write-memory": limits.write_memory,
+        "query-memory": limits.query_memory,
+        "query-time": duration(limits.query_time.unwrap_or_default()),
+        "request-time": duration(limits.request_time.unwrap_or_default()),
+        "lock-idle": duration(limits.transactions.lock_idle),
+        "lock-hold": duration(limits.transactions.lock_hold),
+        "transaction-idle": duration(limits.transactions.idle),
     })
 }

@@ -55,6 +55,10 @@ pub struct RunningRead {
     pub level: String,
     /// The beginning of its text.
     pub sql: String,
+    /// The user who sent the read, if any.
+    pub user: Option<String>,
+    /// The client's name and address, if they are known.
+    pub client: Option<String>,
 }
 
 /// A log entry that takes long to apply.
@@ -99,6 +103,8 @@ pub struct OpenTransaction {
     pub statements: u64,
     /// The beginning of its last statement. Only its own node knows.
     pub sql: String,
+    /// The client's name and address, if they are known.
+    pub client: Option<String>,
 }
 
 /// Parses the ID of an [`OpenTransaction`].
@@ -129,6 +135,9 @@ pub struct StatementCounts {
     pub total_seconds: f64,
     /// The time of the longest run.
     pub longest_seconds: f64,
+    /// The rows that the statements visited in full scans.
+    #[serde(default)]
+    pub scanned_rows: u64,
 }
 
 /// The response of `/db/sql`.

@@ -161,6 +161,9 @@ pub trait ResultSink {
     /// A row that does not fit, or cannot be represented; the statement then ends with that error.
     fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError>;
 
+    /// Receives the number of rows that a statement of the current string has visited in full scans.
+    fn add_scanned_rows(&mut self, _rows: u64) {}
+
     /// Ends the result of one statement string, which took `elapsed`.
     fn end(&mut self, end: End, elapsed: Duration);
 

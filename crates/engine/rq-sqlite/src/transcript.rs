@@ -182,6 +182,12 @@ impl ResultSink for Digester<'_> {
         self.sink.as_mut().map_or(Ok(()), |sink| sink.row(row))
     }
 
+    fn add_scanned_rows(&mut self, rows: u64) {
+        if let Some(sink) = &mut self.sink {
+            sink.add_scanned_rows(rows);
+        }
+    }
+
     fn end(&mut self, end: End, elapsed: Duration) {
         if let End::Error(error) = &end {
             use rq_sql::ErrorKind::{Cancelled, ResultTooLarge, Timeout, Value};

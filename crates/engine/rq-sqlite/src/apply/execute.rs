@@ -67,6 +67,8 @@ pub(crate) struct Execution<'a> {
     writes_schema: bool,
     /// SQLite's extended result code if the last statement failed in SQLite, otherwise 0.
     error_code: i32,
+    /// The rows that the current statement string has visited in full scans.
+    scanned_rows: u64,
     /// The counters of the last statement, if it returned rows.
     returning: Option<Outcome>,
     /// Collects the results; `None` if the results are not needed.
@@ -107,6 +109,7 @@ impl<'a> Execution<'a> {
             has_partial_changes: false,
             writes_schema: false,
             error_code: 0,
+            scanned_rows: 0,
             returning: None,
             collector,
         }
@@ -252,6 +255,7 @@ impl<'a> Execution<'a> {
     /// Runs all statements of a string in order. The result is that of the last one.
     fn run_string(&mut self, statement: &Statement) -> Result<StatementResult, Stop> {
         self.error_code = 0;
+        self.scanned_rows = 0;
         let mut arguments = match Arguments::new(&statement.parameters, Origin::Write) {
             Ok(arguments) => arguments,
             Err(error) => return Ok(Err(error)),
@@ -540,6 +544,7 @@ impl<'a> Execution<'a> {
         let is_undone =
             collected.is_err() && !prepared.keeps_changes() && !self.has_partial_changes;
         prepared.reset();
+        self.scanned_rows += prepared.take_scanned_rows();
         let observations = self.session.end_steps(prepared)?;
         if is_undone {
             self.session.changes.drop_statement();
@@ -669,7 +674,7 @@ impl<'a> Execution<'a> {
             last_insert_id,
             counters: self.session.counters(),
         });
-        TimedOutcome { outcome, elapsed, failed_at, details }
+        TimedOutcome { outcome, elapsed, scanned_rows: self.scanned_rows, failed_at, details }
     }
 
     /// The result of a statement that reports nothing.

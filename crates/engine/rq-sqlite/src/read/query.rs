@@ -273,6 +273,9 @@ impl Reader {
                 },
                 None => Ok(End::Empty),
             };
+            sink.add_scanned_rows(
+                compiled.statement.as_mut().map_or(0, PreparedStatement::take_scanned_rows),
+            );
             self.statements.put(compiled);
             if next.is_none() || end.is_err() {
                 if let Some(next) = next {

@@ -286,6 +286,14 @@ impl PreparedStatement {
         self.status(ffi::SQLITE_STMTSTATUS_FULLSCAN_STEP, false) != 0
     }
 
+    /// The rows visited by full scans, and to build automatic indexes, since the last call. SQLite counts the moves from
+    /// one row to the next, so a scan that is repeated lacks one row for each repetition.
+    pub(crate) fn take_scanned_rows(&mut self) -> u64 {
+        let counters = [ffi::SQLITE_STMTSTATUS_FULLSCAN_STEP, ffi::SQLITE_STMTSTATUS_AUTOINDEX];
+        let moves = counters.map(|counter| u64::from(self.status(counter, true).cast_unsigned()));
+        moves.into_iter().map(|moves| moves + u64::from(moves > 0)).sum()
+    }
+
     /// Reads the current row only for the side effects: for instance, SQLite expands a blob of zeros when it is first
     /// read.
     pub(crate) fn read_row(&self) {

@@ -31,6 +31,8 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
             seconds: read.time.as_secs_f64(),
             level: read.level.as_str().to_owned(),
             sql: read.sql,
+            user: read.user,
+            client: read.client,
         };
         let slow = |impairment| match impairment {
             Impairment::SlowEntry { index, seconds, .. } => Some(RunningWrite { index, seconds }),
@@ -74,6 +76,7 @@ pub(crate) async fn statements(call: &HttpCall<'_>) -> Reply {
         runs: counts.runs,
         errors: counts.errors,
         rows: counts.rows,
+        scanned_rows: counts.scanned_rows,
         total_seconds: counts.total.as_secs_f64(),
         longest_seconds: counts.longest.as_secs_f64(),
     };
@@ -101,6 +104,7 @@ async fn collect_statements(
             sum.runs = sum.runs.saturating_add(counts.runs);
             sum.errors = sum.errors.saturating_add(counts.errors);
             sum.rows = sum.rows.saturating_add(counts.rows);
+            sum.scanned_rows = sum.scanned_rows.saturating_add(counts.scanned_rows);
             sum.total = sum.total.saturating_add(counts.total);
             sum.longest = sum.longest.max(counts.longest);
         };

@@ -46,7 +46,9 @@ pub(super) fn status(node: &Node, node_id: &str) -> Value {
     listed.transactions.sort_by_key(|open| !open.holds_lock);
     let without_sql = |open| {
         let mut shown = json!(describe(open));
-        shown.as_object_mut().and_then(|fields| fields.shift_remove("sql"));
+        for key in ["sql", "client"] {
+            shown.as_object_mut().and_then(|fields| fields.shift_remove(key));
+        }
         shown
     };
     let oldest: Vec<_> =
@@ -64,6 +66,7 @@ fn describe(open: OpenTransaction) -> bodies::OpenTransaction {
     let mut shown = bodies::OpenTransaction::default();
     shown.id = format!("{:016x}", open.id);
     shown.user = open.user;
+    shown.client = open.client;
     shown.node = open.node;
     shown.state = open.state.as_str().to_owned();
     shown.holds_lock = open.holds_lock;

@@ -1,4 +1,4 @@
-//! Determines the origin that the history records for a request, and reports the IDs of the request's writes.
+//! Determines the origin of a request, for the history and the running reads, and reports the IDs of the request's writes.
 
 use http::header::USER_AGENT;
 use rq_history::{Origin, WriteId};
@@ -17,6 +17,7 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
         Endpoint::Hrana(_) => (authorize::token(&call.head.headers), Some(Permission::Execute)),
         Endpoint::Load | Endpoint::Boot => (call.credentials(), Some(Permission::Load)),
         Endpoint::MountCall => (call.credentials(), Some(Permission::Mount)),
+        Endpoint::Query => (call.credentials(), Some(Permission::Query)),
         Endpoint::Undo => (call.credentials(), None),
         _ => return ClientScope::default(),
     };

@@ -26,7 +26,7 @@ const SHOWN_CHARACTERS: usize = 200;
 /// The name under which shapes beyond [`SHAPES_MAX`] are counted.
 const OTHERS: &str = "(all others)";
 
-/// The comment that begins the statements that the console runs for itself. They are not listed.
+/// The comment that begins the statements that the console and `rqctl top` run for themselves. They are not listed.
 const CONSOLE_MARK: &str = "/*rq*/";
 
 /// Statistics of the statements that ran on this node.
@@ -50,6 +50,7 @@ pub(crate) struct Shape {
     runs: AtomicU64,
     errors: AtomicU64,
     rows: AtomicU64,
+    scanned_rows: AtomicU64,
     total_ns: AtomicU64,
     longest_ns: AtomicU64,
 }
@@ -65,10 +66,22 @@ pub struct StatementCounts {
     pub errors: u64,
     /// The rows that the statements of this shape returned or changed.
     pub rows: u64,
+    /// The rows that the statements visited in full scans. Nodes before 0.6.0 do not report them.
+    #[serde(default)]
+    pub scanned_rows: u64,
     /// The statements' total execution time.
     pub total: Duration,
     /// The longest execution time of a statement of this shape.
     pub longest: Duration,
+}
+
+/// One execution of a statement.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Run {
+    pub(crate) rows: u64,
+    pub(crate) scanned_rows: u64,
+    pub(crate) has_failed: bool,
+    pub(crate) elapsed: Duration,
 }
 
 impl Shapes {
@@ -83,11 +96,13 @@ impl Shapes {
     }
 
     /// Counts a statement that ran.
-    pub(crate) fn count(&self, shape: &Shape, rows: u64, has_failed: bool, elapsed: Duration) {
+    pub(crate) fn count(&self, shape: &Shape, run: Run) {
+        let Run { rows, scanned_rows, has_failed, elapsed } = run;
         let nanoseconds = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
         shape.runs.fetch_add(1, Ordering::Relaxed);
         shape.errors.fetch_add(has_failed.into(), Ordering::Relaxed);
         shape.rows.fetch_add(rows, Ordering::Relaxed);
+        shape.scanned_rows.fetch_add(scanned_rows, Ordering::Relaxed);
         shape.total_ns.fetch_add(nanoseconds, Ordering::Relaxed);
         shape.longest_ns.fetch_max(nanoseconds, Ordering::Relaxed);
         if !self.slow.is_zero() && elapsed > self.slow {
@@ -104,6 +119,7 @@ impl Shapes {
             runs: get(&shape.runs),
             errors: get(&shape.errors),
             rows: get(&shape.rows),
+            scanned_rows: get(&shape.scanned_rows),
             total: Duration::from_nanos(get(&shape.total_ns)),
             longest: Duration::from_nanos(get(&shape.longest_ns)),
         });
@@ -202,8 +218,8 @@ pub(crate) struct CountingSink<'a> {
     sink: &'a mut dyn ResultSink,
     shapes: &'a Shapes,
     of: Vec<Arc<Shape>>,
-    rows: u64,
-    completions: Vec<(u64, bool, Duration)>,
+    current: Run,
+    completions: Vec<Run>,
 }
 
 impl<'a> CountingSink<'a> {
@@ -212,13 +228,19 @@ impl<'a> CountingSink<'a> {
         statements: &[Statement],
         sink: &'a mut dyn ResultSink,
     ) -> Self {
-        Self { sink, shapes, of: shapes.of(statements), rows: 0, completions: Vec::new() }
+        Self {
+            sink,
+            shapes,
+            of: shapes.of(statements),
+            current: Run::default(),
+            completions: Vec::new(),
+        }
     }
 
     /// Records the statements, once their results are final.
     pub(crate) fn finish(self) {
-        for (shape, (rows, has_failed, elapsed)) in self.of.iter().zip(self.completions) {
-            self.shapes.count(shape, rows, has_failed, elapsed);
+        for (shape, run) in self.of.iter().zip(self.completions) {
+            self.shapes.count(shape, run);
         }
     }
 }
@@ -229,18 +251,22 @@ impl ResultSink for CountingSink<'_> {
     }
 
     fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
-        self.rows += 1;
+        self.current.rows += 1;
         self.sink.row(row)
+    }
+
+    fn add_scanned_rows(&mut self, rows: u64) {
+        self.current.scanned_rows += rows;
     }
 
     fn end(&mut self, end: End, elapsed: Duration) {
         let has_failed = matches!(end, End::Error(_));
-        self.completions.push((std::mem::take(&mut self.rows), has_failed, elapsed));
+        self.completions.push(Run { has_failed, elapsed, ..std::mem::take(&mut self.current) });
         self.sink.end(end, elapsed);
     }
 
     fn reset(&mut self) {
-        self.rows = 0;
+        self.current = Run::default();
         self.completions.clear();
         self.sink.reset();
     }
@@ -273,7 +299,15 @@ mod tests {
         let shapes = Shapes::default();
         let run = |sql: String, time| {
             let of = shapes.of(&[Statement::new(sql)]);
-            shapes.count(&of[0], 2, time == 7, Duration::from_millis(time));
+            shapes.count(
+                &of[0],
+                Run {
+                    rows: 2,
+                    scanned_rows: 0,
+                    has_failed: time == 7,
+                    elapsed: Duration::from_millis(time),
+                },
+            );
         };
         for time in [3, 7, 5] {
             run(format!("SELECT {time}"), time);

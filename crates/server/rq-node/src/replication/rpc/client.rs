@@ -47,7 +47,9 @@ impl Client {
         let has_effect = operation.has_effect();
         let (lane, revocable) = (operation.lane(), operation.accesses_data());
         let (cluster, time_left) = (self.cluster.id(), Some(timeout));
-        let origin = has_effect.then(|| crate::ClientScope::current().origin().cloned()).flatten();
+        let origin = (has_effect || revocable)
+            .then(|| crate::ClientScope::current().origin().cloned())
+            .flatten();
         let request = Envelope { cluster, credentials, origin, time_left, operation }.encode();
         if request.len() > lane.request_bytes_max() {
             let (bytes, max) = (request.len() as u64, lane.request_bytes_max() as u64);

@@ -9,10 +9,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rq_history::Origin;
 use rq_sqlite::CancelFlag;
 use rq_sync::lock;
 
-use crate::{Level, Request};
+use crate::{ClientScope, Level, Request};
 
 /// How much of each read's text is kept, in characters.
 const SQL_CHARACTERS: usize = 2000;
@@ -30,6 +31,7 @@ struct ListedRead {
     level: Level,
     since: Instant,
     cancel: CancelFlag,
+    scope: ClientScope,
 }
 
 /// A read that is running.
@@ -43,6 +45,10 @@ pub struct RunningRead {
     pub level: Level,
     /// How long the read has been running.
     pub time: Duration,
+    /// The user who sent the read, if any.
+    pub user: Option<String>,
+    /// The client's name and address, if they are known.
+    pub client: Option<String>,
 }
 
 /// Keeps a read in the list until dropped.
@@ -58,8 +64,13 @@ impl RunningReads {
         let texts: Vec<_> = read.statements.iter().map(|one| one.sql.trim()).collect();
         let sql = texts.join("\n").chars().take(SQL_CHARACTERS).collect();
         let id = self.last.fetch_add(1, Ordering::Relaxed) + 1;
-        let listed =
-            ListedRead { sql, level: read.level, since: Instant::now(), cancel: cancel.clone() };
+        let listed = ListedRead {
+            sql,
+            level: read.level,
+            since: Instant::now(),
+            cancel: cancel.clone(),
+            scope: ClientScope::current(),
+        };
         lock(&self.reads).insert(id, listed);
         Listing { list: Arc::clone(self), id }
     }
@@ -72,6 +83,8 @@ impl RunningReads {
             sql: read.sql.clone(),
             level: read.level,
             time: read.since.elapsed(),
+            user: read.scope.origin().and_then(Origin::named_user),
+            client: read.scope.origin().and_then(Origin::client),
         };
         reads.iter().map(show).collect()
     }

@@ -6,11 +6,13 @@ use std::{
     time::Duration,
 };
 
+use rq_history::Origin;
 use rq_sqlite::Snapshot;
 use rq_sync::lock;
 use tokio::{sync::Notify, time::Instant};
 
 use super::{Transactions, lock::Claimant};
+use crate::ClientScope;
 
 /// How much of a transaction's last statement is kept, in bytes.
 const SQL_BYTES: usize = 500;
@@ -22,6 +24,8 @@ pub struct OpenTransaction {
     pub id: u64,
     /// The user who began the transaction.
     pub user: Option<String>,
+    /// The client's name and address, if they are known.
+    pub client: Option<String>,
     /// The node ID of the node that has the transaction's session.
     pub node: String,
     /// What the transaction is doing.
@@ -70,6 +74,7 @@ pub(crate) struct Listings(Mutex<BTreeMap<u64, Arc<Listing>>>);
 #[derive(Debug)]
 pub(crate) struct Listing {
     user: Option<String>,
+    scope: ClientScope,
     started_at: Instant,
     pub(crate) activity: Mutex<Activity>,
     /// Notified when an operator aborts the transaction.
@@ -111,7 +116,13 @@ impl Listings {
             statements: 0,
             sql: String::new(),
         });
-        let listing = Arc::new(Listing { user, started_at, activity, abort_signal: Notify::new() });
+        let listing = Arc::new(Listing {
+            user,
+            scope: ClientScope::current(),
+            started_at,
+            activity,
+            abort_signal: Notify::new(),
+        });
         lock(&self.0).insert(id, Arc::clone(&listing));
         listing
     }
@@ -146,6 +157,7 @@ impl Transactions {
             let open = OpenTransaction {
                 id: *id,
                 user: listing.user.clone(),
+                client: listing.scope.origin().and_then(Origin::client),
                 node: self.base.identity.name.clone(),
                 state: activity.state,
                 holds_lock: false,
@@ -197,5 +209,16 @@ impl Transactions {
 fn remote(Claimant { id, user, node }: Claimant, age: Duration, idle: Duration) -> OpenTransaction {
     let state = TransactionState::Writing;
     let sql = String::new();
-    OpenTransaction { id, user, node, state, holds_lock: false, age, idle, statements: 0, sql }
+    OpenTransaction {
+        id,
+        user,
+        client: None,
+        node,
+        state,
+        holds_lock: false,
+        age,
+        idle,
+        statements: 0,
+        sql,
+    }
 }

@@ -34,7 +34,7 @@ use crate::{
     base::{
         BaseLayer,
         command::tag::Tag,
-        observe::shapes::{Shape, Shapes},
+        observe::shapes::{Run, Shape, Shapes},
     },
     replication::ReplicationLayer,
     serving::{
@@ -196,7 +196,15 @@ impl Writes {
                 Outcome::Error(_) => (0, true),
             };
             self.base.metrics.execution_errors.add(has_failed.into());
-            self.shapes.count(shape, rows, has_failed, result.elapsed);
+            self.shapes.count(
+                shape,
+                Run {
+                    rows,
+                    scanned_rows: result.scanned_rows,
+                    has_failed,
+                    elapsed: result.elapsed,
+                },
+            );
         }
     }
 
