@@ -226,6 +226,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("age", &["rq-blob"]),
     ("clap", &["rqd", "rqctl", "rqsh", "rq-admin", "rq-app", "rq-terminal", "rq-tests", "xtask"]),
     ("fuser", &["rq-directory", "rq-mount"]),
+    ("ratatui", &["rqctl"]),
     ("rustyline", &["rqsh"]),
     ("argon2", &["rq-security"]),
     ("x509-cert", &["rq-security"]),

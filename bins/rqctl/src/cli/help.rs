@@ -15,9 +15,9 @@ const GLOBAL_OPTIONS: &str =
 /// The headings in the help of `rqctl` itself, each with its commands.
 const TASKS: [(&str, &[&str]); 10] = [
     ("Set up a cluster", &["demo", "init", "user", "tls"]),
-    ("Check a cluster", &["status", "health", "doctor", "bench", "diag"]),
+    ("Check a cluster", &["status", "top", "query", "health", "doctor", "bench", "diag"]),
     ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "recover"]),
-    ("Find and undo a mistake", &["history", "undo"]),
+    ("Prevent, find and undo a mistake", &["rehearse", "history", "diff", "undo"]),
     ("Back up", &["backup", "archive", "store"]),
     ("Restore and load data", &["restore", "boot", "load"]),
     ("Run applications", &["app", "mount", "handover"]),

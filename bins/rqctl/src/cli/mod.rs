@@ -13,8 +13,8 @@ use clap::{
     error::ErrorKind,
 };
 use rq_admin::cli::{
-    Archive, Backup, Boot, Doctor, GlobalOptions, Health, History, Leader, Load, Node, Restore,
-    Snapshot, Status, Store, Transaction, Undo,
+    Archive, Backup, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node, Query,
+    Rehearse, Restore, Snapshot, Status, Store, Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
@@ -61,12 +61,12 @@ Exit codes (treat any other as a failure):
     5  no node is reachable, or TLS failed
     6  the cluster is not ready
     7  outcome unknown: check before you retry
-    8  a file is damaged, a drill or doctor found a problem, or a certificate expires
+    8  a file is damaged, a drill, a rehearsal or doctor found a problem, or a certificate expires
     9  not found
    10  another run holds the lock
    11  refused for safety, or not confirmed
    12  not supported by the server
-   13  with --dry-run --exit-code: something would be changed
+   13  with --exit-code: --dry-run would change something, or diff found a difference
   124  timed out
   130  Ctrl-C
   143  SIGTERM";
@@ -136,6 +136,26 @@ pub enum Command {
     History(History),
     /// Revert wrong writes, and keep all later ones
     Undo(Undo),
+    /// Compare the cluster, backups and restore points: the schema, and the rows of each table
+    ///
+    /// Rows are matched by primary key, or else by row ID. With --exit-code, a difference exits with code 13. See: rqctl
+    /// manual diff
+    Diff(Diff),
+    /// Run a migration on a temporary copy, and show what it would change and lose
+    ///
+    /// Exits with code 3 if the migration fails, and with 8 if it loses rows. See: rqctl manual diff
+    Rehearse(Rehearse),
+    /// Watch the nodes, the slowest statements, running reads and open transactions on one live screen
+    ///
+    /// Needs the permissions "status" and "query", and "leader-ops" to cancel. The last line shows the keys.
+    Top {
+        /// Measure for one second, print the screen as plain text, and exit
+        #[arg(long)]
+        once: bool,
+    },
+    /// Show statistics by statement, and list or cancel running reads
+    #[command(subcommand, arg_required_else_help = true)]
+    Query(Query),
     /// Send any request to the HTTP API
     Api(Api),
     /// Create, list, verify and prune backups
@@ -323,7 +343,11 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
     rq_admin::cli::attach_compress_value(&mut words);
     let error = match Cli::try_parse_from(&words) {
         // clap cannot make one global flag require another across a subcommand.
-        Ok(cli) if cli.global.exit_code && !cli.global.dry_run => {
+        Ok(cli)
+            if cli.global.exit_code
+                && !cli.global.dry_run
+                && !matches!(cli.command, Some(Command::Diff(_))) =>
+        {
             command().error(ErrorKind::MissingRequiredArgument, "--exit-code requires --dry-run")
         }
         Ok(cli) => return Ok(cli),

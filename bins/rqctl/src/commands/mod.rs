@@ -10,6 +10,7 @@ mod init;
 mod manual;
 mod profile;
 mod recover;
+mod top;
 mod user;
 mod version;
 mod void;
@@ -18,8 +19,10 @@ use rq_admin::{
     Context,
     cli::{Restore, Snapshot},
     commands::{
+        activity::query,
         archive,
         backup::{self, store},
+        comparison::{diff, rehearse},
         history,
         maintenance::{snapshot, transaction},
         members::{leader, node},
@@ -66,6 +69,10 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Transaction(command) => transaction::run(context, &command).await,
         Command::History(args) => history::run(context, &args).await,
         Command::Undo(args) => history::undo(context, &args).await.map(drop),
+        Command::Diff(args) => diff::run(context, &args).await,
+        Command::Rehearse(args) => Box::pin(rehearse::run(context, &args)).await,
+        Command::Top { once } => Box::pin(top::run(context, once)).await,
+        Command::Query(command) => query::run(context, &command).await,
         Command::Api(args) => api::run(context, &args).await,
         Command::Backup(command) => backup::run(context, &command).await,
         Command::Restore(Restore::Plan(from)) => plan::plan(context, &from).await,
@@ -75,16 +82,7 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Boot(args) => replace::boot(context, &args).await,
         Command::Recover(command) => recover::run(context, &command).await,
         Command::Bench(args) => bench::run(context, &args).await,
-        Command::Tls(cli::Tls::Show { min_days }) => tls::show(context, min_days).await,
-        Command::Tls(cli::Tls::CreateCa { dir, name, days }) => {
-            certificates::create_ca(context, &dir, &name, days)
-        }
-        Command::Tls(cli::Tls::Issue { names, name, signing }) => {
-            certificates::issue(context, &names, name.as_deref(), &signing)
-        }
-        Command::Tls(cli::Tls::Renew { files, new_key, signing }) => {
-            certificates::renew(context, files, new_key, &signing)
-        }
+        Command::Tls(command) => run_tls(context, command).await,
         Command::User(args) => user::run(context, &args),
         Command::Diag(cli::Diag::Bundle { file, force }) => {
             diag::bundle(context, &file, force).await
@@ -105,4 +103,19 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         }
     };
     result.map(|()| 0)
+}
+
+async fn run_tls(context: &Context, command: cli::Tls) -> Result<(), Failure> {
+    match command {
+        cli::Tls::Show { min_days } => tls::show(context, min_days).await,
+        cli::Tls::CreateCa { dir, name, days } => {
+            certificates::create_ca(context, &dir, &name, days)
+        }
+        cli::Tls::Issue { names, name, signing } => {
+            certificates::issue(context, &names, name.as_deref(), &signing)
+        }
+        cli::Tls::Renew { files, new_key, signing } => {
+            certificates::renew(context, files, new_key, &signing)
+        }
+    }
 }

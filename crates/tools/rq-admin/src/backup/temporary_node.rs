@@ -1,7 +1,7 @@
 //! Runs a temporary local node.
 //!
 //! A shell supervises the node. However this process exits, the shell's standard input closes, and the shell then stops
-//! the node and removes its files.
+//! the node and removes its files. If the shell is killed too, the next run removes them.
 
 use std::{
     env, fs,
@@ -24,6 +24,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
+use super::leftovers::ScratchDirectory;
+
 /// The supervisor script: starts the node, waits for end of input, and stops the node. The first argument is the
 /// directory to remove.
 const SUPERVISOR: &str = r#"folder=$1; shift; "$@" </dev/null & exec >/dev/null 2>&1; read -r _; kill -KILL $!; wait; rm -rf -- "$folder""#;
@@ -44,6 +46,10 @@ pub(crate) struct TemporaryNode {
     log: mpsc::UnboundedReceiver<String>,
     /// A client for the node.
     pub(crate) client: Client,
+    /// The node's HTTP address.
+    pub(crate) address: String,
+    pub(crate) credentials: Credentials,
+    _directory: ScratchDirectory,
 }
 
 impl TemporaryNode {
@@ -68,7 +74,7 @@ impl TemporaryNode {
         let failed = |error: io::Error| {
             Failure::new(Exit::Failed, format!("cannot start a temporary node: {error}"))
         };
-        let folder = tempfile::Builder::new().prefix("rqctl-drill-").tempdir().map_err(failed)?;
+        let folder = ScratchDirectory::create().map_err(failed)?;
         let [http, raft] = free_addresses().map_err(failed)?;
         let http = public.map_or(http, str::to_owned);
         let password = random_word()?;
@@ -85,7 +91,8 @@ impl TemporaryNode {
         let credentials = Credentials { user: "drill".to_owned(), password };
         let hosts = vec![http.parse::<Host>()?];
         let (tls, limits) = (TlsOptions::default(), TimeLimits::default());
-        let client = Client::new(Options { hosts, credentials: Some(credentials), tls, limits })?;
+        let client =
+            Client::new(Options { hosts, credentials: Some(credentials.clone()), tls, limits })?;
         let mut command = Command::new("sh");
         command.args(["-c", SUPERVISOR, "sh"]).arg(folder.path()).arg(rqd);
         command.args(["-http-addr", &http, "-raft-addr", &raft]).args(flags);
@@ -94,14 +101,13 @@ impl TemporaryNode {
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         // Use a new process group, so that Ctrl-C reaches only this process, which then stops the node.
         let mut supervisor = command.process_group(0).spawn().map_err(failed)?;
-        // From here on the supervisor removes the directory.
-        let _kept = folder.keep();
         let stderr = BufReader::new(supervisor.stderr.take().expect("the stream is piped"));
         let (lines, log) = mpsc::unbounded_channel();
         thread::spawn(move || {
             stderr.lines().map_while(Result::ok).try_for_each(|line| lines.send(line))
         });
-        let mut node = Self { supervisor, log, client };
+        let mut node =
+            Self { supervisor, log, client, address: http, credentials, _directory: folder };
         node.wait_ready(rqd).await?;
         Ok(node)
     }
@@ -160,13 +166,18 @@ pub(crate) fn find_rqd(named: Option<&Path>) -> Result<PathBuf, Failure> {
         let message = format!("{} does not exist", named.display());
         return Err(Failure::new(Exit::NotFound, message));
     }
-    let own = env::current_exe().ok().and_then(|program| Some(program.parent()?.to_owned()));
-    let path = env::var_os("PATH").unwrap_or_default();
-    let folders = own.into_iter().chain(env::split_paths(&path));
-    folders.map(|folder| folder.join("rqd")).find(|program| program.is_file()).ok_or_else(|| {
+    find_program("rqd").ok_or_else(|| {
         let message = "rqd is neither next to this program nor in PATH; set its path with --rqd";
         Failure::new(Exit::NotFound, message)
     })
+}
+
+/// Finds a program of rq next to this one, or else in `PATH`.
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
+    let own = env::current_exe().ok().and_then(|program| Some(program.parent()?.to_owned()));
+    let path = env::var_os("PATH").unwrap_or_default();
+    let folders = own.into_iter().chain(env::split_paths(&path));
+    folders.map(|folder| folder.join(name)).find(|program| program.is_file())
 }
 
 /// Returns two loopback addresses whose ports are currently free.

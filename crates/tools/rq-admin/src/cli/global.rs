@@ -71,7 +71,7 @@ pub struct GlobalOptions {
     /// Check the command and show what it would change, without changing anything
     #[arg(short = 'n', long, global = true, help_heading = "Safety")]
     pub dry_run: bool,
-    /// With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    /// With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     #[arg(long, global = true, hide_short_help = true, help_heading = "Safety")]
     pub exit_code: bool,
     /// Answer yes to yes/no prompts

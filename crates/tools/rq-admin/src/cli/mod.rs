@@ -1,8 +1,10 @@
 //! The typed arguments of the commands. They derive their parsers, so `rqctl` and `rqsh` accept the same flags.
 
+mod activity;
 mod archive;
 mod backup;
 mod cluster;
+mod comparison;
 mod doctor;
 mod global;
 mod history;
@@ -14,12 +16,14 @@ mod target;
 pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 
 pub use self::{
+    activity::{Query, StatementOrder},
     archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
         parse_location,
     },
     cluster::{Health, Leader, Node, NodeState, Snapshot, Status, Transaction},
+    comparison::{Diff, Rehearse},
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},

@@ -1,7 +1,9 @@
 //! The commands, grouped by task. A command is an async function of a [`Context`](crate::Context) and typed arguments.
 
+pub mod activity;
 pub mod archive;
 pub mod backup;
+pub mod comparison;
 pub mod history;
 pub mod maintenance;
 pub mod members;

@@ -27,12 +27,14 @@ use crate::{
         integrity::{check_integrity, scratch},
         leftovers::ScratchDirectory,
     },
-    commands::restore::file,
+    commands::restore::{file, hint::diff_hint},
     signals::unless_stopped,
 };
 
 /// The restore point to use, with its archive.
 pub(crate) struct ChosenPoint {
+    /// The archive's location, with its parameters.
+    url: String,
     catalog: Catalog,
     plan: Plan,
     /// Whether the archive ends before the target, although its cluster has later writes.
@@ -97,7 +99,7 @@ pub(crate) async fn choose(
     }
     plan.warning().inspect(|warning| rq_terminal::terminal::warn(warning));
     let falls_short = shortfall.inspect(|warning| rq_terminal::terminal::warn(warning)).is_some();
-    Ok(Some(ChosenPoint { catalog, plan, falls_short }))
+    Ok(Some(ChosenPoint { url: url.to_owned(), catalog, plan, falls_short }))
 }
 
 impl ChosenPoint {
@@ -113,6 +115,11 @@ impl ChosenPoint {
     /// Its name in messages.
     pub(crate) fn name(&self) -> String {
         format!("tx{} in {}", self.plan.point.txid, self.catalog.archive)
+    }
+
+    /// The arguments with which another command names this point.
+    pub(crate) fn arguments(&self) -> Vec<String> {
+        vec![self.url.clone(), "--at".to_owned(), format!("tx{}", self.plan.point.txid)]
     }
 
     fn describe_download(&self) -> String {
@@ -131,10 +138,10 @@ impl ChosenPoint {
             (&self.plan, self.catalog.archive.to_string());
         let text = format!(
             "{}\nThe download takes about {seconds} s, plus time to write and check the file. To restore this \
-             point, use --at tx{}\nTo compare its tables first, restore it with --to FILE and run restore plan on \
-             that file\n",
+             point, use --at tx{}\n{}\n",
             self.describe_download(),
-            point.txid
+            point.txid,
+            diff_hint(context, &self.arguments(), &[])
         );
         let data = json!({
             "kind": "archive", "url": url, "point": point, "files": files, "bytes": self.plan.bytes(), "seconds": seconds,

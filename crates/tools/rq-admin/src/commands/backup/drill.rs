@@ -78,7 +78,7 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
         let flags: Vec<_> =
             args.extensions_path.iter().flat_map(|paths| ["-extensions-path", paths]).collect();
         let node = TemporaryNode::start(&rqd, &flags).await?;
-        load(context, &node.client, source).await?;
+        load_into(context, &node.client, source).await?;
         let mut responses = Vec::new();
         for check in &checks {
             responses.push(run_check(&node.client, check).await?);
@@ -117,7 +117,12 @@ fn read_checks(path: &Path) -> Result<Vec<Check>, Failure> {
     Ok(checks)
 }
 
-async fn load(context: &Context, client: &Client, mut source: BackupInput) -> Result<(), Failure> {
+/// Loads a backup into a temporary node.
+pub(crate) async fn load_into(
+    context: &Context,
+    client: &Client,
+    mut source: BackupInput,
+) -> Result<(), Failure> {
     if source.kind == Kind::Sqlite {
         source = warn_about_schema(client, source).await?;
     }

@@ -13,6 +13,7 @@ mod verify;
 pub use compare::ReferenceBackup;
 pub(super) use create::save_unchecked;
 pub use create::{create, find_tables};
+pub(super) use drill::load_into;
 use rq_terminal::failure::Failure;
 
 use crate::{

@@ -1,7 +1,7 @@
 //! `history` and `undo`: finds a wrong write, and reverts it. The nodes do the work; these commands present it.
 
 mod list;
-mod text;
+pub(super) mod text;
 mod undo;
 
 pub use self::{

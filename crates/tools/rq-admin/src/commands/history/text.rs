@@ -80,7 +80,7 @@ pub(super) fn counts(write: &WriteDocument) -> String {
     tables.collect::<Vec<_>>().join("; ")
 }
 
-pub(super) fn change(row: &RowDocument) -> String {
+pub(crate) fn change(row: &RowDocument) -> String {
     match (&row.before, &row.after) {
         (Some(before), Some(after)) => {
             let columns = before.iter().filter_map(|(name, old)| {
@@ -94,7 +94,7 @@ pub(super) fn change(row: &RowDocument) -> String {
     }
 }
 
-pub(super) fn values(row: &RowValues) -> String {
+pub(crate) fn values(row: &RowValues) -> String {
     row.iter()
         .map(|(name, value)| format!("{name} {}", literal(value)))
         .collect::<Vec<_>>()
@@ -175,11 +175,11 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
     failure
 }
 
-pub(super) fn quantity(count: u64, noun: &str) -> String {
+pub(crate) fn quantity(count: u64, noun: &str) -> String {
     crate::counted(grouped(count), noun)
 }
 
-fn grouped(count: u64) -> String {
+pub(crate) fn grouped(count: u64) -> String {
     if count < 1000 {
         count.to_string()
     } else {

@@ -310,6 +310,12 @@ fn refusal_advice(context: &Context, refusal: &Refusal) -> String {
         );
     }
     if let Some(index) = refusal.restore_index.map(|index| index.to_string()) {
+        let comparison =
+            [vec!["diff", "--at", &index], table_flags(&refusal.restore_tables)].concat();
+        advice += &format!(
+            "\nWith an archive, this shows what has changed since: {}",
+            context.command(&comparison)
+        );
         let mut words = vec!["restore", "run", "ARCHIVE", "--at", &index];
         words.extend(if refusal.restore_tables.is_empty() {
             vec!["--table", "NAME"]

@@ -10,83 +10,44 @@ use rq_api::{
     bodies::{OpenTransaction, OpenTransactions},
     paths,
 };
-use rq_client::{Client, Error};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table_without},
-    terminal::{self, Danger},
+    terminal::Danger,
 };
 use serde_json::json;
 
 use crate::{
     Context,
     cli::Transaction,
-    cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _},
+    commands::activity::{MemberReport, Reports},
     counted,
 };
 
 /// The number of characters of a statement that the table shows.
 const SQL_CHARACTERS: usize = 60;
 
-/// What one member reports.
-struct Listing {
-    node: String,
-    client: Client,
-    open: OpenTransactions,
-}
+type Listing = MemberReport<OpenTransactions>;
 
 /// `transaction`.
 pub async fn run(context: &Context, command: &Transaction) -> Result<(), Failure> {
-    let listings = survey(&context.client()?).await?;
+    let client = context.client()?;
+    let cluster = Cluster::list(&client).await?.require_members()?;
+    let listings = Reports::of_json(&client, &cluster, paths::TRANSACTIONS)
+        .await
+        .require_any("transactions")?;
     match command {
         Transaction::List => context.print(&report(&listings)),
         Transaction::Abort { id } => abort(context, &listings, *id).await,
     }
 }
 
-/// Queries all members, and warns of those that do not respond.
-///
-/// # Errors
-/// No member has listed its transactions.
-async fn survey(client: &Client) -> Result<Vec<Listing>, Failure> {
-    let cluster = Cluster::list(client).await?.require_members()?;
-    let results = join_all(cluster.members.iter().map(|member| query(client, member))).await;
-    let (mut listings, mut failures) = (Vec::new(), Vec::new());
-    for (member, result) in cluster.members.iter().zip(results) {
-        match result {
-            Ok(listing) => listings.push(listing),
-            Err(failure) => failures.push((&member.node.id, failure)),
-        }
-    }
-    if listings.is_empty() && !failures.is_empty() {
-        return Err(failures.swap_remove(0).1);
-    }
-    for (node, failure) in failures {
-        terminal::warn(&format!(
-            "the transactions of node {node} are missing: {}",
-            failure.message
-        ));
-    }
-    Ok(listings)
-}
-
-async fn query(client: &Client, member: &Member) -> Result<Listing, Failure> {
-    let (node, client) = (member.node.id.clone(), member.client(client)?);
-    match client.with_silence_limit(MEMBER_TIMEOUT).open_transactions().await {
-        Ok(open) => Ok(Listing { node, client, open }),
-        Err(Error::Refused { status: 404, .. }) => Err(Failure::new(
-            Exit::Incompatible,
-            format!("node {node} runs a version without interactive transactions"),
-        )),
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// Combines the reports into one entry per transaction, oldest first.
-fn merge(listings: &[Listing]) -> Vec<OpenTransaction> {
+pub(crate) fn merge(listings: &[Listing]) -> Vec<OpenTransaction> {
     let mut by_id = BTreeMap::new();
     for listing in listings {
-        for open in &listing.open.transactions {
+        for open in &listing.body.transactions {
             let mut other = open.clone();
             let merged = match by_id.entry(&open.id) {
                 Entry::Vacant(entry) => {
@@ -135,7 +96,7 @@ fn report(listings: &[Listing]) -> Report {
     } else {
         table_without(&["STATEMENTS", "IDLE", "NODE"], &header, merged.iter().map(row))
     };
-    let waiting: usize = listings.iter().map(|listing| listing.open.waiting_writes).sum();
+    let waiting: usize = listings.iter().map(|listing| listing.body.waiting_writes).sum();
     if waiting > 0 {
         let writes = counted(waiting, "write");
         text.push_str(&format!(
@@ -159,7 +120,7 @@ async fn abort(context: &Context, listings: &[Listing], id: u64) -> Result<(), F
         return Ok(());
     }
     // Either node suffices: its own, or the leader if that lists it.
-    let lists_it = |listing: &&Listing| listing.open.transactions.iter().any(|it| it.id == name);
+    let lists_it = |listing: &&Listing| listing.body.transactions.iter().any(|it| it.id == name);
     let requests = listings.iter().filter(lists_it).map(|it| it.client.abort_transaction(id));
     let results = join_all(requests).await;
     if !results.iter().any(|result| matches!(result, Ok(true))) {

@@ -4,6 +4,7 @@ mod conditions;
 mod dump;
 pub mod fetch;
 pub(crate) mod file;
+pub(crate) mod hint;
 mod identity;
 pub(crate) mod objects;
 pub mod plan;

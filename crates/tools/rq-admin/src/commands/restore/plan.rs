@@ -17,7 +17,10 @@ use rq_terminal::{
 };
 use serde_json::{Value, json};
 
-use super::{identity::ClusterIdentity, objects::definitions_of_cluster, source::RestoreSource};
+use super::{
+    hint::diff_hint, identity::ClusterIdentity, objects::definitions_of_cluster,
+    source::RestoreSource,
+};
 use crate::{
     Context,
     backup::{
@@ -115,6 +118,9 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
         identity.described()
     );
     append_changes(&mut text, &tables, &differing);
+    if !in_cluster.is_empty() {
+        text += &format!("\n{}\n", diff_hint(context, std::slice::from_ref(&copy.path), &[]));
+    }
     let definition = |((kind, name), (copy, cluster)): (&(String, String), &(_, _))| json!({ "type": kind, "name": name, "in_copy": copy, "in_cluster": cluster });
     let data = |(name, (copy, cluster)): (&String, &RowCounts)| {
         json!({ "name": name, "in_copy": copy.is_some(), "rows_in_copy": copy.flatten(),

@@ -17,7 +17,7 @@ use rq_terminal::{
 use serde_json::json;
 
 use super::{
-    conditions, dump,
+    conditions, dump, hint,
     identity::ClusterIdentity,
     objects::{count_objects, stores_directories},
     replication::wait_for_replication,
@@ -160,6 +160,7 @@ async fn replace(
     let (change, danger) = if objects == 0 {
         (format!("This fills the empty database of {target} with {file}"), None)
     } else {
+        hint::say_before_confirmation(context, &source.arguments(), &[]);
         let comparison = History::of(cluster).zip(source.position()).map(|(history, position)| {
             format!("; {}", history.compare(&position, "the cluster", "the source").text)
         });
@@ -326,7 +327,14 @@ async fn run_script(
     danger: Option<&Danger>,
 ) -> Result<(), Failure> {
     let name = source.name.clone();
-    let change = format!("This runs {} on {}", source.described(), client.preferred_host());
+    let mut change = format!("This runs {} on {}", source.described(), client.preferred_host());
+    if context.global.dry_run {
+        let rehearsal =
+            context.command(&["rehearse", if name == "standard input" { "-" } else { &name }]);
+        change += &format!(
+            "\nThis dry run has run none of the statements. To try them on a copy: {rehearsal}"
+        );
+    }
     if !context.agree(&change, danger, &[format!("POST {}", paths::LOAD)])? {
         return Ok(());
     }
@@ -344,7 +352,7 @@ async fn run_script(
     report_script(context, client, &name).await
 }
 
-async fn send_script(
+pub(crate) async fn send_script(
     context: &Context,
     client: &Client,
     source: BackupInput,

@@ -123,6 +123,15 @@ impl RestoreSource<BackupInput> {
         }
     }
 
+    /// The arguments with which another command names this source.
+    pub(crate) fn arguments(&self) -> Vec<String> {
+        match self {
+            Self::Point(point) => point.arguments(),
+            Self::Backup(input) if input.name == "standard input" => vec!["-".to_owned()],
+            Self::Backup(input) => vec![input.name.clone()],
+        }
+    }
+
     /// The source's name, time, age and size, for a confirmation prompt.
     pub(crate) fn described(&self) -> String {
         match self {

@@ -21,6 +21,7 @@ use rq_terminal::{
 use serde_json::{Value, json};
 
 use super::{
+    hint,
     identity::ClusterIdentity,
     objects::definitions_of_cluster,
     replication::wait_for_replication,
@@ -39,6 +40,8 @@ use crate::{
 /// A source as a local file, and what is to be restored from it.
 struct Selection {
     source: String,
+    /// The source as another command names it.
+    arguments: Vec<String>,
     database: PathBuf,
     restore: TableRestore,
     /// The selected tables that exist in the cluster.
@@ -78,10 +81,11 @@ pub(super) async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Fa
     let source = RestoreSource::choose_for(context, from).await?;
     let selection = select(context, &context.client()?, from, source).await?;
     let impact = selection.impact()?;
-    let Selection { source, restore, replaced, summary, .. } = selection;
+    let Selection { source, arguments, restore, replaced, summary, .. } = selection;
     let RestoreImpact { differences, dependents, broken, unchecked } = &impact;
     let mut lines = vec![format!("A restore would bring back {summary} from {source}")];
     lines.extend(schema_notes(&impact));
+    lines.extend((!replaced.is_empty()).then(|| hint::diff_hint(context, &arguments, &replaced)));
     context.print(&Report {
         text: lines.join("\n") + "\n",
         data: json!({
@@ -141,6 +145,7 @@ pub(super) async fn restore(context: &Context, from: &RestoreFrom) -> Result<(),
         .then(|| undo_plan.confirmation(context, identity.danger(&leader.node.id)))
         .transpose()?;
     let effect = if danger.is_some() {
+        hint::say_before_confirmation(context, &selection.arguments, replaced);
         undo_plan.describe_with_writes()
     } else {
         "Writes wait meanwhile".to_owned()
@@ -185,8 +190,10 @@ async fn select(
     if from.new_name.as_ref().is_some_and(|name| name.is_empty() || from.tables.len() > 1) {
         return Err(Failure::new(Exit::Usage, "--as requires a name, and exactly one --table"));
     }
+    let source = source.open(context).await?;
+    let arguments = source.arguments();
     let FetchedDatabase { name: source, directory, path: database, .. } =
-        source.fetch(context).await?;
+        source.write_temporary(context).await?;
     let target_schema = definitions_of_cluster(client).await?;
     let exists = |name: &str| {
         target_schema.iter().any(|[kind, it, _]| kind != "trigger" && it.eq_ignore_ascii_case(name))
@@ -238,6 +245,7 @@ async fn select(
     let restore = TableRestore { tables, new_name: from.new_name.clone(), target_schema };
     Ok(Selection {
         source,
+        arguments,
         database,
         restore,
         replaced,

@@ -1,0 +1,60 @@
+//! The arguments of `diff` and `rehearse`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueHint};
+
+use super::{backup::place, target::RecoveryTarget};
+
+/// The arguments of `diff`.
+#[derive(Args, Clone, Debug)]
+pub struct Diff {
+    /// The old side: a backup, a directory of backups, an archive, or the word cluster [default: the cluster's archive]
+    #[arg(value_name = "A", value_hint = ValueHint::FilePath, value_parser = place())]
+    pub before: Option<PathBuf>,
+    /// The new side [default: the cluster; with --to-at, the location of A]
+    #[arg(value_name = "B", value_hint = ValueHint::FilePath, value_parser = place())]
+    pub after: Option<PathBuf>,
+    /// For A, use the newest backup or restore point at or before this time, as for `restore run`
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<RecoveryTarget>,
+    /// The same for B
+    #[arg(long, value_name = "TIME")]
+    pub to_at: Option<RecoveryTarget>,
+    /// Compare only this table, with its indexes and triggers; may be repeated
+    #[arg(long = "table", value_name = "NAME")]
+    pub tables: Vec<String>,
+    /// Show each row that differs
+    #[arg(long)]
+    pub rows: bool,
+    /// Print a script that turns A into B without firing triggers, and fails whole if a row is no longer as in A
+    #[arg(long, conflicts_with = "rows")]
+    pub sql: bool,
+}
+
+/// The arguments of `rehearse`.
+#[derive(Args, Clone, Debug)]
+pub struct Rehearse {
+    /// SQL script to run on the copy, as for `load` [default: open rqsh on the copy]
+    #[arg(value_hint = ValueHint::FilePath, value_parser = place(), conflicts_with = "command")]
+    pub script: Option<PathBuf>,
+    /// Copy this backup or archive instead of the cluster's current database
+    #[arg(long, value_name = "SOURCE", value_hint = ValueHint::FilePath, value_parser = place())]
+    pub from: Option<PathBuf>,
+    /// Copy the state at this time, from --from or else from the cluster's archive
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<RecoveryTarget>,
+    /// Accept that this table loses rows; may be repeated
+    #[arg(long, value_name = "TABLE")]
+    pub allow_loss: Vec<String>,
+    /// SQLite extensions for the copy, as for rqd -extensions-path
+    #[arg(long, value_name = "PATHS", value_hint = ValueHint::AnyPath)]
+    pub extensions_path: Option<String>,
+    /// Path of rqd [default: next to this program, or in PATH]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::ExecutablePath)]
+    pub rqd: Option<PathBuf>,
+    /// Migration tool to run. In its arguments, {url} is the copy's URL with credentials, {host} its address, and
+    /// {token} its token for libSQL's clients
+    #[arg(last = true, value_hint = ValueHint::CommandWithArguments)]
+    pub command: Vec<String>,
+}

@@ -1,0 +1,132 @@
+//! Adds up, ranks and explains the statistics by statement.
+
+use std::collections::{BTreeMap, HashMap};
+
+use rq_api::{bodies::StatementCounts, params::Params, results::Cell};
+use rq_client::{Client, Statement, Value};
+use rq_sql::token::{TokenKind, tokens};
+use rq_terminal::{failure::Failure, results::first_rows};
+
+use super::format_seconds;
+use crate::cli::StatementOrder;
+
+/// The headings of [`cells`]. The first ones are in the order of [`StatementOrder`].
+pub const HEADINGS: [&str; 6] = ["TIME", "RUNS", "MEAN", "ROWS", "SCANNED", "STATEMENT"];
+
+/// Adds up the counts of equal statements, and ranks the sums.
+pub fn ranked<'a>(
+    counts: impl Iterator<Item = &'a StatementCounts>,
+    order: StatementOrder,
+) -> Vec<StatementCounts> {
+    let mut sums = BTreeMap::new();
+    for next in counts {
+        let add = |sum: &mut StatementCounts| {
+            sum.runs += next.runs;
+            sum.errors += next.errors;
+            sum.rows += next.rows;
+            sum.scanned_rows += next.scanned_rows;
+            sum.total_seconds += next.total_seconds;
+            sum.longest_seconds = sum.longest_seconds.max(next.longest_seconds);
+        };
+        sums.entry(&next.sql).and_modify(add).or_insert_with(|| next.clone());
+    }
+    let rank = |counts: &StatementCounts| match order {
+        StatementOrder::Time => counts.total_seconds,
+        StatementOrder::Runs => counts.runs as f64,
+        StatementOrder::Mean => mean_seconds(counts),
+        StatementOrder::Rows => counts.rows as f64,
+        StatementOrder::Scanned => counts.scanned_rows as f64,
+    };
+    let mut sums: Vec<_> = sums.into_values().collect();
+    sums.sort_by(|left, right| rank(right).total_cmp(&rank(left)));
+    sums
+}
+
+/// What one node has run between two of its reports. Counters that have decreased were reset in between.
+pub fn increase(earlier: &[StatementCounts], later: &[StatementCounts]) -> Vec<StatementCounts> {
+    let earlier: HashMap<_, _> = earlier.iter().map(|counts| (&counts.sql, counts)).collect();
+    let subtract = |new: &StatementCounts| match earlier.get(&new.sql) {
+        Some(old) if old.runs == new.runs => None,
+        Some(old) if old.runs < new.runs && old.total_seconds <= new.total_seconds => {
+            Some(StatementCounts {
+                runs: new.runs - old.runs,
+                errors: new.errors.saturating_sub(old.errors),
+                rows: new.rows.saturating_sub(old.rows),
+                scanned_rows: new.scanned_rows.saturating_sub(old.scanned_rows),
+                total_seconds: new.total_seconds - old.total_seconds,
+                ..new.clone()
+            })
+        }
+        _ => Some(new.clone()),
+    };
+    later.iter().filter_map(subtract).collect()
+}
+
+/// Formats the row of a statement.
+pub fn cells(counts: &StatementCounts) -> Vec<String> {
+    let [runs, rows, scanned] =
+        [counts.runs, counts.rows, counts.scanned_rows].map(|count| match count {
+            ..100_000 => count.to_string(),
+            100_000..10_000_000 => format!("{}k", count / 1000),
+            10_000_000..10_000_000_000 => format!("{}M", count / 1_000_000),
+            _ => format!("{}G", count / 1_000_000_000),
+        });
+    vec![
+        format_seconds(counts.total_seconds),
+        runs,
+        format_seconds(mean_seconds(counts)),
+        rows,
+        scanned,
+        counts.sql.clone(),
+    ]
+}
+
+/// Returns the indented lines of the plan of the first statement, without running it. All parameters are NULL.
+pub async fn plan(client: &Client, sql: &str) -> Result<Vec<String>, Failure> {
+    let first = tokens(sql).take_while(|token| token.kind != TokenKind::Semicolon);
+    let parts: Vec<_> = first
+        .map(|token| if token.kind == TokenKind::Variable { "?1" } else { token.text })
+        .collect();
+    // The comment keeps this statement out of the statistics.
+    let statement = Statement::with(
+        format!("/*rq*/EXPLAIN QUERY PLAN {}", parts.concat()),
+        parts.contains(&"?1").then_some(Value::Null),
+    );
+    let (mut depths, mut lines) = (HashMap::new(), Vec::new());
+    for row in first_rows(client.query(&[statement], &Params::default()).await?)? {
+        if let [Cell::Integer(id), Cell::Integer(parent), _, Cell::Text(detail)] = &row[..] {
+            let depth = depths.get(parent).map_or(0, |depth| depth + 1);
+            depths.insert(*id, depth);
+            lines.push("  ".repeat(depth) + detail);
+        }
+    }
+    Ok(lines)
+}
+
+fn mean_seconds(counts: &StatementCounts) -> f64 {
+    counts.total_seconds / counts.runs.max(1) as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_increase_survives_a_reset() {
+        let counts = |sql: &str, runs: u32| StatementCounts {
+            sql: sql.to_owned(),
+            runs: runs.into(),
+            errors: 0,
+            rows: 0,
+            scanned_rows: runs.into(),
+            total_seconds: runs.into(),
+            longest_seconds: 1.0,
+        };
+        let earlier = [counts("idle", 5), counts("busy", 5), counts("reset", 5)];
+        let later = [counts("idle", 5), counts("busy", 8), counts("reset", 2), counts("new", 1)];
+        assert_eq!(
+            increase(&earlier, &later),
+            [counts("busy", 3), counts("reset", 2), counts("new", 1)]
+        );
+    }
+}

@@ -1,0 +1,217 @@
+//! `diff`: compares two of the cluster, its backups and its restore points.
+
+use std::{
+    fs,
+    io::{self, BufWriter, IsTerminal as _, Write},
+    os::unix::fs::symlink,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+use rq_history::document::RowDocument;
+use rq_sqlite::{Comparison, DiffError, Difference};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    report::{Format, versioned},
+    terminal::{self, printable},
+};
+use serde_json::json;
+
+use super::report;
+use crate::{
+    Context,
+    backup::{
+        catalog::unreadable, integrity::scratch, leftovers::ScratchDirectory, spool::in_thread,
+    },
+    cli::{Diff, RecoveryTarget},
+    commands::{
+        archive::store::location,
+        history::text,
+        restore::{fetch::fetch_database, source::RestoreSource},
+    },
+    signals::unless_stopped,
+};
+
+/// The word that names the cluster as a side.
+const CLUSTER: &str = "cluster";
+
+/// One side as a local file.
+struct Side {
+    description: String,
+    path: PathBuf,
+    /// When the file was last written, as of its opening.
+    modified: Option<SystemTime>,
+    _directory: ScratchDirectory,
+}
+
+/// `diff`.
+pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
+    let format = context.global.output;
+    if args.sql && format != Format::Table {
+        return Err(Failure::new(Exit::Usage, "--sql prints a script, so it takes no --output"));
+    }
+    if args.rows
+        && (matches!(format, Format::Yaml | Format::Name) || !context.global.fields.is_empty())
+    {
+        return Err(Failure::new(
+            Exit::Usage,
+            "--rows prints text, json or ndjson, and takes no --fields",
+        ));
+    }
+    let default_after =
+        if args.to_at.is_some() { args.before.as_deref() } else { Some(Path::new(CLUSTER)) };
+    let before = Box::pin(Side::open(context, args.before.as_deref(), args.at.as_ref())).await?;
+    let after =
+        Box::pin(Side::open(context, args.after.as_deref().or(default_after), args.to_at.as_ref()))
+            .await?;
+    if format == Format::Table {
+        context.say(&format!("A: {}\nB: {}", before.description, after.description));
+    }
+    let comparison = Comparison::open(
+        (&before.path, &before.description),
+        (&after.path, &after.description),
+        &args.tables,
+    )
+    .map_err(|error| report::failure(&error))?;
+    let options = args.clone();
+    let comparing = in_thread(move |_| compare(&comparison, &options, format));
+    let result = unless_stopped(comparing, "the comparison is incomplete").await?;
+    before.expect_unchanged().and(after.expect_unchanged())?;
+    let difference = match result {
+        // The reader has seen enough rows, as `head` does.
+        Err(DiffError::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
+            return context.end_dry_run(true);
+        }
+        result => result.map_err(|error| report::failure(&error))?,
+    };
+    let mut summary = report::summary(&difference);
+    summary.data["a"] = json!(before.description);
+    summary.data["b"] = json!(after.description);
+    if args.sql {
+        report::not_compared(&difference).for_each(|line| terminal::warn(&line));
+    } else if args.rows && format == Format::Json {
+        // The rows have opened the object already.
+        let members = format!("{:#}\n", versioned(summary.data));
+        terminal::print(printable(&members[1..]).as_bytes())?;
+    } else {
+        context.print(&summary)?;
+    }
+    context.end_dry_run(!difference.is_empty())
+}
+
+/// Compares, and prints the rows or the script as they are found, since there may be more than the memory holds.
+fn compare(comparison: &Comparison, args: &Diff, format: Format) -> Result<Difference, DiffError> {
+    let mut out = BufWriter::new(io::stdout());
+    let difference = if args.rows {
+        print_rows(comparison, format, &mut out)?
+    } else {
+        comparison.compare(None)?
+    };
+    if args.sql && io::stdout().is_terminal() {
+        comparison.write_script(&difference, &mut Escaping(&mut out))?;
+    } else if args.sql {
+        comparison.write_script(&difference, &mut out)?;
+    }
+    out.flush()?;
+    Ok(difference)
+}
+
+fn print_rows(
+    comparison: &Comparison,
+    format: Format,
+    out: &mut impl Write,
+) -> Result<Difference, DiffError> {
+    if format == Format::Json {
+        write!(out, "{{\n  \"rows\": [")?;
+    }
+    let mut separator = "";
+    let difference = comparison.compare(Some(&mut |row: RowDocument| {
+        let line = match format {
+            Format::Json => {
+                format!("{}\n    {}", std::mem::replace(&mut separator, ","), json!(row))
+            }
+            Format::Ndjson => format!("{}\n", versioned(json!(row))),
+            _ => {
+                format!("{} {}: {}", row.table, text::values(&row.key), text::change(&row))
+                    .replace('\n', "\\n")
+                    + "\n"
+            }
+        };
+        out.write_all(printable(&line).as_bytes())
+    }))?;
+    match format {
+        Format::Json => write!(out, "\n  ],")?,
+        Format::Table if !difference.tables.is_empty() => writeln!(out)?,
+        _ => {}
+    }
+    Ok(difference)
+}
+
+/// Keeps stored control characters from reaching a terminal. Each write must consist of whole characters.
+struct Escaping<W>(W);
+
+impl<W: Write> Write for Escaping<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0
+            .write_all(printable(&String::from_utf8_lossy(bytes)).as_bytes())
+            .map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+impl Side {
+    /// Without a place, and for the cluster at an earlier time, the side is in the cluster's archive.
+    async fn open(
+        context: &Context,
+        place: Option<&Path>,
+        at: Option<&RecoveryTarget>,
+    ) -> Result<Self, Failure> {
+        let (place, is_archive) = match place {
+            Some(place) if place.as_os_str() != CLUSTER => (context.locate(place), false),
+            Some(_) if at.is_none() => {
+                let (directory, path, description) = fetch_database(context, None, None).await?;
+                return Ok(Self::new(description, path, directory));
+            }
+            _ => (location(context, None).await?.into(), true),
+        };
+        let source =
+            RestoreSource::choose(context, &place, at, is_archive).await?.open(context).await?;
+        if let RestoreSource::Backup(input) = &source
+            && let Some(file) = input.database.as_ref().filter(|_| input.recovered.is_none())
+        {
+            // A plain file is read in place. The link directs SQLite's temporary files to a writable directory.
+            let directory = scratch()?;
+            let path = directory.path().join("database");
+            fs::canonicalize(file)
+                .and_then(|file| symlink(file, &path))
+                .map_err(|error| unreadable(&input.name, &error))?;
+            return Ok(Self::new(input.described(), path, directory));
+        }
+        let fetched = source.write_temporary(context).await?;
+        Ok(Self::new(fetched.description, fetched.path, fetched.directory))
+    }
+
+    fn new(description: String, path: PathBuf, directory: ScratchDirectory) -> Self {
+        Self { description, modified: modified(&path), path, _directory: directory }
+    }
+
+    fn expect_unchanged(&self) -> Result<(), Failure> {
+        if modified(&self.path) == self.modified {
+            return Ok(());
+        }
+        Err(Failure::new(
+            Exit::Refused,
+            format!(
+                "{} was written during the comparison; discard the output, and compare a backup of it",
+                self.description
+            ),
+        ))
+    }
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    path.metadata().and_then(|metadata| metadata.modified()).ok()
+}

@@ -1,0 +1,20 @@
+//! Names the `diff` command that shows what a restore would discard.
+
+use rq_terminal::report::Format;
+
+use crate::Context;
+
+/// `source` has the arguments that name exactly the chosen backup or restore point.
+pub(crate) fn diff_hint(context: &Context, source: &[String], tables: &[String]) -> String {
+    let mut words = vec!["diff"];
+    words.extend(source.iter().map(|word| if word == "cluster" { "./cluster" } else { word }));
+    words.extend(tables.iter().flat_map(|table| ["--table", table]));
+    format!("To see what would be lost: {}", context.command(&words))
+}
+
+/// Prints the hint for a user who has yet to confirm.
+pub(super) fn say_before_confirmation(context: &Context, source: &[String], tables: &[String]) {
+    if context.consent.confirm.is_none() && context.global.output == Format::Table {
+        context.say(&diff_hint(context, source, tables));
+    }
+}
