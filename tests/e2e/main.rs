@@ -81,6 +81,15 @@ mod changes;
 /// The history of writes, and undoing writes.
 mod history;
 
+/// `rqctl diff`.
+mod diff;
+
+/// `rqctl rehearse`.
+mod rehearse;
+
+/// `rqctl query` and `rqctl top`.
+mod activity;
+
 /// SQLite extensions.
 mod extensions;
 

@@ -89,6 +89,7 @@ pub(crate) fn suites() -> Vec<Suite> {
 
 fn need_balancer() -> Result<(), String> {
     need_fuse()?;
+    tool(Command::new("tmux").arg("-V"))?;
     tool(Command::new("haproxy").arg("-v"))
 }
 

@@ -47,6 +47,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::manual_retries", manual_retries),
         javascript("libsql::cluster_from_init", cluster_from_init),
         python("libsql::python", || python_application("driver.py", "import libsql")),
+        python("libsql::rehearsal_of_alembic", rehearsal_of_alembic),
         python("libsql::sqlalchemy", || python_application("orm.py", "create_engine")),
         Suite { name: "libsql::go_and_goose", need: || need_go("libsql_go"), run: go_application },
         Suite { name: "libsql::rust", need: need_rust, run: rust_application },
@@ -214,6 +215,28 @@ fn python_application(file: &str, example: &str) {
     run_across_a_failover(&mut script(&source("libsql_python").join(file)));
     let file = place("libsql_python").join(format!("example_{file}"));
     run_example("python", example, &file, &mut script(&file));
+}
+
+/// Alembic rebuilds a table to alter a column. With foreign keys on, that deletes the children.
+fn rehearsal_of_alembic() {
+    let server = Node::start();
+    server.execute(
+r#"["CREATE TABLE author (id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO author VALUES (1, 'Ada')",
+            "CREATE TABLE book (author REFERENCES author ON DELETE CASCADE)", "INSERT INTO book VALUES (1), (1)"]"#);
+    let mut rqctl = Command::new(binaries::rqctl());
+    rqctl
+        .args(["rehearse", "--host", server.http_addr(), "-o", "json", "--rqd"])
+        .arg(binaries::rqd());
+    rqctl.arg("--").arg(place("libsql_python").join("venv/bin/python")).arg("-B");
+    let output = rqctl
+        .arg(source("libsql_python").join("migration.py"))
+        .args(["http://{host}", "{token}"])
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(8), "{output:?}");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(report["lost_rows"], json!({ "book": 2 }));
+    assert_eq!(server.value("SELECT count(*) FROM book"), 2);
 }
 
 fn go_application() {

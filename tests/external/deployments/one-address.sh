@@ -105,9 +105,45 @@ use_archive() {
   rqctl archive release archive --dry-run
 }
 
+terminal() { tmux -u -S "$PWD/tmux.socket" -f /dev/null "$@"; }
+screen_shows() { eventually prints "$1" terminal capture-pane -p; }
+
+start_endless_read() {
+  fails_with 'cancelled' rqsh -c 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n' &
+  eventually prints 'rqsh, 127.0.0.1' rqctl query list
+}
+
+watch_activity() {
+  prints 'FROM notes' rqctl query stats --limit 0
+  start_endless_read
+  rqctl query cancel "$(rqctl query list -o name | head -n 1)" --yes
+  wait $!
+  terminal new-session -d -x 80 -y 24 'stty -g >modes; rqctl top && stty -g | cmp modes && echo restored; sleep 200'
+  screen_shows 'leader, 3 of 3'
+  terminal send-keys t s
+  screen_shows 'since the nodes started, by runs'
+  eventually rqctl leader stepdown --yes
+  start_endless_read
+  screen_shows 'read .*rqsh, 127.0.0.1 +WITH n'
+  terminal send-keys Tab Enter
+  screen_shows 'RECURSIVE STEP'
+  terminal send-keys Space c n c
+  screen_shows 'Cancel read .*y/N'
+  kill -0 $!
+  terminal send-keys y
+  wait $!
+  terminal send-keys q
+  screen_shows '^restored'
+  terminal kill-server
+}
+
 serve_database() {
   local host hosts=()
   write_rows
+  watch_activity
+  rqctl history show "$(rqctl history --limit 1 -o name)"
+  fails_with 'notes lost 2 rows' rqctl rehearse -- rqsh -c 'DELETE FROM notes'
+  eventually rqctl diff --exit-code
   eventually begin_and_abort
   rqctl bench --interactive -c 1 --duration 1s --yes
   # The exit code is a verdict on this machine's speed.
