@@ -36,6 +36,7 @@ executed! {
     multi_region "multi-region",
     clusters "clusters",
     history "history",
+    diff "diff",
     backups "backups",
     archive "archive",
     stores "stores",

@@ -1,12 +1,10 @@
-//! Draws the terminal session in `README.md` from the real programs. `UPDATE=1` rewrites the file.
+//! Draws the terminal sessions in `README.md` from the real programs. `UPDATE=1` rewrites the files.
 
 use std::{collections::BTreeSet, fmt::Write as _, fs};
 
 use rq_tests::{binaries::workspace_root, manual::read};
 
 use super::session::{PageRun, is_updating};
-
-const PATH: &str = "man/session.svg";
 
 /// The commands that run before the picture starts.
 const SETUP: [&str; 5] = [
@@ -39,12 +37,36 @@ fn the_picture_shows_a_real_session() {
     }
     let transcript = SHOWN.map(|command| format!("$ {command}\n{}", session.run(command)));
     session.finish();
+    expect_picture("man/session.svg", &transcript);
+}
+
+#[test]
+fn the_picture_shows_the_real_top() {
+    let mut session = PageRun::new();
+    session.map_ports("40");
+    for command in &SETUP[..4] {
+        session.run(command);
+    }
+    session.run(r#"rqsh -c "CREATE TABLE orders (id INTEGER PRIMARY KEY, customer, status);
+        WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) INSERT INTO orders SELECT i, i / 4, 'new' FROM n""#);
+    // A busy machine may run nothing within the second that top measures.
+    let screen = session.run(
+r#"(echo 'BEGIN; SELECT count(*) FROM orders;'; until [ -e finished ]; do sleep 0.1; done; echo 'COMMIT;') | rqsh >/dev/null &
+        until [ -e finished ]; do rqsh -c "SELECT * FROM orders WHERE customer = 7; SELECT status FROM orders WHERE id = 7;
+            UPDATE orders SET status = 'paid' WHERE id = 7"; done >/dev/null &
+        for attempt in $(seq 30); do rqctl top --once >screen; [ $(grep -c -e orders -e 'All is well' screen) != 5 ] || break; done
+        touch finished; wait; cat screen"#);
+    session.finish();
+    expect_picture("man/top.svg", &[format!("$ rqctl top --once\n{screen}")]);
+}
+
+fn expect_picture(path: &str, transcript: &[String]) {
     let picture = draw(&transcript.iter().flat_map(|step| step.lines()).collect::<Vec<_>>());
     if is_updating() {
-        fs::write(workspace_root().join(PATH), &picture).unwrap();
+        fs::write(workspace_root().join(path), &picture).unwrap();
     }
     let printed = words_of(&picture);
-    assert!(words_of(&read(PATH)).is_subset(&printed), "UPDATE=1 redraws {PATH}: {printed:?}");
+    assert!(words_of(&read(path)).is_subset(&printed), "UPDATE=1 redraws {path}: {printed:?}");
 }
 
 fn draw(lines: &[&str]) -> String {

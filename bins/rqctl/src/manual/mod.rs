@@ -16,13 +16,14 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 40] = documents! { "man":
+pub const PAGES: [(&str, &str); 41] = documents! { "man":
     "tutorial"
     "install"
     "production"
     "backups"
     "archive"
     "history"
+    "diff"
     "recovery"
     "troubleshooting"
     "connecting"

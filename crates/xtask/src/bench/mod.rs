@@ -163,7 +163,7 @@ impl Bench {
     }
 
     fn node_with(&self, name: &str, flags: &[&str]) -> Node {
-        let builder = Node::builder().program(&self.programs.rqd).flags(flags);
+        let builder = Node::builder().program(&self.programs.rqd).flags(flags.iter().copied());
         builder.directory(&self.directory.join(name)).start()
     }
 
