@@ -169,6 +169,8 @@ pub(crate) enum Benchmark {
     Encryption,
     /// The cost of recording writes, and the time to find and to undo one.
     History,
+    /// Comparing two databases, beside `sqldiff`.
+    Diff,
     /// The requests that an archive sends to S3, for a busy and an idle database, and the time until a new leader archives.
     Requests,
     /// The shell: prompt, keys, rows; needs the program `script`.

@@ -55,16 +55,16 @@ pub(super) fn measure(bench: &Bench, megabytes: u64) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs `rqctl`, and returns its duration in seconds and its peak memory.
-pub(super) fn time(rqctl: &Path, words: &[&str]) -> Result<(f64, u64), Failure> {
-    let (began, mut process, mut memory) = (Instant::now(), Process::start(rqctl, words), 0);
+/// Runs a program, and returns its duration in seconds and its peak memory.
+pub(super) fn time(program: &Path, words: &[&str]) -> Result<(f64, u64), Failure> {
+    let (began, mut process, mut memory) = (Instant::now(), Process::start(program, words), 0);
     loop {
         match process.try_wait() {
             Some(status) if status.success() => return Ok((began.elapsed().as_secs_f64(), memory)),
             Some(_) => {
-                return Err(Failure::system("running rqctl")(std::io::Error::other(
-                    process.stderr().join("\n"),
-                )));
+                return Err(Failure::system(format!("running {}", program.display()))(
+                    std::io::Error::other(process.stderr().join("\n")),
+                ));
             }
             None => memory = peak_resident_bytes(process.id()).unwrap_or(memory),
         }

@@ -14,6 +14,7 @@ mod awake;
 mod cluster;
 mod compose;
 mod data;
+mod diff;
 mod disk;
 mod encryption;
 mod endurance;
@@ -149,6 +150,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Archive => archive::measure(&mut bench, arguments.megabytes)?,
         Benchmark::Encryption => encryption::measure(&bench, arguments.megabytes)?,
         Benchmark::History => history::measure(&bench, arguments.quick)?,
+        Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,
     }
@@ -184,6 +186,7 @@ impl Bench {
             Benchmark::Endurance | Benchmark::Requests => "each once".to_owned(),
             Benchmark::Archive
             | Benchmark::Encryption
+            | Benchmark::Diff
             | Benchmark::Mount
             | Benchmark::App
             | Benchmark::Compose
