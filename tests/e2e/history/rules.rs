@@ -114,7 +114,10 @@ const CASES: &[[&str; 4]] = &[
     ["UPDATE p SET a = 5", "DROP TABLE p", "refused", "no longer exists"],
     ["UPDATE p SET a = 5", "ALTER TABLE p RENAME TO q; ALTER TABLE q RENAME TO p", "unconfirmed", "renamed"],
     ["UPDATE k SET a = 5", "ALTER TABLE k RENAME a TO z; ALTER TABLE k ADD a DEFAULT 5", "unconfirmed", "column k.a"],
-    ["DROP TABLE k", "CREATE TABLE k (z)", "refused", "already exists"],
+    ["DROP TABLE k", "CREATE TABLE k (z)", "refused", "already exists; rename"],
+    ["UPDATE k SET a = 5", "CREATE TABLE n AS SELECT * FROM k; DROP TABLE k; ALTER TABLE n RENAME TO k", "unconfirmed", "dropped"],
+    ["UPDATE k SET a = 5", "ALTER TABLE k RENAME TO o; CREATE TABLE k (a); INSERT INTO k SELECT * FROM o; DROP TABLE o", "unconfirmed", "renamed"],
+    ["UPDATE k SET a = 5", "DROP TABLE k; CREATE TABLE k (a); INSERT INTO k VALUES (6)", "conflicts", "no longer has the value"],
     ["UPDATE p SET a = 5", "VACUUM", "done", ""],
     ["UPDATE k SET a = 5", "VACUUM", "refused", "renumbered"],
     ["DELETE FROM c; CREATE INDEX i ON k (a)", "UPDATE p SET b = 6", "refused", r#""undoable_tables":["c"]"#],
@@ -179,6 +182,10 @@ fn an_undo_happens_once_and_never_across_a_restore() {
     let node = Node::start();
     write(&node, TABLES);
     let (older, id) = (write(&node, "DELETE FROM c"), write(&node, "DELETE FROM k"));
+    assert_eq!(
+        node.post("/db/undo?dry_run", json!({ "writes": { "ids": [id] } }).to_string()).status,
+        400
+    );
     let first = undo_with(&node, &[&id], json!({ "token": "once" }));
     assert_eq!(undo_with(&node, &[&id], json!({ "token": "once" }))["id"], first["id"]);
     assert_eq!(listed(&node, &id)["undone_by"], first["id"]);
@@ -202,4 +209,41 @@ fn an_undo_happens_once_and_never_across_a_restore() {
     ] {
         assert_eq!(node.post("/db/undo", body).status, 400, "{body}");
     }
+}
+
+#[test]
+fn a_newer_index_gets_restored_rows_unless_its_text_is_computed() {
+    for (text, outcome) in [("new.body", "done"), ("replace(new.body, '-', '')", "unconfirmed")] {
+        let node = Node::start();
+        write(
+            &node,
+            "CREATE TABLE post (id INTEGER PRIMARY KEY, body); INSERT INTO post VALUES (1, 'red-fox')",
+        );
+        let id = write(&node, "DELETE FROM post");
+        write(&node, &format!("CREATE VIRTUAL TABLE search USING fts5 (body, content=post, content_rowid=id);
+                 CREATE TRIGGER added AFTER INSERT ON post BEGIN INSERT INTO search (rowid, body) VALUES (new.id, {text}); END"));
+        assert_eq!(undo_with(&node, &[&id], json!({}))["outcome"], outcome);
+        assert_eq!(node.value("SELECT count(*) FROM search('fox')"), u8::from(outcome == "done"));
+    }
+}
+
+#[test]
+fn the_advice_leads_past_a_partial_undo_and_a_recreated_table() {
+    let node = Node::start();
+    write(&node, TABLES);
+    let [first, second] =
+        [1, 2].map(|value| write(&node, &format!("UPDATE p SET a = {value}, b = {value}")));
+    let keeping = |ids: &[&str]| undo_with(&node, ids, json!({ "keep_columns": ["b"] }));
+    keeping(&[&second]);
+    assert!(keeping(&[&second])["advice"].to_string().contains("already reverted"));
+    let report = keeping(&[&first]);
+    let more = crate::desk::after(report["advice"].as_str().unwrap(), "add: ");
+    keeping(&more.split(' ').chain([first.as_str()]).collect::<Vec<_>>());
+    assert_eq!(node.rows("SELECT DISTINCT a, b FROM p"), [json!([0, 2])]);
+
+    let dropped = write(&node, "DROP TABLE k");
+    write(&node, "CREATE TABLE k (a); INSERT INTO k VALUES ('later')");
+    write(&node, "ALTER TABLE k RENAME TO newer");
+    undo_with(&node, &[&dropped], json!({ "confirm": true }));
+    assert_eq!(node.rows("SELECT * FROM k, newer"), [json!([1, "later"])]);
 }

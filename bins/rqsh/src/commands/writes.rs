@@ -58,17 +58,27 @@ pub(super) fn undo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
             .last()
             .ok_or_else(|| refuse("the outcome of this shell's last write is unknown"))?;
         if args.ids.is_empty() {
-            return Err(refuse("this shell has no write to undo"));
+            return Err(refuse(
+                "this shell has no write to undo, or its nodes are older than 0.6.0",
+            ));
         }
     }
     let is_dry_run = flags.dry_run;
     let mut outcome = UndoOutcome::Refused;
-    let result = execute(shell, flags, Effect::Changes, async |context| {
+    let mut result = execute(shell, flags, Effect::Changes, async |context| {
         outcome = history::undo(context, &args).await?;
         Ok(())
     });
     // The next `.undo` reverts the write before, and not this undo.
     shell.connection.client().take_write_ids();
+    if let Err(failure) = &mut result
+        && undoes_last
+        && failure.message.contains("cannot be undone")
+    {
+        failure
+            .message
+            .push_str("\nFor an earlier write, find its ID with .writes, and run .undo ID");
+    }
     if result.is_ok() && !is_dry_run {
         if !undoes_last {
             shell.connection.own_writes.forget(&args.ids);

@@ -169,6 +169,8 @@ pub struct UndoReport {
     pub tables: BTreeMap<String, TablePlan>,
     /// The first few rows in conflict.
     pub conflicts: Vec<ConflictDocument>,
+    /// What to do if an earlier partial undo causes the conflicts.
+    pub advice: Option<String>,
     /// Sentences that say why later changes may be hidden.
     pub hidden: Vec<String>,
     /// Sentences that say what the undo leaves as it is.
@@ -187,7 +189,7 @@ pub enum UndoOutcome {
     NothingToUndo,
     /// Rows are in conflict.
     Conflicts,
-    /// Later changes are hidden, and the request lacks `confirm`.
+    /// Later changes are hidden or a full-text index would be left stale, and the request lacks `confirm`.
     Unconfirmed,
     /// The writes cannot be undone.
     #[default]

@@ -39,6 +39,15 @@ impl Landmarks {
             .map(|(id, _)| *id)
     }
 
+    /// The newest partial undo that is this write, or has reverted it.
+    pub(crate) fn partial_undo(&self, write: WriteId) -> Option<&(WriteId, UndoMark)> {
+        self.undos.iter().find(|(undo, mark)| {
+            !mark.is_whole
+                && !self.undone_by.contains_key(undo)
+                && (*undo == write || mark.writes.contains(&write))
+        })
+    }
+
     /// The whole undos and their writes that cancel each other, each with the first write of its group. They are no
     /// later changes for the chosen writes before that one. The newest groups are matched first.
     pub(crate) fn cancelled(&self, chosen: &BTreeSet<WriteId>) -> BTreeMap<WriteId, WriteId> {

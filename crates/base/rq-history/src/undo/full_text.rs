@@ -11,6 +11,7 @@ use rq_sql::ValueRef;
 use super::{
     conflicts::Conflicts,
     entry::{ExternalIndex, IndexUpdate, Membership},
+    index_triggers::Indexing,
     schema::Schema,
 };
 use crate::row::{Change, Operation, Side};
@@ -22,6 +23,7 @@ pub(super) struct IndexHistory {
     /// The table and the column with the IDs of the documents; `None` if the content is a view.
     id_column: Option<(usize, usize)>,
     documents: BTreeMap<i64, Document>,
+    indexing: Indexing,
 }
 
 #[derive(Debug, Default)]
@@ -31,6 +33,8 @@ struct Document {
     /// Whether the document was indexed before and after the chosen writes, if they touched the index.
     indexed: Option<(bool, bool)>,
     is_touched_later: bool,
+    /// Whether the last chosen change has removed the document's row.
+    is_deleted: bool,
 }
 
 impl IndexHistory {
@@ -43,7 +47,12 @@ impl IndexHistory {
                 table.column(&index.id_column).or(rowid.map(|column| *column as usize))?,
             ))
         });
-        Self { index, id_column, documents: BTreeMap::new() }
+        Self {
+            indexing: Indexing::of(&index.name, &schema.triggers),
+            index,
+            id_column,
+            documents: BTreeMap::new(),
+        }
     }
 
     /// Adds a chosen change of any table.
@@ -53,7 +62,9 @@ impl IndexHistory {
         };
         for side in [Side::Before, Side::After] {
             if let Some(ValueRef::Integer(id)) = change.value(column, side) {
-                self.documents.entry(id).or_default().change = Some(number);
+                let document = self.documents.entry(id).or_default();
+                document.change = Some(number);
+                document.is_deleted = side == Side::Before;
             }
         }
     }
@@ -70,6 +81,29 @@ impl IndexHistory {
         } else if let Some(document) = self.documents.get_mut(&id) {
             document.is_touched_later = true;
         }
+    }
+
+    /// Whether the index follows the reverted rows with a text that the undo cannot compute. A view can compute it.
+    pub(super) fn needs_computed_text(&self) -> bool {
+        self.indexing == Indexing::ComputedText
+            && self.id_column.is_some()
+            && self.documents.values().any(|document| {
+                document.indexed.is_some() || document.is_touched_later || document.is_deleted
+            })
+    }
+
+    /// Handles the rows that were deleted without a change to the index, which may have been created since. Returns
+    /// whether the triggers leave it open if they belong in the index.
+    pub(super) fn adopt_deleted_rows(&mut self) -> bool {
+        let mut unknown = self
+            .documents
+            .values_mut()
+            .filter(|document| document.is_deleted && document.indexed.is_none());
+        if self.indexing != Indexing::AllRows {
+            return unknown.next().is_some();
+        }
+        unknown.for_each(|document| document.indexed = Some((true, false)));
+        false
     }
 
     pub(super) fn update(&self, conflicts: &Conflicts, is_whole: bool) -> Option<IndexUpdate> {

@@ -23,6 +23,7 @@
 mod conflicts;
 mod entry;
 mod full_text;
+mod index_triggers;
 mod planner;
 mod report;
 mod schema;

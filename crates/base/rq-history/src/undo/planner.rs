@@ -48,6 +48,8 @@ pub struct Planner {
     used_columns: BTreeSet<(usize, usize)>,
     /// The mapping of each encoded description of a table.
     mappings: HashMap<Bytes, Option<Arc<Mapping>>>,
+    /// The tables that were dropped or renamed, by their position in the schema.
+    replacements: BTreeMap<usize, Replacement>,
     pub(super) has_later_schema_change: bool,
     has_new_landmarks: bool,
 }
@@ -67,6 +69,27 @@ impl ChosenChanges {
     pub(super) fn get(&self, number: usize, schema: &Schema) -> Change<'_> {
         Change::decode(&mut &self.bytes[self.offsets[number]..], &schema.tables)
             .expect("the planner has encoded the change")
+    }
+}
+
+/// How another table has taken a table's name.
+#[derive(Clone, Copy, Debug)]
+enum Replacement {
+    /// A chosen write has dropped the table, so later rows under its name belong to another one.
+    Unrelated,
+    /// A later write has removed the table, as a rebuild does. The first write that inserts rows has copied them back.
+    Rebuilt { removal: WriteId, copy: Option<WriteId> },
+}
+
+impl Replacement {
+    /// Whether a change only moves a row between tables, or concerns another table. Rules 5 and 6 still apply.
+    fn explains(&mut self, write: WriteId, operation: Operation) -> bool {
+        match (self, operation) {
+            (Self::Unrelated, _) => true,
+            (Self::Rebuilt { removal, .. }, Operation::Delete) => *removal == write,
+            (Self::Rebuilt { copy, .. }, Operation::Insert) => *copy.get_or_insert(write) == write,
+            (Self::Rebuilt { .. }, Operation::Update) => false,
+        }
     }
 }
 
@@ -227,6 +250,33 @@ impl Planner {
         }
     }
 
+    fn track_replacements(&mut self, write: &Write, is_chosen: bool) {
+        for note in &write.notes {
+            let Some(table) = self.schema.table(&note.table) else { continue };
+            let replacement = match note.kind() {
+                NoteKind::TableDropped
+                    if is_chosen
+                        && self
+                            .selection
+                            .creates
+                            .iter()
+                            .any(|definition| definition.table == note.table) =>
+                {
+                    Replacement::Unrelated
+                }
+                NoteKind::TableDropped | NoteKind::TableRemoved if !is_chosen => {
+                    Replacement::Rebuilt { removal: write.id, copy: None }
+                }
+                NoteKind::TableRecreated => {
+                    self.replacements.remove(&table);
+                    continue;
+                }
+                _ => continue,
+            };
+            self.replacements.insert(table, replacement);
+        }
+    }
+
     fn mapping(&mut self, description: &Bytes) -> Option<Arc<Mapping>> {
         let mapping = self.mappings.entry(description.clone()).or_insert_with(|| {
             let recorded = Table::decode(&**description)
@@ -247,7 +297,7 @@ impl Planner {
     ) -> Result<(), String> {
         let name = &recorded.name;
         let mapping =
-            mapping.ok_or_else(|| format!("changed the table {name}, which no longer exists"))?;
+            mapping.ok_or_else(|| format!("changed the table {name}, which no longer exists; if that table was renamed, rename it back first"))?;
         let lost = change.cells.iter().find(|cell| {
             mapping.columns[cell.column].is_none()
                 && (change.operation != Operation::Update || cell.differs())
@@ -331,6 +381,7 @@ impl Visitor for Planner {
             return ControlFlow::Continue(false);
         }
         self.examine_notes(write, is_chosen);
+        self.track_replacements(write, is_chosen);
         ControlFlow::Continue(true)
     }
 
@@ -366,7 +417,11 @@ impl Visitor for Planner {
                 self.choose(change, &later);
             } else if is_chosen {
                 self.conflicts.leave_out(&self.schema.footprint(&self.links, &change), &later);
-            } else {
+            } else if !self
+                .replacements
+                .get_mut(&change.table)
+                .is_some_and(|replacement| replacement.explains(write.id, change.operation))
+            {
                 self.conflicts.keep(
                     &self.schema.footprint(&self.links, &change),
                     &later,

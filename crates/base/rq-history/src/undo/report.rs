@@ -12,6 +12,7 @@ use super::{
     trial::{Database, Plan},
 };
 use crate::{
+    WriteId,
     document::{
         ConflictDocument, RowDocument, RowValues, TablePlan, UndoOutcome, UndoReport, latest_key,
         literal, row_values,
@@ -60,7 +61,30 @@ impl Planner {
                 report.conflicts.push(conflict);
             }
         }
+        report.advice = report
+            .conflicts
+            .iter()
+            .find_map(|conflict| self.advice_on_partial_undo(conflict.write?));
         Ok(Plan { report, entry, skipped_rows })
+    }
+
+    /// A partial undo does not cancel its writes, so all of them stay later changes unless they are chosen too.
+    fn advice_on_partial_undo(&self, later: WriteId) -> Option<String> {
+        let ((undo, mark), chosen) =
+            (self.selection.landmarks.partial_undo(later)?, &self.selection.chosen);
+        if chosen.iter().all(|id| mark.writes.binary_search(id).is_ok()) {
+            return Some(format!("Write {undo} has already reverted these rows"));
+        }
+        let missing = mark.writes.iter().chain([undo]).filter(|id| !chosen.contains(id));
+        let ids: Vec<_> = missing.take(SHOWN_MAX + 1).map(WriteId::to_string).collect();
+        let ids = if ids.len() > SHOWN_MAX {
+            format!("{undo} and the writes that it reverted")
+        } else {
+            ids.join(" ")
+        };
+        Some(format!(
+            "Write {undo} was a partial undo, so it counts as a later change. To go back further, add: {ids}"
+        ))
     }
 
     fn table_plans(&self) -> BTreeMap<String, TablePlan> {

@@ -19,6 +19,8 @@ pub struct Schema {
     pub foreign_keys: Vec<ForeignKey>,
     /// The external-content full-text indexes.
     pub indexes: Vec<ExternalIndex>,
+    /// The definitions of the triggers.
+    pub triggers: Vec<String>,
 }
 
 /// A foreign key as it is declared.

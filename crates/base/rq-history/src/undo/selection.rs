@@ -119,7 +119,7 @@ impl Selection {
         let is_named = self.missing.remove(&id);
         if !self.viewer.may_undo(write) {
             self.report.outcome = UndoOutcome::Unauthorized;
-            return Err(format!("undoing write {id} needs the permission load: it is not your own write of the last hour").into());
+            return Err(format!("undoing write {id} needs the permission load: it is not your own write of the last hour. To choose only your writes, add --by").into());
         }
         if let Some(undo) =
             self.landmarks.undone_by.get(&id).filter(|undo| !self.chosen.contains(undo))

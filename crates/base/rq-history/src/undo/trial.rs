@@ -6,7 +6,7 @@ use rq_sql::{Value, ValueRef};
 
 use super::{
     conflicts::Cause,
-    entry::UndoEntry,
+    entry::{ExternalIndex, UndoEntry},
     planner::Planner,
     schema::{Link, Schema, values_of},
 };
@@ -97,6 +97,7 @@ impl Planner {
         if self.has_later_schema_change {
             self.keep_tables(&self.selection.drops.clone(), "the schema was changed later");
         }
+        let leaves_stale_index = self.review_indexes();
         let Some(entry) = self.run_trials(base, database)? else {
             let message = format!(
                 "each skipped row put further rows in conflict, {TRIALS_MAX} times in a row"
@@ -113,13 +114,29 @@ impl Planner {
             UndoOutcome::Conflicts
         } else if is_empty {
             UndoOutcome::NothingToUndo
-        } else if !self.selection.report.hidden.is_empty() && !request.confirm {
+        } else if (leaves_stale_index || !self.selection.report.hidden.is_empty())
+            && !request.confirm
+        {
             UndoOutcome::Unconfirmed
         } else {
             UndoOutcome::Planned
         };
         let entry = (outcome == UndoOutcome::Planned && !request.dry_run).then_some(entry);
         self.into_plan(outcome, entry, database)
+    }
+
+    /// Warns of the full-text indexes that the undo may not bring up to date. Returns whether that is certain for one.
+    fn review_indexes(&mut self) -> bool {
+        let count = self.indexes.len();
+        self.indexes.retain_mut(|history| {
+let ExternalIndex { name, content, .. } = history.index.clone();
+if history.needs_computed_text() {
+self.selection.report.warnings.push(format!("the triggers of the full-text index {name} compute its text, which an undo cannot do. Afterwards, empty {name} and fill it again; until then, searches and writes of the reverted rows of {content} can fail"));
+return false; }
+if self.has_later_schema_change && history.adopt_deleted_rows() {
+self.selection.warn(format!("restored rows of {content} that were not in the full-text index {name} stay out of it; if the index is newer than the write, rebuild it")); }
+true });
+        self.indexes.len() < count
     }
 
     fn run_trials<D: Database>(

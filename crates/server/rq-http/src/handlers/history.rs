@@ -46,6 +46,15 @@ async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
     let node = call.service.node().map_err(|error| failure(call, &error))?;
     let route = rq_node::Route { timeout: call.timeout().max(UNDO_TIMEOUT), ..call.route() };
     node.permit_undo(route.credentials.as_ref()).await.map_err(|error| failure(call, &error))?;
+    // An ignored `?dry_run` would commit the undo.
+    let mut names = call.query.split('&').filter_map(|pair| pair.split('=').next());
+    if let Some(name) =
+        names.find(|name| !["", "pretty", "timeout", "redirect", "retries"].contains(name))
+    {
+        return Err(error::bad_request(&format!(
+            "unknown parameter {name:?}; the options of an undo belong in the body"
+        )));
+    }
     let request =
         parse_body(&call.read_body().await?).map_err(|problem| error::bad_request(&problem))?;
     let response = node.undo(request, &route).await.map_err(|error| failure(call, &error))?;

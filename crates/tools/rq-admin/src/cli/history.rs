@@ -17,7 +17,7 @@ pub struct WriteFilters {
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub since: Option<Timestamp>,
     /// Only writes at or before this time
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = end_time)]
     pub until: Option<Timestamp>,
     /// Only the changes to this table; may be repeated
     #[arg(long = "table", value_name = "NAME")]
@@ -120,6 +120,16 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
     local_time(text.trim(), &Zoned::now()).ok_or(
         "use a time such as 10:00, \"1 hour ago\", \"2026-11-20 10:00\" or 2026-11-20T10:00Z",
     )
+}
+
+/// Includes all of a whole second, because `history` prints no fractions.
+fn end_time(text: &str) -> Result<Timestamp, &'static str> {
+    let time = time(text)?;
+    Ok(if time.subsec_nanosecond() == 0 {
+        Timestamp::new(time.as_second(), 999_999_999).unwrap_or(time)
+    } else {
+        time
+    })
 }
 
 fn local_time(text: &str, now: &Zoned) -> Option<Timestamp> {

@@ -131,7 +131,10 @@ fn rolled_back<T>(
 }
 
 fn read_schema(connection: &Connection) -> rusqlite::Result<Schema> {
-    let mut schema = Schema::default();
+    let mut definitions =
+        connection.prepare("SELECT sql FROM main.sqlite_schema WHERE type = 'trigger'")?;
+    let triggers = definitions.query_map([], |row| name_at(row, 0))?.collect::<Result<_, _>>()?;
+    let mut schema = Schema { triggers, ..Schema::default() };
     let mut names =
         connection.prepare("SELECT name FROM main.sqlite_schema WHERE type = 'table'")?;
     for name in names.query_map([], |row| name_at(row, 0))? {

@@ -117,13 +117,21 @@ impl Undo<'_> {
             .await?;
         let mut next = match selection.finish() {
             Ok(first) => first,
-            Err(report) => return Ok(Some((*report).into())),
+            Err(mut report) => {
+                report.warnings.extend((!state.history.is_enabled()).then(|| {
+                    "the leader records no history, because -history-keep is 0".to_owned()
+                }));
+                return Ok(Some((*report).into()));
+            }
         };
         let mut refusal = selection.refusal_with_restore("SQLite rejects the undo: ".to_owned());
         let failure = |error| match error {
             UndoError::Local(fault) => Err(self.local_failure(&fault)),
             UndoError::Rejected(message) => {
                 refusal.message.push_str(&message);
+                if message.ends_with("already exists") {
+                    refusal.message.push_str("; rename or drop the newer one, and undo again");
+                }
                 Ok(Some(UndoReport::rejected(UndoOutcome::Refused, refusal).into()))
             }
         };

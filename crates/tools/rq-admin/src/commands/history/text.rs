@@ -59,7 +59,7 @@ pub(super) fn statements(write: &WriteDocument) -> Vec<String> {
         [] if write.statements.is_empty() => {
             write.notes.iter().map(|note| format!("({note})")).collect()
         }
-        [] => write.statements.clone(),
+        [] => write.statements.iter().map(|sql| sql.trim_end_matches(';').to_owned()).collect(),
         [id] => vec![format!("(undo of {id})")],
         [first, .., last] => {
             vec![format!("(undo of {} writes from {first} to {last})", write.undoes.len())]
@@ -133,11 +133,10 @@ pub(super) fn plan(report: &UndoReport) -> String {
         lines.push(line);
         let listed: Vec<_> =
             report.conflicts.iter().filter(|conflict| conflict.row.table == *name).collect();
-        lines.extend(
-            listed
-                .iter()
-                .map(|conflict| format!("  {}: {}", values(&conflict.row.key), conflict.reason)),
-        );
+        lines.extend(listed.iter().map(|conflict| match values(&conflict.row.key) {
+            key if key.is_empty() => format!("  {}", conflict.reason),
+            key => format!("  {key}: {}", conflict.reason),
+        }));
         lines.extend((table.conflicts > listed.len() as u64).then(|| "  …".to_owned()));
         for (column, rows) in &table.conflicts_by_column {
             lines.push(format!("  Later writes set {column} in {}", quantity(*rows, "row")));

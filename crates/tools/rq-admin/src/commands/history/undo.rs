@@ -275,6 +275,9 @@ fn conflict_advice(report: &UndoReport) -> String {
         "nothing was changed, because of a conflict in {}",
         text::quantity(conflicts, "row")
     );
+    if let Some(specific) = &report.advice {
+        return format!("{advice}\n{specific}");
+    }
     // Keeping the only column that the writes have set would revert nothing.
     let columns = report
         .tables
