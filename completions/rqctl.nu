@@ -47,7 +47,7 @@ module completions {
     --progress: string@"nu-complete rqctl progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -94,7 +94,7 @@ module completions {
     --progress: string@"nu-complete rqctl status progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl status log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -142,7 +142,7 @@ module completions {
     --progress: string@"nu-complete rqctl health progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl health log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -199,7 +199,7 @@ module completions {
     --progress: string@"nu-complete rqctl doctor progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl doctor log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -251,7 +251,7 @@ module completions {
     --progress: string@"nu-complete rqctl demo progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl demo log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -296,7 +296,7 @@ module completions {
     --progress: string@"nu-complete rqctl demo kill progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl demo kill log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -342,7 +342,7 @@ module completions {
     --progress: string@"nu-complete rqctl demo start progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl demo start log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -422,7 +422,7 @@ module completions {
     --progress: string@"nu-complete rqctl mount progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl mount log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -469,7 +469,7 @@ module completions {
     --progress: string@"nu-complete rqctl handover progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl handover log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -514,7 +514,7 @@ module completions {
     --progress: string@"nu-complete rqctl app progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -564,7 +564,7 @@ module completions {
     --progress: string@"nu-complete rqctl app create progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app create log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -614,7 +614,7 @@ module completions {
     --progress: string@"nu-complete rqctl app deploy progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app deploy log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -660,7 +660,7 @@ module completions {
     --progress: string@"nu-complete rqctl app resize progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app resize log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -708,7 +708,7 @@ module completions {
     --progress: string@"nu-complete rqctl app set-local progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app set-local log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -758,7 +758,7 @@ module completions {
     --progress: string@"nu-complete rqctl app export progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app export log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -807,7 +807,7 @@ module completions {
     --progress: string@"nu-complete rqctl app restore progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app restore log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -853,7 +853,7 @@ module completions {
     --progress: string@"nu-complete rqctl app remove progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app remove log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -911,7 +911,7 @@ module completions {
     --progress: string@"nu-complete rqctl app run progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app run log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -970,7 +970,7 @@ module completions {
     --progress: string@"nu-complete rqctl app enable progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app enable log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1017,7 +1017,7 @@ module completions {
     --progress: string@"nu-complete rqctl app disable progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app disable log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1067,7 +1067,7 @@ module completions {
     --progress: string@"nu-complete rqctl app exec progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app exec log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1114,7 +1114,7 @@ module completions {
     --progress: string@"nu-complete rqctl app list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1161,7 +1161,7 @@ module completions {
     --progress: string@"nu-complete rqctl app handover progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app handover log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1207,7 +1207,7 @@ module completions {
     --progress: string@"nu-complete rqctl app restart progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app restart log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1253,7 +1253,7 @@ module completions {
     --progress: string@"nu-complete rqctl app stop progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app stop log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1300,7 +1300,7 @@ module completions {
     --progress: string@"nu-complete rqctl app start progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app start log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1346,7 +1346,7 @@ module completions {
     --progress: string@"nu-complete rqctl app forget progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl app forget log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1479,7 +1479,7 @@ module completions {
     --progress: string@"nu-complete rqctl init progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl init log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1525,7 +1525,7 @@ module completions {
     --progress: string@"nu-complete rqctl node progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1570,7 +1570,7 @@ module completions {
     --progress: string@"nu-complete rqctl node list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1615,7 +1615,7 @@ module completions {
     --progress: string@"nu-complete rqctl node show progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node show log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1663,7 +1663,7 @@ module completions {
     --progress: string@"nu-complete rqctl node add progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node add log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1709,7 +1709,7 @@ module completions {
     --progress: string@"nu-complete rqctl node promote progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node promote log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1755,7 +1755,7 @@ module completions {
     --progress: string@"nu-complete rqctl node demote progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node demote log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1802,7 +1802,7 @@ module completions {
     --progress: string@"nu-complete rqctl node drain progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node drain log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1849,7 +1849,7 @@ module completions {
     --progress: string@"nu-complete rqctl node remove progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node remove log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1901,7 +1901,7 @@ module completions {
     --progress: string@"nu-complete rqctl node wait progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl node wait log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -1987,7 +1987,7 @@ module completions {
     --progress: string@"nu-complete rqctl leader progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl leader log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2032,7 +2032,7 @@ module completions {
     --progress: string@"nu-complete rqctl leader show progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl leader show log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2077,7 +2077,7 @@ module completions {
     --progress: string@"nu-complete rqctl leader transfer progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl leader transfer log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2123,7 +2123,7 @@ module completions {
     --progress: string@"nu-complete rqctl leader stepdown progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl leader stepdown log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2188,7 +2188,7 @@ module completions {
     --progress: string@"nu-complete rqctl snapshot progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl snapshot log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2234,7 +2234,7 @@ module completions {
     --progress: string@"nu-complete rqctl snapshot create progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl snapshot create log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2280,7 +2280,7 @@ module completions {
     --progress: string@"nu-complete rqctl snapshot reap progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl snapshot reap log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2341,7 +2341,7 @@ module completions {
     --progress: string@"nu-complete rqctl transaction progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl transaction log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2386,7 +2386,7 @@ module completions {
     --progress: string@"nu-complete rqctl transaction list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl transaction list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2431,7 +2431,7 @@ module completions {
     --progress: string@"nu-complete rqctl transaction abort progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl transaction abort log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2452,6 +2452,531 @@ module completions {
 
   # Print this message or the help of the given subcommand(s)
   export extern "rqctl transaction help help" [
+  ]
+
+  def "nu-complete rqctl history tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl history output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl history progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl history log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # List recent writes: who changed which rows, when, and with which statement
+  export extern "rqctl history" [
+    --since: string           # Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    --until: string           # Only writes at or before this time
+    --table: string           # Only the changes to this table; may be repeated
+    --by: string              # Only the writes of this user
+    --min-rows: string        # Only writes that changed at least this many rows
+    --like: string            # Only writes with the same statements as this write, with any values
+    --before: string          # Only writes that precede this write
+    --row: string             # Show the changes of one row of --table: its primary key, with commas between the parts, or else its row ID
+    --limit: string           # Maximum number of writes, newest first; 0 means all [default: 50 in a table, otherwise all]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl history tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl history output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl history progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl history log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl history show tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl history show output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl history show progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl history show log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Show one write with its rows
+  export extern "rqctl history show" [
+    --rows: string            # Maximum number of rows
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl history show tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl history show output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl history show progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl history show log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    id: string                # ID of the write, like 5012.3
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl history help" [
+  ]
+
+  # Show one write with its rows
+  export extern "rqctl history help show" [
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl history help help" [
+  ]
+
+  def "nu-complete rqctl undo tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl undo output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl undo progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl undo log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Revert wrong writes, and keep all later ones
+  export extern "rqctl undo" [
+    --since: string           # Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
+    --until: string           # Only writes at or before this time
+    --table: string           # Only the changes to this table; may be repeated
+    --by: string              # Only the writes of this user
+    --min-rows: string        # Only writes that changed at least this many rows
+    --like: string            # Only writes with the same statements as this write, with any values
+    --before: string          # Only writes that precede this write
+    --keep-column: string     # Leave this column of updated rows as it is now, like updated_at or orders.updated_at; may be repeated
+    --skip-conflicts          # Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
+    --skipped-dir: directory  # Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl undo tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl undo output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl undo progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl undo log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    ...ids: string            # IDs of the writes, like 5012.3; rqctl history lists them
+  ]
+
+  def "nu-complete rqctl diff tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl diff output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl diff progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl diff log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Compare the cluster, backups and restore points: the schema, and the rows of each table
+  export extern "rqctl diff" [
+    --at: string              # For A, use the newest backup or restore point at or before this time, as for `restore run`
+    --to-at: string           # The same for B
+    --table: string           # Compare only this table, with its indexes and triggers; may be repeated
+    --rows                    # Show each row that differs
+    --sql                     # Print a script that turns A into B without firing triggers, and fails whole if a row is no longer as in A
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl diff tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl diff output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl diff progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl diff log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    before?: path             # The old side: a backup, a directory of backups, an archive, or the word cluster [default: the cluster's archive]
+    after?: path              # The new side [default: the cluster; with --to-at, the location of A]
+  ]
+
+  def "nu-complete rqctl rehearse tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl rehearse output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl rehearse progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl rehearse log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Run a migration on a temporary copy, and show what it would change and lose
+  export extern "rqctl rehearse" [
+    --from: path              # Copy this backup or archive instead of the cluster's current database
+    --at: string              # Copy the state at this time, from --from or else from the cluster's archive
+    --allow-loss: string      # Accept that this table loses rows; may be repeated
+    --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
+    --rqd: path               # Path of rqd [default: next to this program, or in PATH]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl rehearse tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl rehearse output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl rehearse progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl rehearse log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    script?: path             # SQL script to run on the copy, as for `load` [default: open rqsh on the copy]
+  ]
+
+  def "nu-complete rqctl top tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl top output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl top progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl top log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Watch the nodes, the slowest statements, running reads and open transactions on one live screen
+  export extern "rqctl top" [
+    --once                    # Measure for one second, print the screen as plain text, and exit
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl top tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl top output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl top progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl top log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl query tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl query output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl query progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl query log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Show statistics by statement, and list or cancel running reads
+  export extern "rqctl query" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl query tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl query output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl query progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl query log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl query list tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl query list output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl query list progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl query list log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # List the long-running reads of all nodes, with their users and clients
+  export extern "rqctl query list" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl query list tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl query list output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl query list progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl query list log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  def "nu-complete rqctl query cancel tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl query cancel output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl query cancel progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl query cancel log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Cancel a read; its client gets an error
+  export extern "rqctl query cancel" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl query cancel tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl query cancel output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl query cancel progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl query cancel log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    id: string                # ID of the read, like db1/7; rqctl query list shows it
+  ]
+
+  def "nu-complete rqctl query stats sort" [] {
+    [ "time" "runs" "mean" "rows" "scanned" ]
+  }
+
+  def "nu-complete rqctl query stats tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl query stats output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl query stats progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl query stats log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Show the statements that have taken most time on all nodes, grouped by their text without values
+  export extern "rqctl query stats" [
+    --sort: string@"nu-complete rqctl query stats sort" # What to rank by
+    --limit: string           # Maximum number of statements; 0 means all [default: 20 in a table, otherwise all]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl query stats tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl query stats output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl query stats progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl query stats log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl query help" [
+  ]
+
+  # List the long-running reads of all nodes, with their users and clients
+  export extern "rqctl query help list" [
+  ]
+
+  # Cancel a read; its client gets an error
+  export extern "rqctl query help cancel" [
+  ]
+
+  # Show the statements that have taken most time on all nodes, grouped by their text without values
+  export extern "rqctl query help stats" [
+  ]
+
+  # Print this message or the help of the given subcommand(s)
+  export extern "rqctl query help help" [
   ]
 
   def "nu-complete rqctl api tls" [] {
@@ -2496,7 +3021,7 @@ module completions {
     --progress: string@"nu-complete rqctl api progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl api log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2543,7 +3068,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2612,7 +3137,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup create progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup create log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2658,7 +3183,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2704,7 +3229,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup show progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup show log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2752,7 +3277,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup verify progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup verify log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2803,7 +3328,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup prune progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup prune log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2853,7 +3378,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup drill progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup drill log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2899,7 +3424,7 @@ module completions {
     --progress: string@"nu-complete rqctl backup keygen progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl backup keygen log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -2981,7 +3506,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3026,7 +3551,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive show progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive show log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3074,7 +3599,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive points progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive points log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3122,7 +3647,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive find progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive find log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3169,7 +3694,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive verify progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive verify log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3216,7 +3741,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive prune progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive prune log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3263,7 +3788,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive hold progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive hold log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3310,7 +3835,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive unhold progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive unhold log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3357,7 +3882,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive release progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive release log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3406,7 +3931,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive serve progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive serve log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3458,7 +3983,7 @@ module completions {
     --progress: string@"nu-complete rqctl archive watch progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl archive watch log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3553,7 +4078,7 @@ module completions {
     --progress: string@"nu-complete rqctl store progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl store log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3598,7 +4123,7 @@ module completions {
     --progress: string@"nu-complete rqctl store check progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl store check log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3656,7 +4181,7 @@ module completions {
     --progress: string@"nu-complete rqctl restore progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl restore log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3708,7 +4233,7 @@ module completions {
     --progress: string@"nu-complete rqctl restore plan progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl restore plan log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3761,7 +4286,7 @@ module completions {
     --progress: string@"nu-complete rqctl restore run progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl restore run log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3824,7 +4349,7 @@ module completions {
     --progress: string@"nu-complete rqctl boot progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl boot log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3905,7 +4430,7 @@ module completions {
     --progress: string@"nu-complete rqctl load progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl load log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3951,7 +4476,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -3998,7 +4523,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover inspect progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover inspect log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4050,7 +4575,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover run progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover run log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4095,7 +4620,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover skip progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover skip log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4141,7 +4666,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover apply progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover apply log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4188,7 +4713,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover repair progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover repair log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4236,7 +4761,7 @@ module completions {
     --progress: string@"nu-complete rqctl recover void progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl recover void log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4347,7 +4872,7 @@ module completions {
     --progress: string@"nu-complete rqctl bench progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl bench log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4393,7 +4918,7 @@ module completions {
     --progress: string@"nu-complete rqctl tls progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl tls log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4439,7 +4964,7 @@ module completions {
     --progress: string@"nu-complete rqctl tls show progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl tls show log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4487,7 +5012,7 @@ module completions {
     --progress: string@"nu-complete rqctl tls create-ca progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl tls create-ca log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4535,7 +5060,7 @@ module completions {
     --progress: string@"nu-complete rqctl tls issue progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl tls issue log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4584,7 +5109,7 @@ module completions {
     --progress: string@"nu-complete rqctl tls renew progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl tls renew log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4655,7 +5180,7 @@ module completions {
     --progress: string@"nu-complete rqctl user progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4701,7 +5226,7 @@ module completions {
     --progress: string@"nu-complete rqctl user list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4754,7 +5279,7 @@ module completions {
     --progress: string@"nu-complete rqctl user add progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user add log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4801,7 +5326,7 @@ module completions {
     --progress: string@"nu-complete rqctl user remove progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user remove log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4850,7 +5375,7 @@ module completions {
     --progress: string@"nu-complete rqctl user passwd progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user passwd log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4901,7 +5426,7 @@ module completions {
     --progress: string@"nu-complete rqctl user grant progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user grant log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -4953,7 +5478,7 @@ module completions {
     --progress: string@"nu-complete rqctl user revoke progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl user revoke log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5032,7 +5557,7 @@ module completions {
     --progress: string@"nu-complete rqctl diag progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl diag log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5078,7 +5603,7 @@ module completions {
     --progress: string@"nu-complete rqctl diag bundle progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl diag bundle log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5140,7 +5665,7 @@ module completions {
     --progress: string@"nu-complete rqctl runbook progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl runbook log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5148,7 +5673,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "production" "backups" "archive" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -5190,7 +5715,7 @@ module completions {
     --progress: string@"nu-complete rqctl manual progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl manual log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5236,7 +5761,7 @@ module completions {
     --progress: string@"nu-complete rqctl profile progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl profile log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5281,7 +5806,7 @@ module completions {
     --progress: string@"nu-complete rqctl profile list progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl profile list log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5334,7 +5859,7 @@ module completions {
     --progress: string@"nu-complete rqctl profile set progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl profile set log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5381,7 +5906,7 @@ module completions {
     --progress: string@"nu-complete rqctl profile use progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl profile use log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5427,7 +5952,7 @@ module completions {
     --progress: string@"nu-complete rqctl profile remove progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl profile remove log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5497,7 +6022,7 @@ module completions {
     --progress: string@"nu-complete rqctl auth progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl auth log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5542,7 +6067,7 @@ module completions {
     --progress: string@"nu-complete rqctl auth check progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl auth check log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5587,7 +6112,7 @@ module completions {
     --progress: string@"nu-complete rqctl auth login progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl auth login log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5632,7 +6157,7 @@ module completions {
     --progress: string@"nu-complete rqctl auth logout progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl auth logout log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5697,7 +6222,7 @@ module completions {
     --progress: string@"nu-complete rqctl version progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl version log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5746,7 +6271,7 @@ module completions {
     --progress: string@"nu-complete rqctl completion progress" # How to show progress on standard error
     --log-format: string@"nu-complete rqctl completion log_format" # Format of messages on standard error
     --dry-run(-n)             # Check the command and show what it would change, without changing anything
-    --exit-code               # With --dry-run: exit with code 13 if something would change, and 0 otherwise
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
@@ -5939,6 +6464,46 @@ module completions {
 
   # Roll back an open transaction, and release its write lock
   export extern "rqctl help transaction abort" [
+  ]
+
+  # List recent writes: who changed which rows, when, and with which statement
+  export extern "rqctl help history" [
+  ]
+
+  # Show one write with its rows
+  export extern "rqctl help history show" [
+  ]
+
+  # Revert wrong writes, and keep all later ones
+  export extern "rqctl help undo" [
+  ]
+
+  # Compare the cluster, backups and restore points: the schema, and the rows of each table
+  export extern "rqctl help diff" [
+  ]
+
+  # Run a migration on a temporary copy, and show what it would change and lose
+  export extern "rqctl help rehearse" [
+  ]
+
+  # Watch the nodes, the slowest statements, running reads and open transactions on one live screen
+  export extern "rqctl help top" [
+  ]
+
+  # Show statistics by statement, and list or cancel running reads
+  export extern "rqctl help query" [
+  ]
+
+  # List the long-running reads of all nodes, with their users and clients
+  export extern "rqctl help query list" [
+  ]
+
+  # Cancel a read; its client gets an error
+  export extern "rqctl help query cancel" [
+  ]
+
+  # Show the statements that have taken most time on all nodes, grouped by their text without values
+  export extern "rqctl help query stats" [
   ]
 
   # Send any request to the HTTP API
