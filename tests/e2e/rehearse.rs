@@ -13,7 +13,9 @@ fn library() -> (Node, Desk) {
     desk.connect(&node);
     let schema = "PRAGMA foreign_keys = OFF; CREATE TABLE author (id INTEGER PRIMARY KEY, name);
         CREATE TABLE book (author REFERENCES author ON DELETE CASCADE); INSERT INTO author VALUES (1, 'Ada'), (2, 'Grace');
-        INSERT INTO book (rowid, author) VALUES (5, 1), (7, 2), (9, 99)";
+        INSERT INTO book (rowid, author) VALUES (5, 1), (7, 2), (9, 99);
+        CREATE TABLE version (name PRIMARY KEY); INSERT INTO version VALUES ('a');
+        CREATE TABLE fan (idol REFERENCES author ON DELETE SET NULL); INSERT INTO fan VALUES (2)";
     node.execute(&json!([schema]).to_string());
     (node, desk)
 }
@@ -29,6 +31,16 @@ fn only_rows_that_are_gone_count_as_lost() {
     let author = rebuild("author", "id TEXT PRIMARY KEY, name", "id, upper(name)");
     for (script, lost, orphans) in [
         (author.as_str(), json!({ "book": 2 }), None),
+        (
+            "UPDATE version SET name = 'b'; ALTER TABLE book RENAME TO old; CREATE TABLE book (title)",
+            json!({}),
+            None,
+        ),
+        (
+            "CREATE TABLE saved AS SELECT * FROM book; DELETE FROM book WHERE author = 1; ALTER TABLE book ADD title; INSERT INTO book VALUES (2, '')",
+            json!({ "book": 1 }),
+            None,
+        ),
         (
             &format!(
                 "PRAGMA foreign_keys = OFF; {author} {}",
@@ -74,6 +86,7 @@ fn only_rows_that_are_gone_count_as_lost() {
     }
     desk.expect("rqctl rehearse migration.sql --allow-loss Author", 0, "author lost 1 row");
     desk.expect("rqctl load migration.sql --dry-run", 0, "rqctl rehearse migration.sql");
+    desk.expect("echo 'DELETE FROM author' | rqctl rehearse -", 8, "fan.idol became NULL in 1 row");
     let expensive = "CREATE TABLE many AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500000) SELECT max(i) FROM n";
     desk.expect(&format!("rqctl rehearse -- rqsh -c '{expensive}'"), 3, "steps");
     desk.expect("echo 'DROP TABLE missing;' | rqctl rehearse -", 3, "line 1");
@@ -92,6 +105,11 @@ fn a_command_reaches_only_the_copy_which_is_removed_even_after_a_kill() {
         "book lost 3 rows",
     );
     desk.expect("rqctl rehearse -- env -u RQ_USER rqsh {host} -c 'SELECT 1'", 3, "--user");
+    desk.expect(
+        "rqctl rehearse -- rqsh $RQ_HOST -c 'DELETE FROM book'",
+        11,
+        "names the real cluster",
+    );
     let kill = "rqctl rehearse -- sh -c 'kill -9 $PPID $(rqctl api GET /status --jq \".os | .ppid, .pid\")' || true";
     let has_leftovers = || desk.ok("ls").contains("rqctl-scratch");
     desk.ok(kill);

@@ -47,6 +47,9 @@ pub struct Rehearse {
     /// Accept that this table loses rows; may be repeated
     #[arg(long, value_name = "TABLE")]
     pub allow_loss: Vec<String>,
+    /// Enforce foreign keys, as rqd -fk does [default: as in the cluster]
+    #[arg(long)]
+    pub fk: bool,
     /// SQLite extensions for the copy, as for rqd -extensions-path
     #[arg(long, value_name = "PATHS", value_hint = ValueHint::AnyPath)]
     pub extensions_path: Option<String>,

@@ -5,6 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use rq_history::document::RowCounts;
+use rq_sql::quote_identifier;
+
 use super::{
     Comparison, DiffError, Difference,
     file::{DatabaseFile, Table, position},
@@ -17,8 +20,10 @@ use crate::connection::name_at;
 pub struct Damage {
     /// The number of lost rows, by the old name of their table.
     pub lost_rows: BTreeMap<String, u64>,
-    /// For each table that is gone, the new table that has its rows.
+    /// For each table that was renamed, the new table that has its rows.
     pub renamed: BTreeMap<String, String>,
+    /// The number of references that have become NULL, by `TABLE.COLUMN`.
+    pub cleared_references: BTreeMap<String, u64>,
     /// The violations of foreign keys beyond those that existed before.
     pub violations: Vec<Violation>,
     /// SQLite's messages about foreign keys that can no longer be checked.
@@ -51,24 +56,36 @@ impl Comparison {
             .collect();
         for (name, counts) in difference.tables.iter().filter(|(_, counts)| counts.deleted > 0) {
             let Some(old) = self.before.table(name) else { continue };
-            let mut lost = counts.deleted;
-            match self.after.table(name) {
-                Some(_) if counts.inserted == 0 => {}
-                // Row IDs do not survive a rebuild, and the values may have been converted.
-                Some(new) if old.primary_key.is_empty() && old.sql != new.sql => {
-                    lost = lost.saturating_sub(counts.inserted);
-                }
-                Some(new) => lost = lost.min(self.missing_rows(old, new, true)?),
-                None => {
-                    if let Some((missing, successor)) = self.find_successor(old, lost, &created)? {
-                        damage
-                            .renamed
-                            .insert(old.name.clone(), created.remove(successor).name.clone());
-                        lost = missing;
-                    }
-                }
+            let new = self.after.table(name);
+            let mut lost =
+                new.map_or(Ok(counts.deleted), |new| self.lost_rows(old, new, *counts))?;
+            // While the name is in use, only a renamed table counts, and not a copy that the migration has set aside.
+            let body = |table: &Table| table.sql.split_once('(').map(|(_, body)| body.to_owned());
+            let candidates = created
+                .iter()
+                .copied()
+                .filter(|table| lost > 0 && (new.is_none() || body(table) == body(old)));
+            if let Some((missing, successor)) =
+                self.find_successor(old, candidates)?.filter(|(missing, _)| *missing < lost)
+            {
+                created.retain(|table| table.name != successor);
+                damage.renamed.insert(old.name.clone(), successor);
+                lost = missing;
             }
             damage.lost_rows.extend((lost > 0).then(|| (old.name.clone(), lost)));
+        }
+        // A table that had rows of its own has been replaced by one that has none.
+        for old in difference
+            .not_compared
+            .iter()
+            .filter_map(|(name, _)| self.before.table(name))
+            .filter(|old| old.is_virtual && old.obstacle.is_none())
+        {
+            let rows = self.before.count(old, "1")?;
+            damage.lost_rows.extend((rows > 0).then(|| (old.name.clone(), rows)));
+        }
+        for (name, counts) in difference.tables.iter().filter(|(_, counts)| counts.updated > 0) {
+            self.add_cleared_references(name, *counts, &mut damage)?;
         }
         if !difference.is_empty() {
             self.add_violations(&mut damage);
@@ -76,28 +93,40 @@ impl Comparison {
         Ok(damage)
     }
 
-    /// Finds the candidate that has most of a dropped table's rows. Returns the number that it lacks, and its position.
-    fn find_successor(
+    /// The lost rows of a table that both sides have.
+    fn lost_rows(&self, old: &Table, new: &Table, counts: RowCounts) -> Result<u64, DiffError> {
+        let is_renumbered = match &new.rowid {
+            Some(rowid) if old.primary_key.is_empty() && old.sql != new.sql => {
+                self.after.count(new, &format!("{rowid} > {}", self.after.count(new, "1")?))? == 0
+            }
+            _ => false,
+        };
+        // An update looks like a deletion and an insertion if the row IDs are new, or if the key is the whole row.
+        if counts.inserted == 0 || is_renumbered || old.primary_key.len() == old.columns.len() {
+            return Ok(counts.deleted.saturating_sub(counts.inserted));
+        }
+        Ok(counts.deleted.min(self.missing_rows(old, new, true)?))
+    }
+
+    /// Finds the candidate that has most of a table's rows. Returns the number that it lacks, and its name.
+    fn find_successor<'a>(
         &self,
         old: &Table,
-        rows: u64,
-        candidates: &[&Table],
-    ) -> Result<Option<(u64, usize)>, DiffError> {
-        // Any two tables may have the keys 1 to N, so keys count only if the values have not decided.
+        candidates: impl Iterator<Item = &'a Table>,
+    ) -> Result<Option<(u64, String)>, DiffError> {
+        // Any two tables may have the keys 1 to N, so keys count only for a table of the same size and with similar columns.
         let mut ranking = Vec::new();
-        for (number, new) in candidates.iter().enumerate() {
+        for new in candidates {
             let by_values = self.missing_rows(old, new, false)?;
+            let shared =
+                old.columns.iter().filter(|name| position(&new.columns, name).is_some()).count();
             let is_alike = by_values > 0
-                && new.has_columns(&old.columns)
-                && self.after.count(new, "1")? == rows;
+                && 2 * shared > old.columns.len()
+                && self.after.count(new, "1")? == self.before.count(old, "1")?;
             let missing = if is_alike { self.missing_rows(old, new, true)? } else { by_values };
-            ranking.push((missing, by_values, number));
+            ranking.push((missing, by_values, &new.name));
         }
-        Ok(ranking
-            .into_iter()
-            .min()
-            .filter(|(missing, ..)| *missing < rows)
-            .map(|(missing, _, number)| (missing, number)))
+        Ok(ranking.into_iter().min().map(|(missing, _, name)| (missing, name.clone())))
     }
 
     /// The fewest rows that are missing under any plausible way to match them; `u64::MAX` if there is no such way.
@@ -121,6 +150,32 @@ impl Comparison {
         ways.into_iter().try_fold(u64::MAX, |fewest, keys| {
             Ok(if fewest == 0 { 0 } else { fewest.min(pair.count_missing(keys)?) })
         })
+    }
+
+    fn add_cleared_references(
+        &self,
+        name: &str,
+        counts: RowCounts,
+        damage: &mut Damage,
+    ) -> Result<(), DiffError> {
+        let Some((old, new)) = self.before.table(name).zip(self.after.table(name)) else {
+            return Ok(());
+        };
+        let columns = self.before.texts(
+            "SELECT [from] FROM pragma_foreign_key_list(?) WHERE on_delete LIKE 'SET %'",
+            old,
+        )?;
+        for column in columns.iter().filter(|column| position(&new.columns, column).is_some()) {
+            let condition = format!("{} NOT NULL", quote_identifier(column));
+            let rows = self
+                .before
+                .count(old, &condition)?
+                .saturating_sub(self.after.count(new, &condition)? + counts.deleted);
+            damage
+                .cleared_references
+                .extend((rows > 0).then(|| (format!("{name}.{column}"), rows)));
+        }
+        Ok(())
     }
 
     fn add_violations(&self, damage: &mut Damage) {

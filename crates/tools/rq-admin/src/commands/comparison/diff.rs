@@ -63,7 +63,11 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     let before = Box::pin(Side::open(context, args.before.as_deref(), args.at.as_ref())).await?;
     let after =
         Box::pin(Side::open(context, args.after.as_deref().or(default_after), args.to_at.as_ref()))
-            .await?;
+            .await
+            .map_err(|failure| Failure {
+                message: failure.message.replace("--at", "--to-at"),
+                ..failure
+            })?;
     if format == Format::Table {
         context.say(&format!("A: {}\nB: {}", before.description, after.description));
     }

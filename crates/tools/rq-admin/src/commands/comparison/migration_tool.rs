@@ -1,7 +1,7 @@
 //! Runs a migration tool or the shell on a temporary node, in an environment that does not lead to the real cluster.
 
 use std::{
-    env, io,
+    env, fs, io,
     process::{Child, Command},
     time::Duration,
 };
@@ -29,6 +29,17 @@ impl Drop for RunningTool {
     fn drop(&mut self) {
         drop(self.0.kill().and_then(|()| self.0.wait()));
     }
+}
+
+/// Refuses a command line that names the real cluster, as the user's usual one may.
+pub(super) fn check_arguments(words: &[String], addresses: &[String]) -> Result<(), Failure> {
+    find_address(&words.join(" "), addresses).map_or(Ok(()), |address| Err(Failure::new(Exit::Refused, format!("the command was not run, because it names the real cluster, {address}; write {{url}} or {{host}} for the copy"))))
+}
+
+fn find_address<'a>(text: &str, addresses: &'a [String]) -> Option<&'a String> {
+    let canonical = |text: &str| text.to_lowercase().replace("localhost", "127.0.0.1");
+    let text = canonical(text);
+    addresses.iter().find(|address| text.contains(&canonical(address)))
 }
 
 /// Runs a command line until it exits. `addresses` are those of the real cluster, as `HOST:PORT`.
@@ -63,12 +74,18 @@ pub(super) async fn run(
             if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Failed };
         Failure::new(exit, format!("cannot run {program}: {error}"))
     };
+    let folder = configuration.path().join("rq");
+    fs::create_dir(&folder)
+        .and_then(|()| fs::write(folder.join("rqshrc"), ".prompt 'copy {state}>'\n"))
+        .map_err(failed)?;
     let mut tool = RunningTool(command.spawn().map_err(failed)?);
     loop {
         match tool.0.try_wait().map_err(failed)? {
             None => tokio::time::sleep(POLL_INTERVAL).await,
             Some(status) if status.success() => return Ok(()),
             Some(status) => {
+                // Ctrl-C reaches the tool too. The caller must see its own signal first.
+                tokio::time::sleep(POLL_INTERVAL).await;
                 return Err(Failure::new(
                     Exit::Sql,
                     format!("{program} failed on the copy ({status})"),
@@ -79,14 +96,13 @@ pub(super) async fn run(
 }
 
 fn hide_cluster(context: &Context, command: &mut Command, addresses: &[String]) {
-    let canonical = |text: &str| text.to_lowercase().replace("localhost", "127.0.0.1");
     for (variable, value) in env::vars_os() {
-        let (name, value) = (variable.to_string_lossy(), canonical(&value.to_string_lossy()));
+        let (name, value) = (variable.to_string_lossy(), value.to_string_lossy());
         // The session bus leads to the keyring.
         if name.starts_with("RQ_") || name == "DBUS_SESSION_BUS_ADDRESS" {
             command.env_remove(&variable);
         } else if DATABASE_VARIABLES.iter().any(|prefix| name.starts_with(prefix))
-            || addresses.iter().any(|address| value.contains(&canonical(address)))
+            || find_address(&value, addresses).is_some()
         {
             // A tool would fill a missing variable from its `.env` file.
             command.env(&variable, "");

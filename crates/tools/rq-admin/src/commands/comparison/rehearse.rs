@@ -65,6 +65,7 @@ pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
         return Ok(());
     }
     let setup = ClusterSetup::query(context, args).await?;
+    migration_tool::check_arguments(&args.command, &setup.addresses)?;
     let (_directory, before, source) =
         Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
     let node = unless_stopped(start_copy(context, &rqd, &setup, &before), INTERRUPTED).await?;
@@ -154,7 +155,10 @@ impl ClusterSetup {
         client.hosts().iter().for_each(|host| setup.add_address(&host.to_string()));
         let cluster = match survey(&client).await {
             Err(failure) if failure.exit == Exit::Unreachable && args.from.is_some() => {
-                warn("no cluster is reachable, so the copy has the default limits, and no -fk");
+                warn(
+                    "no cluster is reachable, so the copy has the default limits, and enforces foreign keys only with --fk",
+                );
+                setup.flags.push(format!("-fk={}", args.fk));
                 return Ok(setup);
             }
             cluster => cluster?,
@@ -164,7 +168,10 @@ impl ClusterSetup {
             Some(state) => state.document.clone(),
             None => json!(client.status().await?),
         };
-        setup.flags.push(format!("-fk={}", status["store"]["db_conf"]["fk_constraints"] == true));
+        setup.flags.push(format!(
+            "-fk={}",
+            args.fk || status["store"]["db_conf"]["fk_constraints"] == true
+        ));
         let limits = status["setup"]["limits"].as_object();
         if limits.is_none() {
             warn(
@@ -251,6 +258,9 @@ fn describe(difference: &Difference, damage: &Damage, wait: Duration) -> Report 
             .map(|(table, rows)| format!("{table} lost {}", quantity(*rows, "row"))),
     );
     lines.extend(damage.lost_rows.is_empty().then(|| "No rows were lost".to_owned()));
+    lines.extend(damage.cleared_references.iter().map(|(column, rows)| {
+        format!("The foreign key {column} became NULL in {}", quantity(*rows, "row"))
+    }));
     let mut violations = Vec::new();
     for rq_sqlite::Violation { table, parent, rows } in &damage.violations {
         lines.push(format!(
@@ -272,6 +282,7 @@ fn describe(difference: &Difference, damage: &Damage, wait: Duration) -> Report 
     let mut report = report::summary(difference);
     report.text += &format!("\n{}\n", lines.join("\n"));
     report.data["lost_rows"] = json!(damage.lost_rows);
+    report.data["cleared_references"] = json!(damage.cleared_references);
     report.data["renamed"] = json!(damage.renamed);
     report.data["foreign_key_violations"] = json!(violations);
     report.data["invalid_foreign_keys"] = json!(damage.invalid_keys);
