@@ -51,10 +51,14 @@ fn the_picture_shows_the_real_top() {
         WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) INSERT INTO orders SELECT i, i / 4, 'new' FROM n""#);
     // A busy machine may run nothing within the second that top measures.
     let screen = session.run(
-r#"(echo 'BEGIN; SELECT count(*) FROM orders;'; until [ -e finished ]; do sleep 0.1; done; echo 'COMMIT;') | rqsh >/dev/null &
-        until [ -e finished ]; do rqsh -c "SELECT * FROM orders WHERE customer = 7; SELECT status FROM orders WHERE id = 7;
+r#"until [ -e finished ]; do rqsh -c "SELECT * FROM orders WHERE customer = 7; SELECT status FROM orders WHERE id = 7;
             UPDATE orders SET status = 'paid' WHERE id = 7"; done >/dev/null &
-        for attempt in $(seq 30); do rqctl top --once >screen; [ $(grep -c -e orders -e 'All is well' screen) != 5 ] || break; done
+        for attempt in $(seq 30); do
+            rqctl transaction list | grep -q orders || curl -so /dev/null -u ada: -A reports localhost:4003/v2/pipeline \
+                -d '{"requests": [{"type": "sequence", "sql": "BEGIN; SELECT count(*) FROM orders"}]}'
+            rqctl top --once >screen
+            [ $(grep -c -e 'orders.*?' -e reports -e 'All is well' screen) != 5 ] || break
+        done
         touch finished; wait; cat screen"#);
     session.finish();
     expect_picture("man/top.svg", &[format!("$ rqctl top --once\n{screen}")]);

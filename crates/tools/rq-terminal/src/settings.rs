@@ -397,8 +397,9 @@ fn ask_command(command: &str) -> Result<String, Failure> {
 /// # Errors
 /// The text is not a duration.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let duration: GoDuration =
-        text.parse().map_err(|_| "expected a duration such as 90s, 5m, 1h30m or 7d".to_owned())?;
+    let duration: GoDuration = text.parse().map_err(|_| {
+        "expected a duration such as 90s, 5m, 1h30m or 7d; the unit for months is mo".to_owned()
+    })?;
     duration.positive().ok_or_else(|| "it must be greater than zero".to_owned())
 }
 

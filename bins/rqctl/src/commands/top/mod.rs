@@ -49,7 +49,8 @@ pub(super) async fn run(context: &Context, once: bool) -> Result<(), Failure> {
     if once {
         sleep(SAMPLE_INTERVAL).await;
         state.update(Update::Sample(Box::new(Sample::take(&client).await?)));
-        return terminal::print(screen::as_text(&state).as_bytes());
+        terminal::print(screen::as_text(&state).as_bytes())?;
+        return state.sample.statements_error.map_or(Ok(()), Err);
     }
     let showing = async {
         let shown = async { show(&mut ratatui::try_init()?, &client, state).await }.await;
@@ -73,6 +74,8 @@ async fn show(terminal: &mut DefaultTerminal, client: &Client, mut state: State)
         terminal.draw(|frame| screen::draw(&state, frame.buffer_mut()))?;
         let event = tokio::select! {
             Some(event) = events.recv() => event?,
+            // The age of an outdated sample keeps counting.
+            () = sleep(SAMPLE_INTERVAL) => continue,
             Some(update) = requests.join_next() => {
                 let update = update?;
                 if matches!(update, Update::Sample(_) | Update::Unreachable(_)) {
@@ -104,19 +107,25 @@ async fn show(terminal: &mut DefaultTerminal, client: &Client, mut state: State)
     }
 }
 
-/// Takes a sample after the interval. If the configured hosts have failed, it tries the members that were last seen.
+/// Takes a sample after the interval. If the configured hosts fail or are slow, it also asks the members that were last seen.
 fn next_sample(client: &Client, last: &Sample) -> impl Future<Output = Update> + use<> {
-    let hosts = last.cluster.members.iter().filter_map(|member| member.api_url().parse().ok());
-    let (members, client) = (client.for_members(hosts.collect()), client.clone());
+    let hosts =
+        last.cluster.members.iter().filter_map(|member| member.api_url().parse().ok()).collect();
+    let client = client.clone();
     async move {
         sleep(SAMPLE_INTERVAL).await;
-        let sample = match (Sample::take(&client).await, members) {
-            (Err(failure), Ok(members)) => Sample::take(&members).await.map_err(|_| failure),
-            (sample, _) => sample,
+        let mut reason = String::new();
+        let configured =
+            async { Sample::take(&client).await.map_err(|failure| reason = failure.message) };
+        let members = async {
+            sleep(SAMPLE_INTERVAL).await;
+            Sample::take(&client.for_members(hosts)?).await
         };
-        sample.map_or_else(
-            |failure| Update::Unreachable(failure.message),
-            |sample| Update::Sample(Box::new(sample)),
-        )
+        let sample = tokio::select! {
+            Ok(sample) = configured => Some(Box::new(sample)),
+            Ok(sample) = members => Some(Box::new(sample)),
+            else => None,
+        };
+        sample.map_or(Update::Unreachable(reason), Update::Sample)
     }
 }

@@ -26,6 +26,8 @@ use rq_terminal::terminal::{colours, printable};
 use super::state::{Dialog, State, WINDOW};
 
 const KEYS: &str = "↑↓ select  Tab other list  Enter plan  s sort  t totals  c cancel  q quit";
+/// The age from which the verdict says how old it is.
+const OUTDATED_SECONDS: u64 = 3;
 const PROBLEMS_MAX: usize = 2;
 /// The width of plain text, and the most statements in it.
 const TEXT_COLUMNS: u16 = 100;
@@ -123,7 +125,14 @@ fn verdict(state: &State) -> Vec<Line<'static>> {
         Tone::Warning => Color::Yellow,
         Tone::Bad => Color::Red,
     };
-    let mut lines = vec![line(&headline).bold().fg(color)];
+    let mut lines = match headline.split_once(": ").filter(|_| headline.len() > 80) {
+        Some((summary, detail)) => vec![line(summary).bold().fg(color), line(detail)],
+        None => vec![line(&headline).bold().fg(color)],
+    };
+    let age = state.sampled_at.elapsed().as_secs();
+    if age >= OUTDATED_SECONDS {
+        lines[0].spans.insert(0, format!("{age} s ago: ").reversed());
+    }
     lines.extend(details.iter().take(PROBLEMS_MAX).map(|detail| line(&format!("! {detail}"))));
     lines.extend(
         (details.len() > PROBLEMS_MAX).then(|| line("! rqctl status shows further problems")),
@@ -153,7 +162,10 @@ fn sections(state: &State) -> [Section<'_>; 3] {
             ),
             headings: &statements::HEADINGS,
             rows: state.statements.iter().map(statements::cells).collect(),
-            placeholder: sample.statements_error.as_deref().unwrap_or("None."),
+            placeholder: sample
+                .statements_error
+                .as_ref()
+                .map_or("None.", |failure| &failure.message),
             selected: (selected < state.statements.len()).then_some(selected),
         },
         Section {

@@ -55,6 +55,7 @@ enum Selection {
 
 pub(super) struct State {
     pub(super) sample: Sample,
+    pub(super) sampled_at: Instant,
     /// Why `sample` is out of date.
     pub(super) outage: Option<String>,
     pub(super) previous_traffic: BTreeMap<String, Traffic>,
@@ -74,6 +75,7 @@ impl State {
     pub(super) fn new(sample: Sample, may_cancel: bool) -> Self {
         Self {
             sample,
+            sampled_at: Instant::now(),
             outage: None,
             previous_traffic: BTreeMap::new(),
             increases: VecDeque::new(),
@@ -90,6 +92,7 @@ impl State {
         match update {
             Update::Sample(sample) => {
                 let previous = std::mem::replace(&mut self.sample, *sample);
+                self.sampled_at = Instant::now();
                 self.increases.retain(|(time, _)| time.elapsed() < WINDOW);
                 for (node, later) in &self.sample.statements {
                     let earlier = previous.statements.get(node).filter(|_| self.outage.is_none());

@@ -60,7 +60,15 @@ impl<T> Reports<T> {
         for (member, result) in cluster.members.iter().zip(join_all(requests).await) {
             match result {
                 Ok(report) => reports.received.push(report),
-                Err(failure) => reports.failures.push((member.node.id.clone(), failure)),
+                Err::<_, Failure>(mut failure) => {
+                    if failure.exit == Exit::Unauthorized {
+                        failure.message = format!(
+                            "this needs the permissions query and status: {}",
+                            failure.message
+                        );
+                    }
+                    reports.failures.push((member.node.id.clone(), failure));
+                }
             }
         }
         reports

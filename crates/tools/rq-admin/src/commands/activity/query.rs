@@ -16,7 +16,7 @@ use super::{MemberReport, Reports, format_seconds, statements};
 use crate::{
     Context,
     cli::Query,
-    cluster::{Cluster, ClusterRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
 };
 
 /// The default number of statements in a table.
@@ -30,7 +30,13 @@ pub async fn run(context: &Context, command: &Query) -> Result<(), Failure> {
         async || Reports::of_json(&client, &cluster, paths::RUNNING).await.require_any("reads");
     match command {
         Query::List => list(context, &running().await?),
-        Query::Cancel { id } => cancel(context, &running().await?, id).await,
+        Query::Cancel { id } => {
+            // An unreachable node must not look as if the read had ended.
+            if let Some((node, _)) = id.rsplit_once('/') {
+                cluster.member(node)?.client(&client)?;
+            }
+            cancel(context, &running().await?, id).await
+        }
         Query::Stats { sort, limit } => {
             let reports = Reports::<Statements>::of_json(&client, &cluster, paths::STATEMENTS)
                 .await

@@ -34,7 +34,7 @@ pub struct Sample {
     /// The running reads and open transactions, oldest first.
     pub operations: Vec<Operation>,
     /// Why no member has reported its statements.
-    pub statements_error: Option<String>,
+    pub statements_error: Option<Failure>,
 }
 
 /// The totals of the requests with SQL that a node has received.
@@ -96,7 +96,7 @@ impl Sample {
                 .map(|report| (report.node, report.body.statements))
                 .collect(),
             operations: operations(&running.received, &open.received),
-            statements_error: failure.map(|(_, failure)| failure.message),
+            statements_error: failure.map(|(_, failure)| failure),
         })
     }
 }
