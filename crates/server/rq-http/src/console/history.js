@@ -68,7 +68,10 @@ async function load(query) {
   try {
     const { writes, more, warnings } = await search(query);
     if (query !== conditions) return;
-    list.replaceChildren(...warnings.map((warning) => make("p", { className: "warning" }, warning)), ...writes.map(item));
+    list.replaceChildren(
+      ...warnings.map((warning) => make("p", { className: "warning" }, warning)),
+      ...writes.map(item),
+    );
     if (writes.length === 0) list.append(hint("No recorded write matches."));
     else query.set("before", writes[writes.length - 1].id);
     older.hidden = !more;
@@ -86,8 +89,17 @@ function item(write) {
     Object.entries(rows).flatMap(([verb, count]) => (count > 0 ? [`${table}: ${count.toLocaleString()} ${verb}`] : [])),
   );
   const origin = [new Date(write.time).toLocaleString(), write.user, write.client, ...counts].filter(Boolean);
-  const text = write.undoes.length > 0 ? `undo of ${write.undoes.join(", ")}` : write.statements.join("; ") || write.notes.join("; ");
-  const summary = make("summary", {}, make("strong", {}, write.id), ` ${origin.join(" · ")} `, make("code", {}, shortened(text)));
+  const text =
+    write.undoes.length > 0
+      ? `undo of ${write.undoes.join(", ")}`
+      : write.statements.join("; ") || write.notes.join("; ");
+  const summary = make(
+    "summary",
+    {},
+    make("strong", {}, write.id),
+    ` ${origin.join(" · ")} `,
+    make("code", {}, shortened(text)),
+  );
   const element = make("details", {}, summary);
   element.addEventListener("toggle", async () => element.append(...(await details(write))), { once: true });
   return element;

@@ -60,7 +60,11 @@ export function archive(seen) {
   // The times in a status are those of its node's clock.
   const now = Date.parse(status.node.current_time);
   if (status.archive === undefined) {
-    return card(title, "No archive", hint("Start every node with ", code("-archive"), " to restore to a point in time."));
+    return card(
+      title,
+      "No archive",
+      hint("Start every node with ", code("-archive"), " to restore to a point in time."),
+    );
   }
   const { url, writing, restorable, behind_since, proof } = status.archive;
   const tested = proof.time ? `Verified by a restore test ${ago(Date.parse(proof.time), now)}` : "No restore test yet";
