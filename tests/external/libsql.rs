@@ -230,7 +230,7 @@ r#"["CREATE TABLE author (id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO auth
     rqctl.arg("--").arg(place("libsql_python").join("venv/bin/python")).arg("-B");
     let output = rqctl
         .arg(source("libsql_python").join("migration.py"))
-        .args(["http://{host}", "{token}"])
+        .args(["http://{host}/foreign-keys/on/", "{token}"])
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(8), "{output:?}");
@@ -264,7 +264,6 @@ fn run_across_a_failover(application: &mut Command) {
     let directory = TempDir::new().unwrap();
     let users = directory.path().join("users.json");
     fs::write(&users, USERS).unwrap();
-    // A stall of the machine must not cost the leader its lease.
     let flags = [format!("-auth={}", users.display())];
     let mut cluster = Cluster::builder(3).flags(flags).start();
     let follower = cluster.a_follower();

@@ -247,7 +247,6 @@ pub(crate) fn start_at(first_port: u16, data: &Path, program: &Path) -> Cluster 
         let mut flags = vec![
             format!("-node-id={}", member + 1),
             "-bootstrap-expect=3".to_owned(),
-            // A stall of the machine must not cost the leader its lease.
             format!("-join={}", ports.map(|port| address(port + 1)).join(",")),
         ];
         flags.extend(archive_flag(data));

@@ -1,4 +1,4 @@
-"""A migration by Alembic, in an application that turns foreign keys on for each connection."""
+"""A migration by Alembic, which rebuilds a table to alter one of its columns."""
 
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
@@ -8,6 +8,5 @@ from scenario import TOKEN, URL
 
 engine = create_engine(URL.replace("http:", "sqlite+libsql:"), connect_args={"auth_token": TOKEN})
 with engine.begin() as connection:
-    connection.exec_driver_sql("PRAGMA foreign_keys = ON")
     with Operations(MigrationContext.configure(connection)).batch_alter_table("author") as author:
         author.alter_column("name", nullable=False)
