@@ -2696,6 +2696,7 @@ module completions {
     --from: path              # Copy this backup or archive instead of the cluster's current database
     --at: string              # Copy the state at this time, from --from or else from the cluster's archive
     --allow-loss: string      # Accept that this table loses rows; may be repeated
+    --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL

@@ -57,7 +57,7 @@ r#"until [ -e finished ]; do rqsh -c "SELECT * FROM orders WHERE customer = 7; S
             rqctl transaction list | grep -q orders || curl -so /dev/null -u ada: -A reports localhost:4003/v2/pipeline \
                 -d '{"requests": [{"type": "sequence", "sql": "BEGIN; SELECT count(*) FROM orders"}]}'
             rqctl top --once >screen
-            [ $(grep -c -e 'orders.*?' -e reports -e 'All is well' screen) != 5 ] || break
+            [ $(grep -c -e 'orders.*?' -e reports -e 'All is well' screen) != 5 ] || grep -q rqsh screen || break
         done
         touch finished; wait; cat screen"#);
     session.finish();
