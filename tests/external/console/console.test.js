@@ -240,7 +240,7 @@ describe("the editor", () => {
     await page.reload();
     assert.equal(await page.getByLabel("Read").inputValue(), "linearizable");
     await page.getByLabel("Statements", { exact: true }).fill("");
-    await page.getByText("History", { exact: true }).click();
+    await page.locator("#sql").getByText("History", { exact: true }).click();
     await page.getByRole("button", { name: "SELECT 1 AS remembered" }).click();
     assert.equal(await page.getByLabel("Statements", { exact: true }).inputValue(), "SELECT 1 AS remembered");
   });
