@@ -32,7 +32,7 @@ const level = byId("level", HTMLSelectElement);
 const transaction = byId("transaction", HTMLInputElement);
 const results = byId("results", HTMLElement);
 const stop = byId("stop", HTMLButtonElement);
-const list = byId("history", HTMLElement);
+const list = byId("editor-history", HTMLElement);
 
 /** @type {string[]} Newest first. */
 let history = [];
