@@ -7,10 +7,7 @@
 //! ```
 
 use bytes::Bytes;
-use prost::{
-    Message as _,
-    encoding::{decode_varint, encode_varint},
-};
+use prost::{Message as _, encoding::decode_varint};
 use rq_sql::ValueRef;
 
 use crate::Damaged;
@@ -111,6 +108,7 @@ impl Table {
     }
 
     /// Whether a column can be part of a row's key.
+    #[inline]
     pub fn identifies_rows(&self, column: usize) -> bool {
         self.is_hidden_rowid(column) || self.primary_key.iter().any(|key| *key as usize == column)
     }
@@ -128,6 +126,7 @@ impl Table {
     }
 
     /// Whether only its hidden row ID identifies the row before or after a change.
+    #[inline]
     pub fn is_keyed_by_rowid(&self, change: &Change<'_>) -> bool {
         let has_null = |column: &u32| {
             let cell = change.cell(*column as usize);
@@ -139,6 +138,7 @@ impl Table {
 
 impl Cell<'_> {
     /// Whether an update has changed the value.
+    #[inline]
     pub fn differs(&self) -> bool {
         !is_identical(self.before, self.after)
     }
@@ -146,6 +146,7 @@ impl Cell<'_> {
 
 impl<'a> Change<'a> {
     /// The cell of a column, if it was recorded.
+    #[inline]
     pub fn cell(&self, column: usize) -> Option<&Cell<'a>> {
         let position = self.cells.binary_search_by_key(&column, |cell| cell.column).ok()?;
         self.cells.get(position)
@@ -226,6 +227,7 @@ pub fn changes<'a>(
 }
 
 /// Whether two values have the same type and the same bits.
+#[inline]
 pub fn is_identical(left: ValueRef<'_>, right: ValueRef<'_>) -> bool {
     match (left, right) {
         (ValueRef::Real(left), ValueRef::Real(right)) => left.to_bits() == right.to_bits(),
@@ -273,6 +275,17 @@ fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
     })
 }
 
+/// Replaces prost's function, which copies each byte through `BufMut`.
+#[inline]
+fn encode_varint(mut number: u64, bytes: &mut Vec<u8>) {
+    while number >= 0x80 {
+        bytes.push(number.to_le_bytes()[0] | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number.to_le_bytes()[0]);
+}
+
+#[inline]
 fn decode_size(bytes: &mut &[u8]) -> Result<usize, Damaged> {
     decode_varint(bytes).ok().and_then(|number| number.try_into().ok()).ok_or(Damaged)
 }

@@ -51,6 +51,9 @@ const WRITER_CACHE_PAGES_MAX: i64 = 8192;
 /// pages over and over, and each page written early is written again.
 const WRITER_SPILL_KIB: i64 = 32 << 10;
 
+/// A threshold below any size of the writer's cache.
+const EARLY_SPILL_KIB: i64 = 1024;
+
 /// The page cache of a reader in KiB. What a statement needs beyond it is read again from the operating system's cache.
 /// The pool of readers uses this much for each connection.
 const READER_CACHE_KIB: i64 = 1024;
@@ -153,8 +156,17 @@ fn size_writer_cache(writer: &Connection) -> Result<(), SqliteError> {
     let page_size: i64 = writer.pragma_query_value(None, "page_size", |row| row.get(0))?;
     let pages = (WRITER_CACHE_BYTES / page_size.max(1)).min(WRITER_CACHE_PAGES_MAX);
     writer.pragma_update(None, "cache_size", pages)?;
+    set_early_spill(writer, false)
+}
+
+/// Chooses whether changed pages go to the WAL as soon as they fill the cache. Otherwise they displace the interior pages,
+/// which each further statement reads again. Only for work that is rolled back, because spills then depend on the cache.
+///
+/// # Errors
+/// SQLite reports an error.
+pub(crate) fn set_early_spill(writer: &Connection, is_early: bool) -> Result<(), SqliteError> {
     // Negative means KiB. A positive number of pages would not do: SQLite also reads its lowest byte as on or off.
-    set_number(writer, "cache_spill", -WRITER_SPILL_KIB)
+    set_number(writer, "cache_spill", if is_early { -EARLY_SPILL_KIB } else { -WRITER_SPILL_KIB })
 }
 
 /// Opens the connection that checkpoints the WAL and reads pages for images.

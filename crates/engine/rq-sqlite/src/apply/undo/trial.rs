@@ -13,7 +13,7 @@ use crate::{
     apply::history::catalog::{Catalog, TableKind},
     apply::session::WriterConnection,
     apply::writer::Writer,
-    connection::name_at,
+    connection::{name_at, set_early_spill},
     error::{LocalError, SqliteError},
     meter::Meter,
     statement::prepared::PreparedStatement,
@@ -124,10 +124,12 @@ fn rolled_back<T>(
     session.changes.listen(false);
     session.lift_page_limit()?;
     session.schema_changed();
+    set_early_spill(session.connection(), true)?;
     let result = session.begin_for_sql().and_then(|()| action(session));
     session.schema_changed();
-    session.abandon()?;
-    result
+    let abandoned = session.abandon();
+    set_early_spill(session.connection(), false)?;
+    abandoned.and(result)
 }
 
 fn read_schema(connection: &Connection) -> rusqlite::Result<Schema> {
