@@ -31,13 +31,14 @@ const USES_RULES_1: &str = "SELECT count(*) FROM sqlite_schema WHERE name = 'sql
 /// The pause between the restarts of a rolling upgrade.
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
+macro_rules! suite {
+    ($format:literal, $release:ident, $test:ident, $need:expr) => {{
+        const NAME: &str = concat!("upgrade::", $format, "::", stringify!($test));
+        Suite { name: NAME, need: $need, run: || isolated(NAME, || $test(&$release)) }
+    }};
+}
+
 pub(super) fn suites() -> Vec<Suite> {
-    macro_rules! suite {
-        ($format:literal, $release:ident, $test:ident, $need:expr) => {{
-            const NAME: &str = concat!("upgrade::", $format, "::", stringify!($test));
-            Suite { name: NAME, need: $need, run: || isolated(NAME, || $test(&$release)) }
-        }};
-    }
     let need_rqd_1 = || need_tools().and_then(|()| FORMAT_1.rqd().map(drop));
     let need_rqd_2 = || need_tools().and_then(|()| FORMAT_2.rqd().map(drop));
     let need_rqd_3 = || need_tools().and_then(|()| FORMAT_3.rqd().map(drop));
