@@ -223,6 +223,7 @@ const OWNERS: &[(&str, &[&str])] = &[
     ("reqwest", &["rq-client", "rq-blob", "rq-outbound", "rq-discovery", "rq-cdc", "rq-otlp"]),
     ("hickory-resolver", &["rq-discovery", "rq-tests"]),
     ("object_store", &["rq-blob"]),
+    ("openssh-sftp-client", &["rq-blob"]),
     ("age", &["rq-blob"]),
     ("clap", &["rqd", "rqctl", "rqsh", "rq-admin", "rq-app", "rq-terminal", "rq-tests", "xtask"]),
     ("fuser", &["rq-directory", "rq-mount"]),
