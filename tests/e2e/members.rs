@@ -41,7 +41,10 @@ pub(crate) fn wait(failure_message: &str, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
         assert!(start.elapsed() < TIMEOUT, "{failure_message}");
-        thread::sleep(Duration::from_millis(10));
+        // Many conditions run a program, so a long wait polls less often.
+        thread::sleep(
+            (start.elapsed() / 10).clamp(Duration::from_millis(10), Duration::from_millis(100)),
+        );
     }
 }
 

@@ -102,7 +102,8 @@ impl NodeBuilder {
     /// Starts the node and waits until it is ready.
     pub fn start(self) -> Node {
         let mut node = self.spawn();
-        node.wait_ready();
+        // A new node first listens for an existing cluster. Frequent polls would cost more CPU time than its start.
+        node.poll_until_ready(Duration::from_millis(25));
         node
     }
 
@@ -260,6 +261,10 @@ impl Node {
 
     /// Waits until `/readyz` returns 200.
     pub fn wait_ready(&mut self) {
+        self.poll_until_ready(Duration::from_millis(2));
+    }
+
+    fn poll_until_ready(&mut self, interval: Duration) {
         let start = Instant::now();
         loop {
             if let Some(status) = self.process.try_wait() {
@@ -279,7 +284,7 @@ impl Node {
                 return;
             }
             assert!(start.elapsed() < TIMEOUT, "the node is not ready:\n{}", self.log());
-            thread::sleep(Duration::from_millis(2));
+            thread::sleep(interval);
         }
     }
 

@@ -469,9 +469,12 @@ impl Cluster {
             if let Some(found) = poll() {
                 return found;
             }
-            let states: Vec<_> =
-                (0..self.size()).map(|member| (Self::id(member), self.status(member))).collect();
-            assert!(begin.elapsed() < TIMEOUT, "{failure_message}: {states:#?}");
+            if begin.elapsed() >= TIMEOUT {
+                let states: Vec<_> = (0..self.size())
+                    .map(|member| (Self::id(member), self.status(member)))
+                    .collect();
+                panic!("{failure_message}: {states:#?}");
+            }
             thread::sleep(POLL_INTERVAL);
         }
     }
