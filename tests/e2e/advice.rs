@@ -37,8 +37,60 @@ fn follow_advice(desk: &Desk, leader: &str) -> String {
     status + &output
 }
 
+/// The stopped survivor of a quorum recovery. Several cases can continue from this state, without a cluster for each.
+struct Recovery {
+    survivor: Node,
+    desk: Desk,
+    copies: Desk,
+}
+
+impl Recovery {
+    fn save(desk: Desk, survivor: Node) -> Self {
+        let copies = Desk::new();
+        copies.ok(&format!(
+            "cp -a {} desk; cp -a {} data",
+            desk.name(""),
+            survivor.directory().display()
+        ));
+        Self { survivor, desk, copies }
+    }
+
+    /// Stops the survivor, and puts back its files and those of the operator.
+    fn reset(&mut self) -> (&mut Desk, &mut Node) {
+        if self.survivor.process().try_wait().is_none() {
+            self.survivor.kill();
+        }
+        let (desk, data) = (self.desk.name(""), self.survivor.directory().display());
+        self.copies
+            .ok(&format!("rm -rf '{desk}' '{data}'; cp -a desk '{desk}'; cp -a data '{data}'"));
+        (&mut self.desk, &mut self.survivor)
+    }
+}
+
+/// Recovers one of three voters that had an archive. If `misses` is set, that voter lacks the last write.
+fn recover_with_archive(misses: bool) -> Recovery {
+    let mut desk = Desk::new();
+    let archive = desk.name("archive");
+    let mut nodes = voters(&mut desk, &["-archive", &archive]);
+    insert(&nodes[0], "old", "archived");
+    desk.ok("rqctl node wait 3 --for caught-up");
+    let mut survivor = nodes.pop().unwrap();
+    survivor.kill();
+    if misses {
+        insert(&nodes[0], "missed", "archived");
+    }
+    nodes.iter_mut().for_each(Node::kill);
+    for command in ["inspect", "run --confirm 3 --no-copy --data-dir"] {
+        let output =
+            desk.ok(&format!("rqctl recover {command} {}", survivor.directory().display()));
+        assert_eq!(output.contains("the archive has index"), misses, "{output}");
+    }
+    Recovery::save(desk, survivor)
+}
+
 #[test]
 fn after_a_quorum_recovery_no_write_is_lost() {
+    let mut recoveries = [false, true].map(recover_with_archive);
     // Whether the survivor misses a write, whether it takes a new one, what is said, and what the cluster has in the end.
     for (misses, writes, words, expected) in [
         (false, false, "have the same writes", "old last"),
@@ -46,30 +98,16 @@ fn after_a_quorum_recovery_no_write_is_lost() {
         (true, false, "lacks acknowledged writes", "old missed last"),
         (true, true, "also has newer writes", "old new last"),
     ] {
-        let mut desk = Desk::new();
+        let (desk, survivor) = recoveries[usize::from(misses)].reset();
         let archive = desk.name("archive");
-        let mut nodes = voters(&mut desk, &["-archive", &archive]);
-        insert(&nodes[0], "old", "archived");
-        desk.ok("rqctl node wait 3 --for caught-up");
-        let mut survivor = nodes.pop().unwrap();
-        survivor.kill();
-        if misses {
-            insert(&nodes[0], "missed", "archived");
-        }
-        nodes.iter_mut().for_each(Node::kill);
-        for command in ["inspect", "run --confirm 3 --no-copy --data-dir"] {
-            let output =
-                desk.ok(&format!("rqctl recover {command} {}", survivor.directory().display()));
-            assert_eq!(output.contains("the archive has index"), misses, "{output}");
-        }
         survivor.restart_with(&["-node-id", "3", "-archive", &archive]);
-        desk.connect(&survivor);
+        desk.connect(survivor);
         if writes {
-            insert(&survivor, "new", "");
+            insert(survivor, "new", "");
         }
-        let output = follow_advice(&desk, "3");
+        let output = follow_advice(desk, "3");
         assert!(output.contains(words), "{output}");
-        insert(&survivor, "last", "archived=60s");
+        insert(survivor, "last", "archived=60s");
         assert_eq!(survivor.value(ALL), expected, "{output}");
         assert_eq!(
             desk.ok(&format!("rqctl restore run archive --to now.db -q; sqlite3 now.db \"{ALL}\"")),
@@ -98,9 +136,33 @@ fn wait_backed_up(desk: &Desk, values: &str) {
     wait("the writes are backed up", || desk.run(&read).1.ends_with(values));
 }
 
+/// Like [`recover_with_archive`], but with automatic backups, and with manual ones in `nightly`.
+fn recover_with_backups(misses: bool) -> Recovery {
+    let mut desk = Desk::new();
+    let config = auto_backup(&desk, "100ms");
+    let mut nodes = voters(&mut desk, &["-auto-backup", &config]);
+    insert(&nodes[0], "old", "");
+    desk.ok("mkdir nightly; rqctl backup create nightly/; rqctl node wait 3 --for caught-up");
+    let mut survivor = nodes.pop().unwrap();
+    survivor.kill();
+    if misses {
+        insert(&nodes[0], "missed", "");
+        wait_backed_up(&desk, "old missed");
+        desk.ok("rqctl backup create nightly/");
+    }
+    nodes.iter_mut().for_each(Node::kill);
+    for command in ["inspect", "run --confirm 3 --no-copy --data-dir"] {
+        let line = format!("rqctl recover {command} {}", survivor.directory().display());
+        let output = desk.ok(&format!("{line} --backups nightly"));
+        assert_eq!(output.contains("lacks acknowledged writes"), misses, "{output}");
+    }
+    Recovery::save(desk, survivor)
+}
+
 #[test]
 fn after_a_quorum_recovery_no_write_in_a_backup_is_lost() {
     const DOCTOR: &str = "rqctl doctor --backups nightly";
+    let mut recoveries = [false, true].map(recover_with_backups);
     // The command that advises, the survivor's backup interval, and the columns of the table for the archive.
     for (adviser, interval, misses, writes, words, expected) in [
         (DOCTOR, None, false, false, "have the same writes", "old"),
@@ -110,40 +172,18 @@ fn after_a_quorum_recovery_no_write_in_a_backup_is_lost() {
         ("rqctl status", Some("1h"), true, false, "lacks acknowledged writes", "old missed"),
         ("rqctl status", Some("100ms"), true, true, "also has newer writes", "old new"),
     ] {
-        let mut desk = Desk::new();
-        let config = auto_backup(&desk, "100ms");
-        let mut nodes = voters(&mut desk, &["-auto-backup", &config]);
-        insert(&nodes[0], "old", "");
-        desk.ok("mkdir nightly; rqctl backup create nightly/; rqctl node wait 3 --for caught-up");
-        let mut survivor = nodes.pop().unwrap();
-        survivor.kill();
-        if misses {
-            insert(&nodes[0], "missed", "");
-            wait_backed_up(&desk, "old missed");
-            desk.ok("rqctl backup create nightly/");
-        }
-        nodes.iter_mut().for_each(Node::kill);
-        for command in ["inspect", "run --confirm 3 --no-copy --data-dir"] {
-            let line = format!("rqctl recover {command} {}", survivor.directory().display());
-            let output = desk.ok(&format!("{line} --backups nightly"));
-            assert_eq!(output.contains("lacks acknowledged writes"), misses, "{output}");
-        }
+        let (desk, survivor) = recoveries[usize::from(misses)].reset();
         if let Some(interval) = interval {
-            survivor.restart_with(&[
-                "-node-id",
-                "3",
-                "-auto-backup",
-                &auto_backup(&desk, interval),
-            ]);
+            survivor.restart_with(&["-node-id", "3", "-auto-backup", &auto_backup(desk, interval)]);
         } else {
             survivor.restart_with(&["-node-id", "3"]);
         }
-        desk.connect(&survivor);
+        desk.connect(survivor);
         if writes {
-            insert(&survivor, "new", "");
+            insert(survivor, "new", "");
         }
         if writes && interval.is_some() {
-            wait_backed_up(&desk, "old new");
+            wait_backed_up(desk, "old new");
         }
         // Without a recent backup, `doctor` shows no passed check of backups.
         desk.ok("rqctl backup create recent.db");
