@@ -1,4 +1,4 @@
-//! `rqctl rehearse`: what counts as a loss, and that the copy is like the cluster but never reaches it.
+//! `rqctl rehearse`: how a loss is reported, and that the copy is like the cluster but never reaches it.
 
 use std::fs;
 
@@ -20,50 +20,12 @@ fn library() -> (Node, Desk) {
     (node, desk)
 }
 
+/// The tests of `rq-sqlite` cover which rows count as lost.
 #[test]
-fn only_rows_that_are_gone_count_as_lost() {
+fn lost_rows_and_errors_fail_a_rehearsal() {
     let (node, desk) = library();
-    let rebuild = |table: &str, columns: &str, values: &str| {
-        format!(
-            "CREATE TABLE new ({columns}); INSERT INTO new SELECT {values} FROM {table}; DROP TABLE {table}; ALTER TABLE new RENAME TO {table};"
-        )
-    };
-    let author = rebuild("author", "id TEXT PRIMARY KEY, name", "id, upper(name)");
     for (script, lost, orphans) in [
-        (author.as_str(), json!({ "book": 2 }), None),
-        (
-            "UPDATE version SET name = 'b'; ALTER TABLE book RENAME TO old; CREATE TABLE book (title)",
-            json!({}),
-            None,
-        ),
-        (
-            "CREATE TABLE saved AS SELECT * FROM book; DELETE FROM book WHERE author = 1; ALTER TABLE book ADD title; INSERT INTO book VALUES (2, '')",
-            json!({ "book": 1 }),
-            None,
-        ),
-        (
-            &format!(
-                "PRAGMA foreign_keys = OFF; {author} {}",
-                rebuild("book", "writer", "-author")
-            ),
-            json!({}),
-            None,
-        ),
-        (
-            "ALTER TABLE book RENAME TO work; ALTER TABLE author RENAME TO person; ALTER TABLE person RENAME name TO label",
-            json!({}),
-            None,
-        ),
-        (
-            "DELETE FROM book WHERE author = 1; ALTER TABLE book RENAME TO work",
-            json!({ "book": 1 }),
-            None,
-        ),
-        (
-            "DROP TABLE book; CREATE TABLE tag (text); INSERT INTO tag VALUES ('a'), ('b'), ('c')",
-            json!({ "book": 3 }),
-            None,
-        ),
+        ("ALTER TABLE book RENAME TO work", json!({}), None),
         (
             "PRAGMA foreign_keys = OFF; DELETE FROM author WHERE id = 1; INSERT INTO author VALUES (3, 'Edsger')",
             json!({ "author": 1 }),

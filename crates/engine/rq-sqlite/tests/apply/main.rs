@@ -6,6 +6,7 @@
 mod changes;
 mod complex;
 mod cost;
+mod damage;
 mod determinism;
 mod dump;
 mod failed_pragma;
