@@ -559,8 +559,13 @@ fn the_shell_works_through_any_node_and_survives_a_failover() {
     let (code, _, stderr) = rqsh(&nodes, &["-c", ".diff SELECT min(a) FROM t"], "");
     assert!(code == 5 && stderr.contains("node 1 did not respond"), "{code} {stderr}");
     nodes[1].kill();
-    let (code, _, stderr) = rqsh(&nodes, &["-c", "INSERT INTO t VALUES (3)"], "");
+    // If the last node accepts this write, it waits 30 s for a quorum to learn the outcome.
+    let (code, _, stderr) =
+        rqsh(&nodes, &["--timeout", "3s", "-c", "INSERT INTO t VALUES (3)"], "");
     assert!(matches!(code, 6 | 7), "{code}: {stderr}");
+    wait("the last node still has a leader", || nodes[2].get("/readyz").status == 503);
+    let (code, _, stderr) = rqsh(&nodes, &["-c", "INSERT INTO t VALUES (4)"], "");
+    assert_eq!(code, 6, "{stderr}");
 }
 
 #[test]
