@@ -372,21 +372,14 @@ fn a_redirect_that_drops_the_message_is_no_delivery() {
     }
 }
 
+/// The tests of `rq-http` cover the other rules for heartbeats, with a shorter interval.
 #[test]
-fn a_filtered_stream_sends_heartbeats_and_ends_when_its_node_is_isolated() {
+fn a_stream_ends_when_its_node_is_isolated() {
     let mut cluster = Cluster::builder(2).errors_expected().start();
-    cluster.node(0).execute(r#"["CREATE TABLE t (a)"]"#);
+    cluster.kill(1);
+    wait("the node is still ready", || cluster.node(0).get("/readyz").status == 503);
     let mut lines = Lines::follow(cluster.node(0).http_addr(), "?tables=other", LINES);
     assert_eq!(lines.next(), "");
-    thread::scope(|scope| {
-        let reading = scope.spawn(|| lines.0.read_line(&mut String::new()).unwrap());
-        while !reading.is_finished() {
-            cluster.node(0).execute(r#"["INSERT INTO t VALUES (1)"]"#);
-            thread::sleep(Duration::from_millis(300));
-        }
-        assert_eq!(reading.join().unwrap(), 1);
-    });
-    cluster.kill(1);
     assert!(lines.0.lines().take(5).map(Result::unwrap).count() < 5, "the stream is still open");
 }
 

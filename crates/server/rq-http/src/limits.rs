@@ -47,6 +47,9 @@ pub struct Limits {
     /// 408 if the body has not arrived, 503 if the request is still running; a client that does not read its response
     /// is disconnected.
     pub request_time_max: Duration,
+    /// How long a change stream may be silent; not zero. On expiry a keep-alive message is sent, which lets both sides
+    /// detect a lost connection.
+    pub stream_pause_max: Duration,
 }
 
 impl Limits {
@@ -75,6 +78,7 @@ impl Default for Limits {
             opening_time_max: Duration::from_secs(2),
             idle_time_max: Duration::from_secs(300),
             request_time_max: Duration::from_secs(600),
+            stream_pause_max: Duration::from_secs(10),
         }
     }
 }

@@ -21,9 +21,6 @@ use crate::server::{
 /// The content type of server-sent events.
 const EVENTS: &str = "text/event-stream";
 
-/// The interval of keep-alive messages, which let both sides detect a lost connection.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-
 /// How long a client that is ahead of this node waits for it.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -58,13 +55,14 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let (subscription, tables) =
         (node.follow_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
     let write_timeout = call.service.limits().request_time_max;
+    let pause_max = call.service.limits().stream_pause_max;
     let (node, users, caller) =
         (node.clone(), Arc::clone(call.service.users()), call.credentials());
     let is_allowed =
         move || users.check(caller.as_ref(), Permission::Query) != AccessDecision::Deny;
     let stream = outgoing::start("change stream", None, write_timeout, move |outlet| {
         let _permit = permit;
-        write_stream(&node, is_allowed, subscription, &tables, is_event_stream, outlet)
+        write_stream(&node, is_allowed, subscription, &tables, is_event_stream, pause_max, outlet)
             .map(|()| HeaderMap::new())
     });
     let streamed = StreamedBody::new(stream);
@@ -90,6 +88,7 @@ fn write_stream(
     mut subscription: Subscription,
     tables: &[String],
     is_event_stream: bool,
+    pause_max: Duration,
     outlet: &mut outgoing::StreamWriter,
 ) -> io::Result<()> {
     let is_wanted = |change: &RowChange| {
@@ -130,7 +129,7 @@ fn write_stream(
                 outlet.write_all(&line)?;
             }
             // The entry changed only other tables, and no keep-alive is due.
-            Some(_) if sent.elapsed() < KEEPALIVE_INTERVAL => is_sent = false,
+            Some(_) if sent.elapsed() < pause_max => is_sent = false,
             _ => {
                 // End only if the node is not ready twice in a row: once may be an election.
                 let is_ready = node.is_ready();
@@ -150,7 +149,7 @@ fn write_stream(
             // Caught up: flush, then wait for more.
             Ok(None) => {
                 outlet.flush()?;
-                match subscription.next(KEEPALIVE_INTERVAL.saturating_sub(sent.elapsed())) {
+                match subscription.next(pause_max.saturating_sub(sent.elapsed())) {
                     Ok(next) => next,
                     Err(_) => return Ok(()),
                 }

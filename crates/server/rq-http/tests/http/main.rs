@@ -7,6 +7,7 @@
 
 mod harness;
 
+mod changes;
 mod connections;
 mod endpoints;
 mod headers;

@@ -297,7 +297,7 @@ impl Client {
     }
 
     /// Reads some bytes; false at the end of the connection.
-    fn fill(&mut self) -> bool {
+    pub(crate) fn fill(&mut self) -> bool {
         let mut buffer = [0; 16 << 10];
         match self.stream.read(&mut buffer) {
             Ok(count) => {
