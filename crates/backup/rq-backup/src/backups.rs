@@ -423,6 +423,9 @@ impl<D: Database> Backups<D> {
     async fn prune(&self, keep: Keep, stop: &mut Stop) -> Result<(), Error> {
         let store = &self.config.store;
         let pruned = unless_stopped(stop, async {
+            let files = store.names().await?;
+            let pinned: Vec<_> =
+                files.iter().filter_map(|file| file.strip_suffix(crate::PIN_SUFFIX)).collect();
             let names = store.stamped().await?;
             let dated = names.iter().filter_map(|name| {
                 Some((
@@ -434,7 +437,7 @@ impl<D: Database> Backups<D> {
             for (name, reasons) in
                 names.into_iter().zip(keep.reasons(&backups, self.database.now()))
             {
-                if reasons.is_empty() {
+                if reasons.is_empty() && !pinned.contains(&name.as_str()) {
                     store.blob(name)?.delete().await?;
                 }
             }

@@ -11,7 +11,7 @@
 //! | `vacuum` | backup | `true` leaves free pages out |
 //! | `no_compress` | backup | `true` stores the database file without gzip compression |
 //! | `timestamp` | both | `true` puts the time before each backup's name; the newest is restored |
-//! | `keep`, `keep_daily`, `keep_weekly`, `keep_monthly`, `keep_within` | backup | retention, as in [`Keep`]; default: keep all |
+//! | `keep`, `keep_hourly`, `keep_daily`, `keep_weekly`, `keep_monthly`, `keep_yearly`, `keep_within` | backup | retention, as in [`Keep`]; default: keep all |
 //! | `verify` | backup | `true` runs SQLite's integrity check on each backup, then reads it back and compares |
 //! | `timeout` | restore | the timeout of the download; default: `"30s"` |
 //! | `continue_on_failure` | restore | `true` starts the node without data if the download fails |
@@ -20,9 +20,11 @@
 //!
 //! | `type` | `sub` |
 //! |---|---|
-//! | `s3` | `access_key_id`, `secret_access_key`, `region`, `bucket`, `path`, `endpoint`, `force_path_style`, `server_side_encryption`, `sse_kms_key_id`, `profile`, `ca_file` |
+//! | `s3` | `access_key_id`, `secret_access_key`, `region`, `bucket`, `path`, `endpoint`, `force_path_style`, `server_side_encryption`, `sse_kms_key_id`, `storage_class`, `profile`, `ca_file` |
 //! | `gcs` | `bucket`, `name`, `credentials_path`, `endpoint`, `ca_file` |
 //! | `azure` | `account`, `access_key`, `container`, `name`, `endpoint`, `ca_file` |
+//! | `sftp` | `url`, `name`, `key_path`, `ssh_config` |
+//! | `webdav` | `url`, `name`, `username`, `password`, `ca_file` |
 //! | `file` | `dir`, `name` |
 //!
 //! What the file leaves out comes from the environment or the provider's own files; see [`StoreSettings`].
@@ -30,7 +32,7 @@
 use std::time::Duration;
 
 use rq_blob::{
-    BlobStore, Provider, Secret, StoreSettings,
+    BlobStore, OpenError, Provider, Secret, StoreSettings,
     encryption::{Identities, Recipients},
 };
 use rq_text::{
@@ -59,9 +61,11 @@ const UNUSED_KEYS: &[&str] = &[
     "vacuum",
     "no_compress",
     "keep",
+    "keep_hourly",
     "keep_daily",
     "keep_weekly",
     "keep_monthly",
+    "keep_yearly",
     "keep_within",
     "verify",
     "timeout",
@@ -125,9 +129,11 @@ struct BackupKeys {
     no_compress: bool,
     timestamp: bool,
     keep: usize,
+    keep_hourly: usize,
     keep_daily: usize,
     keep_weekly: usize,
     keep_monthly: usize,
+    keep_yearly: usize,
     keep_within: Option<GoDuration>,
     verify: bool,
     /// Read by [`read_sub`] once the type is known.
@@ -176,6 +182,7 @@ struct S3Keys {
     ca_file: String,
     server_side_encryption: String,
     sse_kms_key_id: String,
+    storage_class: String,
 }
 
 /// `sub` for Google Cloud Storage.
@@ -199,6 +206,19 @@ struct AzureKeys {
     ca_file: String,
     name: String,
     endpoint: String,
+}
+
+/// `sub` for an SFTP or WebDAV server.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FileServerKeys {
+    url: String,
+    name: String,
+    key_path: String,
+    ssh_config: String,
+    username: String,
+    password: Secret,
+    ca_file: String,
 }
 
 /// `sub` for a local directory.
@@ -253,8 +273,16 @@ impl BackupConfig {
             .keep_within
             .map_or(Some(Duration::ZERO), GoDuration::positive)
             .ok_or(ConfigError::Interval("keep_within"))?;
-        let keep = Some(Keep { last, daily, weekly, monthly: keys.keep_monthly, within })
-            .filter(|keep| *keep != Keep::default());
+        let keep = Some(Keep {
+            last,
+            daily,
+            weekly,
+            monthly: keys.keep_monthly,
+            hourly: keys.keep_hourly,
+            yearly: keys.keep_yearly,
+            within,
+        })
+        .filter(|keep| *keep != Keep::default());
         if keep.is_some() && !keys.timestamp {
             return Err(ConfigError::KeepWithoutTimestamp);
         }
@@ -267,6 +295,12 @@ impl BackupConfig {
             kind => object_store(kind, &document, &mut unknown_keys, BACKUP_RETRY_TIMEOUT)?,
         };
         let BackupKeys { vacuum, timestamp, verify, .. } = keys;
+        if verify && let Some(class) = store.cold_storage_class() {
+            return Err(OpenError::Setting(format!(
+                "verify cannot read a backup in the storage class {class}"
+            ))
+            .into());
+        }
         let compress = !keys.no_compress;
         let recipients = Recipients::default();
         Ok(Self {
@@ -350,6 +384,7 @@ fn object_store(
                 ca_file: keys.ca_file,
                 server_side_encryption: keys.server_side_encryption,
                 sse_kms_key_id: keys.sse_kms_key_id,
+                storage_class: keys.storage_class,
                 ..none
             };
             (Provider::S3, required("path", keys.path)?, required("bucket", keys.bucket)?, settings)
@@ -366,9 +401,29 @@ fn object_store(
             let settings = StoreSettings { endpoint, ca_file, account, access_key, ..none };
             (Provider::Azure, required("name", name)?, required("container", container)?, settings)
         }
+        "sftp" | "webdav" => return file_server(kind, read_sub(document, unknown_keys)?),
         _ => return Err(ConfigError::Type),
     };
     Destination::bucket(BlobStore::bucket(provider, &bucket, &settings, retry_timeout)?, &name)
+}
+
+fn file_server(kind: &str, keys: FileServerKeys) -> Result<Destination, ConfigError> {
+    let FileServerKeys { url, name, key_path, ssh_config, username, password, ca_file } = keys;
+    let (url, name) = (required("url", url)?, required("name", name)?);
+    if name.contains('/') {
+        return Err(ConfigError::FileName(name));
+    }
+    let settings = StoreSettings {
+        key_path,
+        ssh_config,
+        username,
+        password,
+        ca_file,
+        ..StoreSettings::default()
+    };
+    let store = BlobStore::with_secrets(&url, settings).filter(|_| url.starts_with(kind));
+    let other_scheme = || OpenError::Setting(format!("url must begin with {kind}://"));
+    Destination::bucket(store.ok_or_else(other_scheme)??, &name)
 }
 
 /// Checks that the value of a key of `sub` is not empty.

@@ -1,6 +1,6 @@
 //! Where automatic backups are stored: their names in a [`BlobStore`], and the record of what each one contains.
 //!
-//! An object carries that record as user metadata. In a local directory, `METADATA.json` describes the last backup.
+//! An object carries that record as user metadata. In a local or remote directory, `METADATA.json` describes the last backup.
 
 use std::{
     fmt,
@@ -117,12 +117,18 @@ impl Destination {
 
     /// The metadata key for [`Origin::id`]; `None` for a directory. The keys for S3 and Google are rqlite's.
     fn id_key(&self) -> Option<&'static str> {
-        self.store.provider().map(|provider| match provider {
-            Provider::S3 => "x-rqlite-auto-backup-id",
-            Provider::Gcs => "rqlite-auto-backup-id",
+        match self.store.provider()? {
+            Provider::S3 => Some("x-rqlite-auto-backup-id"),
+            Provider::Gcs => Some("rqlite-auto-backup-id"),
             // Azure allows no hyphen in the name of a metadata key.
-            Provider::Azure => "rqlite_auto_backup_id",
-        })
+            Provider::Azure => Some("rqlite_auto_backup_id"),
+            Provider::Sftp | Provider::WebDav | Provider::WebDavTls => None,
+        }
+    }
+
+    /// See [`BlobStore::cold_storage_class`].
+    pub(crate) fn cold_storage_class(&self) -> Option<&str> {
+        self.store.cold_storage_class()
     }
 
     /// The origin of the last backup, if there is one and it has a record. `timestamp` says whether names carry a time.
@@ -167,7 +173,8 @@ impl Destination {
         let store = async {
             let digest = unless_stopped(stop, send(chunks, &mut upload)).await?;
             before_commit()?;
-            if let Some(path) = blob.local_path() {
+            if self.id_key().is_none() {
+                let path = blob.local_path().unwrap_or(Path::new(name));
                 // Not cancelled by a shutdown, so that the file and its description stay consistent.
                 upload.commit().await?;
                 let timestamp = time.as_millisecond();

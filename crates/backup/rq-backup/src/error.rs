@@ -12,7 +12,7 @@ pub enum ConfigError {
     #[error(r#"invalid version: "version" must be 1"#)]
     Version,
     /// An unknown `type`.
-    #[error(r#"unsupported storage type: "type" must be "s3", "gcs", "azure" or "file""#)]
+    #[error(r#"unsupported storage type: "type" must be "s3", "gcs", "azure", "sftp", "webdav" or "file""#)]
     Type,
     /// The duration under this key is missing, zero or negative.
     #[error(r#"invalid interval: "{0}" must be a positive duration such as "30s" or "1h""#)]

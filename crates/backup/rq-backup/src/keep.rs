@@ -7,6 +7,9 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 
+/// Appended to the name of a backup, names the file that exempts the backup from retention.
+pub const PIN_SUFFIX: &str = ".pinned";
+
 /// The clock skew up to which the time of a backup is believed.
 const SKEW_ALLOWED: SignedDuration = SignedDuration::from_mins(5);
 
@@ -31,12 +34,16 @@ pub struct RetentionCandidate<Series> {
 pub struct Keep {
     /// Keep this many of the newest backups.
     pub last: usize,
+    /// Keep the last backup of this many hours.
+    pub hourly: usize,
     /// Keep the last backup of this many days.
     pub daily: usize,
     /// Keep the last backup of this many weeks.
     pub weekly: usize,
     /// Keep the last backup of this many months.
     pub monthly: usize,
+    /// Keep the last backup of this many years.
+    pub yearly: usize,
     /// Keep all backups from this long before the newest. Counting from now would delete them while new ones fail.
     pub within: Duration,
 }
@@ -73,14 +80,16 @@ impl Keep {
 
     /// Adds the rules that keep each backup of a series, given newest first.
     fn apply(&self, backups: &mut [(Timestamp, &mut Vec<String>)]) {
-        let rules: [(&str, usize, Period); 4] = [
+        let rules: [(&str, usize, Period); 6] = [
             ("last", self.last, |number, _| (number + 1).to_string()),
+            ("hourly", self.hourly, |_, time| time.strftime("%Y-%m-%dT%H").to_string()),
             ("daily", self.daily, |_, time| time.strftime("%Y-%m-%d").to_string()),
             // ISO weeks: a week belongs to the year of its Thursday.
             ("weekly", self.weekly, |_, time| {
                 time.to_zoned(TimeZone::UTC).strftime("%G-W%V").to_string()
             }),
             ("monthly", self.monthly, |_, time| time.strftime("%Y-%m").to_string()),
+            ("yearly", self.yearly, |_, time| time.strftime("%Y").to_string()),
         ];
         for (rule, most, period) in rules {
             let mut kept = BTreeSet::new();

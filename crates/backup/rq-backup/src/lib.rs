@@ -35,7 +35,7 @@ pub use backups::{Backups, Counts, Database, DatabaseStream, Status, WriteDataba
 pub use config::{BackupConfig, RestoreConfig};
 pub use error::{ConfigError, Error};
 pub use foreign::ForeignBackup;
-pub use keep::{Keep, RetentionCandidate, is_in_future};
+pub use keep::{Keep, PIN_SUFFIX, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
 pub use newest::{SCHEMA_PROBE_BYTES, has_empty_schema, restore_objection, split_preserved_name};
 pub use restore::{Downloaded, download};

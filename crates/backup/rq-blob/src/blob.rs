@@ -23,7 +23,6 @@ use crate::{
     codec::{Digest, Hasher},
     local::{self, CHUNK_BYTES},
     split_query,
-    upload::attributes,
 };
 
 /// [`Blob::create_from`] uploads a larger file in parts of at least this size.
@@ -312,7 +311,7 @@ impl Blob {
         let is_free = async { Ok(!self.exists().await?) };
         if length <= CREATE_PART_BYTES {
             let (content, _) = read_next(file, source, length).await?;
-            let attributes = attributes(metadata);
+            let attributes = bucket.data_attributes(metadata);
             let options = PutOptions { mode: PutMode::Create, attributes, ..PutOptions::default() };
             return Ok(bucket.put_if(key, &content, options, is_free).await?.is_some());
         }

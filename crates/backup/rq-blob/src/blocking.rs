@@ -1,6 +1,12 @@
 //! A blocking interface to a [`BlobStore`], for the archive's threads.
 
-use std::{fmt, ops::Range, path::Path, sync::LazyLock, time::SystemTime};
+use std::{
+    fmt,
+    ops::Range,
+    path::Path,
+    sync::{Arc, LazyLock},
+    time::SystemTime,
+};
 
 use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
@@ -11,7 +17,7 @@ use crate::{
 };
 
 /// Drives the connections of blocking calls, separately from the threads that serve clients.
-static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
+pub(crate) static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(2).thread_name("rq-store").enable_all();
     builder.build().expect("a thread can be started")
@@ -27,6 +33,12 @@ pub trait BlockingStore: fmt::Display + Send + Sync {
 
     /// Lists the blobs directly below `prefix`, from the name `first` on.
     fn list(&self, prefix: &str, first: &str) -> Result<Vec<BlobInfo>, Error>;
+
+    /// See [`BlobStore::directories`].
+    fn directories(&self) -> Result<Vec<String>, Error>;
+
+    /// See [`BlobStore::child`]. Both stores share their connections.
+    fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error>;
 
     /// See [`BlobStore::find_unknown_data`].
     fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error>;
@@ -71,6 +83,10 @@ impl BlobStore {
     }
 }
 
+fn block_on<T>(operation: impl Future<Output = T>) -> T {
+    RUNTIME.block_on(local::MAY_BLOCK.scope((), operation))
+}
+
 struct Blocking(BlobStore);
 
 impl Blocking {
@@ -90,18 +106,26 @@ impl BlockingStore for Blocking {
     }
 
     fn list(&self, prefix: &str, first: &str) -> Result<Vec<BlobInfo>, Error> {
-        match RUNTIME.block_on(self.0.child(prefix)?.list_from(first)) {
+        match block_on(self.0.child(prefix)?.list_from(first)) {
             Err(error @ Error::File { .. }) if error.is_missing() => Ok(Vec::new()),
             listed => listed,
         }
     }
 
+    fn directories(&self) -> Result<Vec<String>, Error> {
+        block_on(self.0.directories())
+    }
+
+    fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error> {
+        Ok(Arc::new(Self(self.0.child(name)?)))
+    }
+
     fn find_unknown_data(&self) -> Result<Option<UnknownData>, Error> {
-        RUNTIME.block_on(self.0.find_unknown_data())
+        block_on(self.0.find_unknown_data())
     }
 
     fn read_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, Error> {
-        RUNTIME.block_on(self.0.blob(name)?.read_range(range))
+        block_on(self.0.blob(name)?.read_range(range))
     }
 
     fn create_from(
@@ -111,15 +135,15 @@ impl BlockingStore for Blocking {
         modified: SystemTime,
         metadata: Vec<(&'static str, String)>,
     ) -> Result<bool, Error> {
-        RUNTIME.block_on(self.writable(name)?.create_from(source, modified, metadata))
+        block_on(self.writable(name)?.create_from(source, modified, metadata))
     }
 
     fn get(&self, name: &str) -> Result<Option<Version>, Error> {
-        RUNTIME.block_on(self.0.blob(name)?.get())
+        block_on(self.0.blob(name)?.get())
     }
 
     fn put(&self, name: &str, content: Bytes) -> Result<(), Error> {
-        RUNTIME.block_on(self.writable(name)?.put(content))
+        block_on(self.writable(name)?.put(content))
     }
 
     fn swap(
@@ -128,16 +152,16 @@ impl BlockingStore for Blocking {
         expected: Option<&Version>,
         content: Bytes,
     ) -> Result<Option<Version>, Error> {
-        RUNTIME.block_on(self.writable(name)?.swap(expected, content))
+        block_on(self.writable(name)?.swap(expected, content))
     }
 
     fn delete(&self, name: &str) -> Result<(), Error> {
-        RUNTIME.block_on(self.0.blob(name)?.delete())
+        block_on(self.0.blob(name)?.delete())
     }
 
     fn check(&self, prefix: &str) -> Vec<(Operation, Support)> {
         let store = self.0.child(prefix).ok().filter(|store| store.provider().is_some());
-        store.map(|store| RUNTIME.block_on(store.check())).unwrap_or_default()
+        store.map(|store| block_on(store.check())).unwrap_or_default()
     }
 }
 

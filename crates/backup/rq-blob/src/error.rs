@@ -11,7 +11,9 @@ pub enum OpenError {
     #[error("the {0} is missing; use the form s3://BUCKET/NAME")]
     Missing(&'static str),
     /// The URL has an unknown scheme.
-    #[error("use a path, or a URL that begins with file://, s3://, gs:// or az://")]
+    #[error(
+        "use a path, or a URL that begins with file://, s3://, gs://, az://, sftp://, webdav:// or webdavs://"
+    )]
     Scheme,
     /// A setting is unknown or invalid.
     #[error("{0}")]

@@ -1,5 +1,5 @@
 //! One blob store for backups and the archive: named files in a local directory, or objects in S3, Google Cloud Storage
-//! or Azure Blob Storage.
+//! or Azure Blob Storage, or files on an SFTP or WebDAV server.
 //!
 //! | type | purpose |
 //! |---|---|
@@ -42,6 +42,7 @@ pub use cloud::settings::{
     without_foreign_files,
 };
 pub use error::{Error, OpenError};
+pub use local::create_parents;
 pub use store::BlobStore;
 pub use unknown_data::UnknownData;
 pub use upload::{Upload, UploadOptions};

@@ -19,11 +19,19 @@ use crate::{
 /// Files are read and written in chunks of this size.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
+tokio::task_local! {
+    /// Set during a blocking call, whose thread can access files itself.
+    pub(crate) static MAY_BLOCK: ();
+}
+
 /// Runs `work` on a blocking thread, and reports its error with `path`.
 pub(crate) async fn run<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Error> {
+    if MAY_BLOCK.try_with(|()| ()).is_ok() {
+        return work(path).map_err(Error::file(path));
+    }
     let owned = path.to_owned();
     let result = tokio::task::spawn_blocking(move || work(&owned)).await;
     result.unwrap_or_else(|panic| Err(io::Error::other(panic))).map_err(Error::file(path))
@@ -60,6 +68,18 @@ pub(crate) fn list(directory: &Path, first: &str) -> io::Result<Vec<BlobInfo>> {
         }
     }
     Ok(files)
+}
+
+/// Lists the subdirectories. Skips symbolic links, and names that are not UTF-8.
+pub(crate) fn directories(directory: &Path) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in optional(fs::read_dir(directory))?.into_iter().flatten() {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            names.extend(entry.file_name().into_string());
+        }
+    }
+    Ok(names)
 }
 
 pub(crate) fn read_range(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
@@ -113,7 +133,7 @@ pub(crate) fn swap(path: &Path, expected: Option<&[u8]>, content: &[u8]) -> io::
 }
 
 /// Durably creates the missing directories above `path`.
-pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
+pub fn create_parents(path: &Path) -> io::Result<()> {
     let directory = directory_of(path);
     let missing: Vec<PathBuf> =
         directory.ancestors().take_while(|above| !above.exists()).map(Into::into).collect();

@@ -33,7 +33,8 @@ impl BlobStore {
         Self::with_secrets(url, StoreSettings::default())
     }
 
-    fn with_secrets(url: &str, secrets: StoreSettings) -> Option<Result<Self, OpenError>> {
+    /// Like [`from_cloud_url`](Self::from_cloud_url), with settings from a configuration file.
+    pub fn with_secrets(url: &str, secrets: StoreSettings) -> Option<Result<Self, OpenError>> {
         let opened = cloud::open_url(url, secrets)?;
         let url = format!("{}/", split_query(url).0.trim_end_matches('/'));
         Some(opened.map(|(bucket, key)| Self(Location::Cloud { bucket, key, url })))
@@ -96,6 +97,12 @@ impl BlobStore {
     /// The cloud provider; `None` for a local directory.
     pub fn provider(&self) -> Option<Provider> {
         self.0.provider()
+    }
+
+    /// The storage class, if its objects must be retrieved before they can be read.
+    pub fn cold_storage_class(&self) -> Option<&str> {
+        let Location::Cloud { bucket, .. } = &self.0 else { return None };
+        bucket.storage_class.as_deref().filter(|class| ["GLACIER", "DEEP_ARCHIVE"].contains(class))
     }
 
     /// The blob with this name, which may contain `/`.
@@ -161,7 +168,24 @@ impl BlobStore {
         Ok(objects.map(BlobInfo::from).filter(|blob| *blob.name >= *first).collect())
     }
 
-    /// Copies a blob within this store, replacing `to`. Except on Azure, an object is copied without downloading it.
+    /// Lists the names of the subdirectories or longer prefixes, in no particular order.
+    ///
+    /// # Errors
+    /// The request fails. A missing directory is empty.
+    pub async fn directories(&self) -> Result<Vec<String>, Error> {
+        match &self.0 {
+            Location::Local(path) => local::run(path, local::directories).await,
+            Location::Cloud { bucket, key, .. } => {
+                let listing = bucket
+                    .request(|store| async move { store.list_with_delimiter(Some(key)).await });
+                let prefixes = listing.await?.common_prefixes;
+                let below = prefixes.iter().filter(|prefix| *prefix != key);
+                Ok(below.filter_map(Key::filename).map(str::to_owned).collect())
+            }
+        }
+    }
+
+    /// Copies a blob within this store, replacing `to`. Except on Azure and file servers, an object is copied without downloading it.
     ///
     /// # Errors
     /// `from` is missing, or the store rejects the copy. S3 copies at most 5 GB.
@@ -172,7 +196,9 @@ impl BlobStore {
                 local::run(path, move |_| local::copy(&from, &to)).await
             }
             // Azure copies in the background, and fails if the source is replaced meanwhile.
-            Location::Cloud { bucket, .. } if bucket.provider == Provider::Azure => {
+            Location::Cloud { bucket, .. }
+                if bucket.provider == Provider::Azure || bucket.provider.is_file_server() =>
+            {
                 let mut chunks = self.blob(from)?.stream().await?;
                 let mut upload = self.blob(to)?.upload(UploadOptions::default()).await?;
                 while let Some(chunk) = chunks.try_next().await? {

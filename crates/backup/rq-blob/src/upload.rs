@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use object_store::{Attribute, Attributes, MultipartUpload, PutPayload, path::Path as Key};
+use object_store::{Attributes, MultipartUpload, PutPayload, path::Path as Key};
 use tokio::task::JoinSet;
 
 use crate::{
@@ -25,6 +25,9 @@ const PARTS_PLANNED: u64 = 9_000;
 /// 16 MiB that reaches 3.9 TB. It begins late, because Cloudflare R2 accepts only parts of one size.
 const PARTS_BEFORE_GROWTH: u64 = 5_500;
 const PARTS_PER_SIZE: u64 = 600;
+
+/// A file server receives one stream, which is fed in parts of this size.
+const STREAM_PART_BYTES: u64 = 1 << 20;
 
 /// The settings of an [`Upload`].
 #[derive(Clone, Debug)]
@@ -93,6 +96,10 @@ struct Object {
 }
 
 impl Object {
+    fn has_part_limit(&self) -> bool {
+        !self.bucket.provider.is_file_server()
+    }
+
     async fn start(&self) -> Result<Box<dyn MultipartUpload>, Error> {
         let Self { bucket, key, attributes } = self;
         bucket
@@ -136,9 +143,11 @@ impl Upload {
                 let object = Box::new(Object {
                     bucket: bucket.clone(),
                     key: key.clone(),
-                    attributes: attributes(metadata),
+                    attributes: bucket.data_attributes(metadata),
                 });
                 let (upload, in_flight) = (object.start().await?, JoinSet::new());
+                let part_bytes =
+                    if bucket.provider.is_file_server() { STREAM_PART_BYTES } else { part_bytes };
                 let part_bytes = usize::try_from(part_bytes).unwrap_or(usize::MAX);
                 (Sink::Cloud { upload, in_flight, concurrency, object }, part_bytes)
             }
@@ -155,7 +164,7 @@ impl Upload {
 
     /// Chooses a size for all parts that suffices for a blob of about this many bytes. Call it before the first write.
     pub fn expect(&mut self, bytes: u64) {
-        if matches!(self.sink, Sink::Cloud { .. }) {
+        if matches!(&self.sink, Sink::Cloud { object, .. } if object.has_part_limit()) {
             let needed = usize::try_from(bytes.div_ceil(PARTS_PLANNED)).unwrap_or(usize::MAX);
             (self.part_bytes, self.has_expected_size) = (self.part_bytes.max(needed), true);
         }
@@ -179,7 +188,14 @@ impl Upload {
         }
         match &mut self.sink {
             Sink::Local { path, writer, .. } => with_writer(path, writer, File::sync_all).await,
-            Sink::Cloud { in_flight, .. } => wait_until_fewer(in_flight, 1).await,
+            Sink::Cloud { in_flight, upload, object, .. } => {
+                wait_until_fewer(in_flight, 1).await?;
+                if object.bucket.provider.is_file_server() {
+                    // An empty part ends the stream, which must not stay open until the commit.
+                    upload.put_part(PutPayload::new()).await?;
+                }
+                Ok(())
+            }
         }
     }
 
@@ -255,7 +271,7 @@ impl Upload {
                 if self.parts == 1 {
                     return object.send_first(upload, part.into_iter().collect()).await;
                 }
-                if !self.has_expected_size && grows_after(self.parts) {
+                if object.has_part_limit() && !self.has_expected_size && grows_after(self.parts) {
                     self.part_bytes *= 2;
                 }
                 wait_until_fewer(in_flight, *concurrency).await?;
@@ -301,11 +317,6 @@ async fn wait_until_fewer(
         joined.map_err(object_store::Error::from)??;
     }
     Ok(())
-}
-
-/// Converts user metadata to the library's type.
-pub(crate) fn attributes(metadata: Vec<(&'static str, String)>) -> Attributes {
-    metadata.into_iter().map(|(name, value)| (Attribute::Metadata(name.into()), value)).collect()
 }
 
 #[cfg(test)]

@@ -24,13 +24,13 @@ type Judge = Arc<dyn Fn(&str) -> Outcome + Send + Sync>;
 
 pub(crate) struct FaultyStore {
     inner: Arc<dyn BlockingStore>,
-    judge: Mutex<Judge>,
+    judge: Arc<Mutex<Judge>>,
 }
 
 impl FaultyStore {
     pub(crate) fn at(path: &Path) -> Arc<Self> {
         let inner = Arc::new(BlobStore::directory(path).into_blocking());
-        Arc::new(Self { inner, judge: Mutex::new(Arc::new(|_| Outcome::Done)) })
+        Arc::new(Self { inner, judge: Arc::new(Mutex::new(Arc::new(|_| Outcome::Done))) })
     }
 
     /// Sets the function that picks the outcome of each request from its type.
@@ -70,6 +70,14 @@ impl BlockingStore for FaultyStore {
             if first.is_empty() && prefix == "ltx/0" { "list all" } else { "list" },
             || self.inner.list(prefix, first),
         )
+    }
+
+    fn directories(&self) -> Result<Vec<String>, Error> {
+        self.request("list", || self.inner.directories())
+    }
+
+    fn child(&self, name: &str) -> Result<Arc<dyn BlockingStore>, Error> {
+        Ok(Arc::new(Self { inner: self.inner.child(name)?, judge: Arc::clone(&self.judge) }))
     }
 
     fn find_unknown_data(&self) -> Result<Option<rq_blob::UnknownData>, Error> {

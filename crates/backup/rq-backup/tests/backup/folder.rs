@@ -224,6 +224,35 @@ async fn the_last_of_each_day_and_week_is_kept() {
 }
 
 #[tokio::test]
+async fn hours_years_and_pins_are_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let more = r#", "timestamp": true, "keep_hourly": 3, "keep_yearly": 3"#;
+    let data = MockDatabase::at(0);
+    let node = Node::start(&config(folder.path(), more), &data);
+    let old = [
+        "1701010000",
+        "1801010000",
+        "1901010000",
+        "1912310000",
+        "2001010900",
+        "2001011000",
+        "2001011030",
+        "2001011100",
+    ]
+    .map(|minute| format!("20{minute}00_db.gz"));
+    for name in old.iter().chain([&format!("{}.pinned", old[0])]) {
+        fs::write(folder.path().join("made").join(name), "old").unwrap();
+    }
+    data.change.store(1, SeqCst);
+    node.until(|counts| counts.num_uploads_ok == 1).await;
+    node.wait_idle().await;
+    node.stop().await;
+    let mut left = names(folder.path());
+    left.retain(|name| old.contains(name));
+    assert_eq!(left, [0, 3, 6, 7].map(|position| &*old[position]));
+}
+
+#[tokio::test]
 async fn a_corrupt_copy_is_not_uploaded() {
     let folder = tempfile::tempdir().unwrap();
     let data = MockDatabase::at(3);

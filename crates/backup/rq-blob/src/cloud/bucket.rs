@@ -16,7 +16,7 @@ use std::{
 
 use bytes::Bytes;
 use object_store::{
-    BackoffConfig,
+    Attribute, Attributes, BackoffConfig,
     Error::{AlreadyExists, NotImplemented, Precondition},
     ObjectStore, ObjectStoreExt as _, PutMode, PutOptions, PutResult, RetryConfig,
     path::Path as Key,
@@ -87,6 +87,8 @@ pub(crate) struct Bucket {
     pub(crate) provider: Provider,
     /// The parameters of its URL, with their `?`.
     pub(crate) query: Arc<str>,
+    /// The S3 storage class of objects that hold data.
+    pub(crate) storage_class: Option<Arc<str>>,
     connect: Connector,
     retries: Retries,
     learned: Arc<Mutex<(Adaptations, Conditions)>>,
@@ -111,7 +113,15 @@ impl Bucket {
         let adaptations = Adaptations::default();
         let store = connect(&adaptations, retries.config()).map_err(OpenError::Client)?;
         let client = Arc::new(Mutex::new(Client { store, adaptations, is_rejected: false }));
-        Ok(Self { provider, query: "".into(), connect, retries, learned: Arc::default(), client })
+        Ok(Self {
+            provider,
+            query: "".into(),
+            storage_class: None,
+            connect,
+            retries,
+            learned: Arc::default(),
+            client,
+        })
     }
 
     #[cfg(test)]
@@ -125,10 +135,28 @@ impl Bucket {
         Self { query: query.into(), ..self }
     }
 
+    pub(super) fn with_storage_class(self, storage_class: Option<Arc<str>>) -> Self {
+        Self { storage_class, ..self }
+    }
+
+    /// The attributes of an object that holds data. Manifests and heads have none, and so stay readable at once.
+    pub(crate) fn data_attributes(&self, metadata: Vec<(&'static str, String)>) -> Attributes {
+        let class =
+            self.storage_class.iter().map(|class| (Attribute::StorageClass, class.to_string()));
+        let metadata =
+            metadata.into_iter().map(|(name, value)| (Attribute::Metadata(name.into()), value));
+        metadata.chain(class).collect()
+    }
+
     /// A client that gives up within seconds. What it learns also applies to this one.
     pub(crate) fn for_checks(&self) -> Result<Self, OpenError> {
         let own = Self::new(self.provider, Arc::clone(&self.connect), Retries::Check)?;
-        Ok(Self { query: Arc::clone(&self.query), learned: Arc::clone(&self.learned), ..own })
+        Ok(Self {
+            query: Arc::clone(&self.query),
+            learned: Arc::clone(&self.learned),
+            storage_class: self.storage_class.clone(),
+            ..own
+        })
     }
 
     /// Makes a request, and repeats it if its error leads to an adaptation.

@@ -76,6 +76,11 @@ const KNOWN: &[(&[&str], &str)] = &[
         &["Connection refused", "dns error", "failed to lookup"],
         "the store is unreachable; check its endpoint",
     ),
+    (&["InvalidStorageClass"], "the store has no such storage class; correct storage-class"),
+    (
+        &["InvalidObjectState"],
+        "the object is in cold storage; retrieve it first, as with aws s3api restore-object",
+    ),
     (&["NotImplemented"], "the store does not support this request"),
 ];
 
@@ -85,7 +90,12 @@ const NO_CREDENTIALS: &str =
 
 /// Formats the error and its root cause on one line.
 pub(crate) fn explain(error: &object_store::Error) -> String {
-    let mut text = error.to_string();
+    let mut text = match error {
+        object_store::Error::Generic { store: super::file_server::STORE, source } => {
+            source.to_string()
+        }
+        _ => error.to_string(),
+    };
     let last = root_cause(error);
     if !text.contains(&last) {
         text = format!("{text}: {last}");

@@ -21,7 +21,7 @@ use super::{
 /// How long the store may take to begin its response, after the request has been sent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The slowest upload that is waited for, in bytes per second.
-const UPLOAD_RATE_MIN: u64 = 8 << 10;
+pub(super) const UPLOAD_RATE_MIN: u64 = 8 << 10;
 
 /// Creates the library's HTTP clients, each inside a [`Layer`].
 #[derive(Debug)]

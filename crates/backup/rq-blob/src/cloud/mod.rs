@@ -1,4 +1,4 @@
-//! Creates the clients for S3, Google Cloud Storage and Azure Blob Storage.
+//! Creates the clients for S3, Google Cloud Storage, Azure Blob Storage, SFTP and WebDAV.
 //!
 //! A store is named by a URL or by a configuration file, and both give [`StoreSettings`]. Each setting is taken from the
 //! first of these that has it: those settings, the environment, the provider's own files.
@@ -8,11 +8,16 @@ mod aws_process;
 mod azure;
 mod bucket;
 pub(crate) mod explain;
+mod file_server;
+mod file_upload;
 mod gcs;
 mod http;
 mod listing;
 mod s3;
 pub(crate) mod settings;
+mod sftp;
+mod ssh;
+mod webdav;
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -39,7 +44,7 @@ pub(crate) fn open_url(
     let (provider, rest) = Provider::of_url(location)?;
     let (name, key) = rest.split_once('/').unwrap_or((rest, ""));
     let mut open = || {
-        if name.is_empty() {
+        if name.is_empty() && !provider.is_file_server() {
             return Err(OpenError::Missing("bucket"));
         }
         let key = Key::parse(key)?;
@@ -74,12 +79,16 @@ fn connect(
     retries: Retries,
 ) -> Result<(Bucket, Option<String>), OpenError> {
     let name = name.to_owned();
+    let storage_class = s3::storage_class(settings)?;
     let settings = settings.clone();
     let resolve = move || {
         let connector = match provider {
             Provider::S3 => s3::connector,
             Provider::Gcs => gcs::connector,
             Provider::Azure => azure::connector,
+            Provider::Sftp => sftp::connector,
+            Provider::WebDav => webdav::plain_connector,
+            Provider::WebDavTls => webdav::tls_connector,
         };
         connector(&name, &settings.with_secret_files()?, &Variables::of_process())
     };
@@ -89,7 +98,7 @@ fn connect(
         Ok((current, _)) => current(adaptations, retries),
         Err(_) => initial(adaptations, retries),
     });
-    Ok((Bucket::new(provider, connect, retries)?, endpoint))
+    Ok((Bucket::new(provider, connect, retries)?.with_storage_class(storage_class), endpoint))
 }
 
 /// Adds the default scheme to an endpoint, removes a final `/`, and validates it.

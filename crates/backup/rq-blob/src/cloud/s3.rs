@@ -86,6 +86,17 @@ fn resolve(
     Ok((builder, endpoint))
 }
 
+/// The storage class in capital letters. The store checks the name, because S3-compatible stores have their own classes.
+pub(super) fn storage_class(settings: &StoreSettings) -> Result<Option<Arc<str>>, OpenError> {
+    let Some(class) = given(&settings.storage_class) else { return Ok(None) };
+    if !class.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+        return Err(OpenError::Setting(format!(
+            "{class:?} is not a storage class like STANDARD_IA"
+        )));
+    }
+    Ok(Some(class.to_ascii_uppercase().into()))
+}
+
 fn is_kms(encryption: &str) -> bool {
     encryption.starts_with("aws:kms")
 }

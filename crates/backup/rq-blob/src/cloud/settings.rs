@@ -21,13 +21,25 @@ pub enum Provider {
     Gcs,
     /// Azure Blob Storage.
     Azure,
+    /// A server that is reached with `ssh`.
+    Sftp,
+    /// A WebDAV server, over HTTP.
+    WebDav,
+    /// A WebDAV server, over HTTPS.
+    WebDavTls,
 }
 
 impl Provider {
+    /// Whether the store has plain files, without user metadata or conditional writes.
+    pub fn is_file_server(self) -> bool {
+        matches!(self, Self::Sftp | Self::WebDav | Self::WebDavTls)
+    }
+
     /// Splits a cloud URL into its provider and the text after `://`.
-    pub(crate) fn of_url(url: &str) -> Option<(Self, &str)> {
+    pub fn of_url(url: &str) -> Option<(Self, &str)> {
         let (scheme, rest) = url.split_once("://")?;
-        let mut all = [Self::S3, Self::Gcs, Self::Azure].into_iter();
+        let mut all = [Self::S3, Self::Gcs, Self::Azure, Self::Sftp, Self::WebDav, Self::WebDavTls]
+            .into_iter();
         Some((all.find(|provider| provider.scheme() == scheme)?, rest))
     }
 
@@ -36,6 +48,9 @@ impl Provider {
             Self::S3 => "s3",
             Self::Gcs => "gs",
             Self::Azure => "az",
+            Self::Sftp => "sftp",
+            Self::WebDav => "webdav",
+            Self::WebDavTls => "webdavs",
         }
     }
 
@@ -50,9 +65,12 @@ impl Provider {
                 "profile",
                 "server-side-encryption",
                 "sse-kms-key-id",
+                "storage-class",
             ],
             Self::Gcs => &["endpoint", "ca-file", "credentials-path"],
             Self::Azure => &["endpoint", "ca-file", "account"],
+            Self::Sftp => &["key-path", "ssh-config"],
+            Self::WebDav | Self::WebDavTls => &["ca-file", "username"],
         }
     }
 
@@ -60,7 +78,8 @@ impl Provider {
     fn secrets(self) -> &'static [&'static str] {
         match self {
             Self::S3 => &["access-key-id", "secret-access-key"],
-            Self::Gcs => &[],
+            Self::Gcs | Self::Sftp => &[],
+            Self::WebDav | Self::WebDavTls => &["password"],
             Self::Azure => &["access-key"],
         }
     }
@@ -93,6 +112,8 @@ pub struct StoreSettings {
     pub server_side_encryption: String,
     /// S3: the KMS key for server-side encryption.
     pub sse_kms_key_id: String,
+    /// S3: the storage class of backups and of the files of an archive.
+    pub storage_class: String,
     /// S3: the access key. It is ignored without its secret, as in rqlite.
     pub access_key_id: Secret,
     /// S3: the secret of the access key.
@@ -103,6 +124,14 @@ pub struct StoreSettings {
     pub account: String,
     /// Azure: the account's key.
     pub access_key: Secret,
+    /// SFTP: the file of the private key.
+    pub key_path: String,
+    /// SFTP: the configuration file that `ssh` reads instead of the user's.
+    pub ssh_config: String,
+    /// WebDAV: the user, unless the URL names one.
+    pub username: String,
+    /// WebDAV: the user's password.
+    pub password: Secret,
 }
 
 impl StoreSettings {
@@ -116,9 +145,12 @@ impl StoreSettings {
     /// Replaces each key of the form `${file:PATH}` by the text of that file.
     pub(crate) fn with_secret_files(&self) -> Result<Self, OpenError> {
         let mut settings = self.clone();
-        for Secret(value) in
-            [&mut settings.access_key_id, &mut settings.secret_access_key, &mut settings.access_key]
-        {
+        for Secret(value) in [
+            &mut settings.access_key_id,
+            &mut settings.secret_access_key,
+            &mut settings.access_key,
+            &mut settings.password,
+        ] {
             if let Some(path) =
                 value.strip_prefix("${file:").and_then(|rest| rest.strip_suffix('}'))
             {
@@ -165,6 +197,11 @@ impl StoreSettings {
             "secret-access-key" => &mut self.secret_access_key.0,
             "credentials-path" => &mut self.credentials_path,
             "account" => &mut self.account,
+            "storage-class" => &mut self.storage_class,
+            "key-path" => &mut self.key_path,
+            "ssh-config" => &mut self.ssh_config,
+            "username" => &mut self.username,
+            "password" => &mut self.password.0,
             "access-key" => &mut self.access_key.0,
             _ => unreachable!("{name} is in a provider's list"),
         };
@@ -181,7 +218,8 @@ impl StoreSettings {
         let Some(Value::String(mut url)) = object.shift_remove("url") else {
             return Err(invalid("url is missing"));
         };
-        let not_cloud = || invalid("url must begin with s3://, gs:// or az://");
+        let not_cloud =
+            || invalid("url must begin with s3://, gs://, az://, sftp:// or webdavs://");
         let (provider, _) = Provider::of_url(&url).ok_or_else(not_cloud)?;
         let mut secrets = Self::default();
         for (name, value) in object {
@@ -227,10 +265,16 @@ pub fn split_query(url: &str) -> (&str, &str) {
 /// Checks the parameters of a cloud URL, without the credentials of this machine, and makes the paths among them absolute.
 /// `None` for other text.
 pub fn with_absolute_paths(url: &str) -> Option<Result<String, OpenError>> {
-    let ((location, query), (provider, _)) = (split_query(url), Provider::of_url(url)?);
+    let ((location, query), (provider, rest)) = (split_query(url), Provider::of_url(url)?);
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    if provider.is_file_server()
+        && let Err(error) = super::file_server::Address::parse(authority)
+    {
+        return Some(Err(error));
+    }
     let absolute = |pair: &str| {
         let (name, value) = pair.split_once('=')?;
-        find(&["ca-file", "credentials-path"], name)?;
+        find(&["ca-file", "credentials-path", "key-path", "ssh-config"], name)?;
         let path = std::path::absolute(&*percent_decode_str(value).decode_utf8_lossy()).ok()?;
         Some(format!("{name}={}", utf8_percent_encode(path.to_str()?, ESCAPED)))
     };
@@ -257,7 +301,7 @@ pub fn without_foreign_files(url: &str) -> String {
     let (location, query) = split_query(url);
     let is_usable = |pair: &&str| {
         let (name, value) = pair.split_once('=').unwrap_or_default();
-        match find(&["profile", "credentials-path", "ca-file"], name) {
+        match find(&["profile", "credentials-path", "key-path", "ssh-config", "ca-file"], name) {
             Some("ca-file") => {
                 std::fs::File::open(&*percent_decode_str(value).decode_utf8_lossy()).is_ok()
             }

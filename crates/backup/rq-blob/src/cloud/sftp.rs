@@ -1,0 +1,258 @@
+//! The SFTP protocol. A key is an absolute path, unless it begins with `~`, the login directory.
+
+use std::{
+    io::{self, SeekFrom},
+    ops::Range,
+    sync::Arc,
+    time::SystemTime,
+};
+
+use async_trait::async_trait;
+use bytes::{Bytes, BytesMut};
+use futures_util::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
+use object_store::{
+    Attributes, Error, GetOptions, GetResult, GetResultPayload, ListResult, ObjectMeta, Result,
+    path::Path as Key,
+};
+use openssh_sftp_client::{
+    Error as SftpError, Sftp, error::SftpErrorKind, file::File, metadata::MetaData,
+};
+use tokio::io::AsyncSeekExt as _;
+
+use super::{
+    bucket::Connector,
+    file_server::{Address, FileServer, FileStore, failure, in_time, not_found},
+    settings::{StoreSettings, Variables},
+    ssh::SshClient,
+};
+use crate::OpenError;
+
+/// The data in one request. Every server accepts this much.
+const BLOCK_BYTES: u32 = 32 << 10;
+/// The requests of a transfer that are in flight, so that latency does not limit its throughput.
+const BLOCKS_IN_FLIGHT: usize = 64;
+const FILE_MODE: u16 = 0o600;
+
+#[derive(Debug)]
+struct SftpServer(Arc<SshClient>);
+
+/// Returns the function that builds the client.
+pub(super) fn connector(
+    authority: &str,
+    settings: &StoreSettings,
+    _: &Variables,
+) -> Result<(Connector, Option<String>), OpenError> {
+    let store =
+        FileStore::new(SftpServer(SshClient::shared(&Address::parse(authority)?, settings)));
+    Ok((Arc::new(move |_, _| Ok(Arc::new(store.clone()))), None))
+}
+
+impl SftpServer {
+    /// Runs an operation on the path of `key`. If the connection fails, the next operation makes a new one.
+    async fn run<T, Response: Future<Output = Result<T, SftpError>>>(
+        &self,
+        key: &Key,
+        operation: impl FnOnce(Arc<Sftp>, String) -> Response,
+    ) -> Result<T> {
+        let session = self.0.session().await?;
+        let result = operation(Arc::clone(&session), path_of(key)).await;
+        if !matches!(result, Ok(_) | Err(SftpError::SftpError(..))) {
+            self.0.disconnect(&session).await;
+        }
+        result.map_err(|error| explain(key, &error))
+    }
+
+    async fn metadata(&self, key: &Key) -> Result<MetaData> {
+        self.run(key, |session, path| async move { session.fs().metadata(path).await }).await
+    }
+}
+
+#[async_trait]
+impl FileServer for SftpServer {
+    async fn read(&self, key: &Key, options: GetOptions) -> Result<GetResult> {
+        // The size is that of the open file, because the name may be replaced meanwhile.
+        let opening = self.run(key, |session, path| async move {
+            let mut file = session.open(path).await?;
+            Ok((file.metadata().await?, file))
+        });
+        if options.head && self.is_directory(key).await? {
+            return Err(not_found(key));
+        }
+        let (metadata, file) = opening.await?;
+        let meta = describe(key.clone(), metadata);
+        let range = match options.range {
+            _ if options.head => 0..0,
+            Some(range) => range.as_range(meta.size).map_err(|error| failure(error.to_string()))?,
+            None => 0..meta.size,
+        };
+        let (key, end) = (key.clone(), range.end);
+        let blocks = stream::iter(range.clone().step_by(BLOCK_BYTES as usize)).map(move |start| {
+            let (key, reading) = (
+                key.clone(),
+                read_block(file.clone(), start..end.min(start + u64::from(BLOCK_BYTES))),
+            );
+            in_time(BLOCK_BYTES as usize * BLOCKS_IN_FLIGHT, async move {
+                reading.await.map_err(|error| explain(&key, &error))
+            })
+        });
+        let payload = GetResultPayload::Stream(blocks.buffered(BLOCKS_IN_FLIGHT).boxed());
+        Ok(GetResult {
+            payload,
+            meta,
+            range,
+            attributes: Attributes::new(),
+            extensions: Default::default(),
+        })
+    }
+
+    async fn write(
+        &self,
+        key: &Key,
+        content: BoxStream<'static, Bytes>,
+        _: Option<usize>,
+    ) -> Result<()> {
+        let writing = self.run(key, |session, path| async move {
+            let mut file = session.create(path).await?;
+            // Some servers have no permissions.
+            drop(file.set_permissions(FILE_MODE.into()).await);
+            write_blocks(file.clone(), content).try_collect::<()>().await?;
+            if session.support_fsync() {
+                file.sync_all().await?;
+            }
+            file.close().await
+        });
+        writing.await
+    }
+
+    async fn rename(&self, from: &Key, to: &Key) -> Result<()> {
+        let renamed = self
+            .run(to, |session, path| async move { session.fs().rename(path_of(from), path).await })
+            .await;
+        if renamed.is_err()
+            && !self.0.session().await?.support_posix_rename()
+            && self.metadata(to).await.is_ok()
+        {
+            return Err(failure(
+                "the SFTP server cannot replace a file atomically; it needs the extension posix-rename",
+            ));
+        }
+        renamed
+    }
+
+    async fn remove(&self, key: &Key) -> Result<()> {
+        self.run(key, |session, path| async move { session.fs().remove_file(path).await }).await
+    }
+
+    async fn list(&self, directory: &Key) -> Result<ListResult> {
+        let reading = self.run(directory, |session, path| async move {
+            session.fs().open_dir(path).await?.read_dir().try_collect::<Vec<_>>().await
+        });
+        let entries = match reading.await {
+            Err(Error::NotFound { .. }) => Vec::new(),
+            entries => entries?,
+        };
+        let (mut common_prefixes, mut objects) = (Vec::new(), Vec::new());
+        for entry in entries {
+            // `.` and `..` are not valid in a key.
+            let Ok(key) = Key::parse(format!("{directory}/{}", entry.filename().display())) else {
+                continue;
+            };
+            match entry.file_type() {
+                Some(kind) if kind.is_dir() => common_prefixes.push(key),
+                Some(kind) if !kind.is_file() => {}
+                _ => objects.push(describe(key, entry.metadata())),
+            }
+        }
+        Ok(ListResult { common_prefixes, objects, extensions: Default::default() })
+    }
+
+    async fn is_directory(&self, key: &Key) -> Result<bool> {
+        match self.metadata(key).await {
+            Err(Error::NotFound { .. }) => Ok(false),
+            metadata => Ok(metadata?.file_type().is_some_and(|kind| kind.is_dir())),
+        }
+    }
+
+    async fn create_directory(&self, key: &Key) -> Result<()> {
+        self.run(key, |session, path| async move { session.fs().create_dir(path).await }).await
+    }
+}
+
+async fn read_block(mut file: File, mut range: Range<u64>) -> Result<Bytes, SftpError> {
+    let mut block = BytesMut::new();
+    while !range.is_empty() {
+        // After a short read, the library's own offset is wrong.
+        file.seek(SeekFrom::Start(range.start)).await?;
+        let length = u32::try_from(range.end - range.start).expect("a block is small");
+        let data = file.read(length, BytesMut::with_capacity(length as usize)).await?;
+        let data = data
+            .filter(|data| !data.is_empty())
+            .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
+        range.start += data.len() as u64;
+        block.unsplit(data);
+    }
+    Ok(block.freeze())
+}
+
+/// Writes the content, and yields the result of each block.
+fn write_blocks(
+    file: File,
+    content: BoxStream<'static, Bytes>,
+) -> BoxStream<'static, Result<(), SftpError>> {
+    let blocks = content.flat_map(|chunk| {
+        stream::iter(
+            chunk
+                .chunks(BLOCK_BYTES as usize)
+                .map(|block| chunk.slice_ref(block))
+                .collect::<Vec<_>>(),
+        )
+    });
+    let mut end = 0;
+    let writes = blocks.map(move |block| {
+        let (mut file, start) = (file.clone(), end);
+        end += block.len() as u64;
+        async move {
+            file.seek(SeekFrom::Start(start)).await?;
+            file.write_all(&block).await
+        }
+    });
+    writes.buffered(BLOCKS_IN_FLIGHT).boxed()
+}
+
+fn path_of(key: &Key) -> String {
+    match key.as_ref().strip_prefix('~') {
+        Some(rest) if rest.is_empty() || rest.starts_with('/') => format!(".{rest}"),
+        _ => format!("/{key}"),
+    }
+}
+
+fn describe(location: Key, metadata: MetaData) -> ObjectMeta {
+    let modified = metadata.modified().map_or(SystemTime::UNIX_EPOCH, |time| time.as_system_time());
+    ObjectMeta {
+        location,
+        last_modified: modified.into(),
+        size: metadata.len().unwrap_or(0),
+        e_tag: None,
+        version: None,
+    }
+}
+
+fn explain(key: &Key, error: &SftpError) -> Error {
+    let path = path_of(key);
+    match error {
+        SftpError::SftpError(SftpErrorKind::NoSuchFile, _) => not_found(key),
+        SftpError::SftpError(SftpErrorKind::PermDenied, _) => Error::PermissionDenied {
+            path,
+            source: "permission denied; a path in the login directory begins with /~/".into(),
+        },
+        // The protocol has no code for a full disk.
+        SftpError::SftpError(_, message) => failure(format!(
+            "the SFTP server reported \"{}\" for {path}; check the server's free space and quota",
+            message.get().0
+        )),
+        _ => failure(format!("the connection to the SFTP server failed: {error}")),
+    }
+}
