@@ -68,6 +68,8 @@ pub struct Config {
     pub auto_backup: Option<JsonSource>,
     /// Files, directories and archives with SQLite extensions.
     pub extension_paths: Vec<PathBuf>,
+    /// The monitor that the leader notifies while all is well.
+    pub heartbeat: Option<rq_outbound::Heartbeat>,
     /// Where metrics are sent.
     pub metrics: Option<MetricsConfig>,
     /// The destination of change data capture (`-cdc-config`).
@@ -237,6 +239,7 @@ impl Config {
                 .map(|list| list.split(',').map(PathBuf::from).collect())
                 .unwrap_or_default(),
             metrics: metrics(&cli.otlp)?,
+            heartbeat: heartbeat(&cli.own.heartbeat_url)?,
             changes_to: given(&cli.services.cdc_config),
             record_changes: cli.own.record_changes.0,
             auto_restore: JsonSource::of(&cli.services.auto_restore),
@@ -319,6 +322,11 @@ fn sqlite(flags: &SqliteFlags) -> Result<SqliteConfig, ConfigError> {
         vacuum_interval: duration_or_never("auto-vacuum-int", flags.auto_vacuum_int)?,
         optimize_interval: duration_or_never("auto-optimize-int", flags.auto_optimize_int)?,
     })
+}
+
+fn heartbeat(url: &str) -> Result<Option<rq_outbound::Heartbeat>, ConfigError> {
+    let heartbeat = (!url.is_empty()).then(|| rq_outbound::Heartbeat::new(url)).transpose();
+    heartbeat.map_err(|reason| ConfigError::fatal(format!("-heartbeat-url: {reason}")))
 }
 
 fn metrics(flags: &OtlpFlags) -> Result<Option<MetricsConfig>, ConfigError> {

@@ -21,6 +21,7 @@ mod cluster;
 mod discovery;
 mod extensions;
 mod follow;
+mod heartbeat;
 mod metrics;
 mod open_files;
 mod options;
@@ -181,6 +182,7 @@ async fn serve(
         log_ready(&running.config, &supervisor);
         outcome = tokio::select! {
             () = signals.first() => Ok(()),
+            never = Box::pin(heartbeat::run(&running)) => match never {},
             reason = running.node.stopped() => Err(format!("the node cannot continue: {reason}")),
             Some(Ok(Err(reason))) = async { Some(restoring.as_mut()?.await) } => Err(reason),
         };
@@ -394,11 +396,7 @@ fn log_start(invocation: &Invocation, config: &Config) {
         version::architecture(),
         version::operating_system()
     );
-    let args: Vec<_> = invocation
-        .args
-        .iter()
-        .map(|word| rq_text::argument_without_credentials(&word.to_string_lossy()))
-        .collect();
+    let args = rq_text::arguments_without_credentials(&invocation.args);
     tracing::info!("launch command: {}", args.join(" "));
     for warning in &config.warnings {
         tracing::warn!("{warning}");

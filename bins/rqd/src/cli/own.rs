@@ -24,6 +24,10 @@ pub struct OwnFlags {
     /// Log statements that take longer than this, without their values. 0 disables the slow query log
     #[arg(long, value_name = "duration", default_value = "0s")]
     pub log_slow: GoDuration,
+    /// URL that the leader requests every minute while all is well, for a monitor that alerts on silence. Set
+    /// it on all nodes. With -auth, the -join-as user needs the status permission
+    #[arg(long, value_name = "string", default_value = "")]
+    pub heartbeat_url: String,
     /// File with a shared secret of at least 16 bytes, with which nodes authenticate each other; reloaded
     /// on change. Default: no secret
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::FilePath)]
@@ -43,7 +47,7 @@ pub struct OwnFlags {
     /// repairs itself. Must be the same on all nodes. 0 disables the checks
     #[arg(long, value_name = "duration", default_value = "10s")]
     pub check_interval: GoDuration,
-    /// Directory or URL (s3://, gs://, az://) to which the leader archives every change, for point-in-time
+    /// Directory or URL (s3://, gs://, az://, sftp://, webdavs://) to which the leader archives every change, for point-in-time
     /// recovery. Set it on all nodes. Credentials come from the environment, or from inline JSON with url and
     /// the store's settings
     #[arg(long, value_name = "string", default_value = "", value_hint = clap::ValueHint::DirPath)]

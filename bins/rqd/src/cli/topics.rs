@@ -97,6 +97,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "log-format",
             "log-slow",
             "raft-log-level",
+            "heartbeat-url",
             "otlp-endpoint",
             "otlp-interval",
             "otlp-insecure",

@@ -39,6 +39,9 @@ fn value(flag: &Arg, text: &str, secrets: &[String]) -> toml::Value {
             let table = serde_json::from_str(text).ok().and_then(|json| convert(&json, secrets));
             table.or_else(|| Some(REMOVED.into()))
         }
+        Kind::Text if flag.get_long() == Some("heartbeat-url") && !text.is_empty() => {
+            Some(REMOVED.into())
+        }
         Kind::Text | Kind::Duration => None,
     };
     typed.unwrap_or_else(|| string(text, secrets))

@@ -1,7 +1,10 @@
-//! Builds the HTTP clients with which a node calls other services: Consul, etcd, a CDC endpoint, an OTLP collector.
+//! Builds the HTTP clients with which a node calls other services: Consul, etcd, a CDC endpoint, an OTLP collector,
+//! a heartbeat monitor.
 //!
 //! All of them identify themselves alike, ignore proxy variables, follow no redirects unless the caller says otherwise,
 //! and take their TLS configuration from [`rq_security::OutboundTls`].
+
+mod heartbeat;
 
 use std::error::Error as _;
 
@@ -9,6 +12,8 @@ use reqwest::{Client, ClientBuilder, Url, dns, redirect};
 pub use rq_security::Pem;
 use rq_security::{OutboundTls, ServerTrust};
 use serde::Deserialize;
+
+pub use self::heartbeat::Heartbeat;
 
 /// Why a client cannot be built.
 #[derive(Debug, thiserror::Error)]

@@ -61,3 +61,20 @@ pub fn argument_without_credentials(word: &str) -> String {
         _ => without_credentials(word),
     }
 }
+
+/// Redacts a command line: each argument as by [`argument_without_credentials`], and the whole heartbeat URL.
+pub fn arguments_without_credentials(
+    words: impl IntoIterator<Item = impl AsRef<std::ffi::OsStr>>,
+) -> Vec<String> {
+    let is_secret_flag = |word: &str| matches!(word, "-heartbeat-url" | "--heartbeat-url");
+    let mut clean: Vec<String> = Vec::new();
+    for word in words {
+        let word = word.as_ref().to_string_lossy();
+        clean.push(match word.split_once('=') {
+            _ if clean.last().is_some_and(|flag| is_secret_flag(flag)) => REMOVED.to_owned(),
+            Some((flag, _)) if is_secret_flag(flag) => format!("{flag}={REMOVED}"),
+            _ => argument_without_credentials(&word),
+        });
+    }
+    clean
+}

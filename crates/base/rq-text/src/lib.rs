@@ -17,8 +17,8 @@ mod words;
 use std::fmt;
 
 pub use credentials::{
-    REMOVED, argument_without_credentials, is_secret_key, without_credentials,
-    without_secret_parameters,
+    REMOVED, argument_without_credentials, arguments_without_credentials, is_secret_key,
+    without_credentials, without_secret_parameters,
 };
 pub use expand::expand;
 pub use words::{command_line, counted, password_flaw};

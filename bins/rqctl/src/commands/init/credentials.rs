@@ -19,7 +19,7 @@ const ACCOUNTS: [(&str, &[&str]); 7] = [
     ("backup", &["backup", "status"]),
     ("monitor", &["status"]),
     ("mount", &["mount", "status"]),
-    ("node", &["join"]),
+    ("node", &["join", "status"]),
 ];
 
 /// The file name of the cluster secret.

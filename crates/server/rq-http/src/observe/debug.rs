@@ -295,9 +295,7 @@ pub(crate) fn counters(service: &Service) -> CounterMaps {
 pub(crate) fn vars(call: &HttpCall<'_>) -> Reply {
     let service = call.service;
     let maps = counters(service);
-    let cmdline: Vec<String> = std::env::args_os()
-        .map(|word| rq_text::argument_without_credentials(&word.to_string_lossy()))
-        .collect();
+    let cmdline = rq_text::arguments_without_credentials(std::env::args_os());
     let mut vars: BTreeMap<&str, Value> =
         maps.iter().map(|(name, counters)| (*name, json!(counters))).collect();
     if let Some(backups) = service.slot.backups() {

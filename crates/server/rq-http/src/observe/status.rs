@@ -17,8 +17,9 @@ use rq_api::{
     duration::GoDuration,
     status::{self as shown, REMOVED, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
+use rq_health::{Tone, Verdict};
 use rq_node::{Member, Node, Role, Status, TransferStatus};
-use rq_security::{CertificateFacts, ClientCertificates, ServerTls};
+use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -36,16 +37,44 @@ pub(crate) async fn status(call: &HttpCall<'_>) -> Reply {
     let params = &call.params;
     let mut document = json!(full_status(call.service));
     if let Some(node) = call.service.slot.get().filter(|_| params.members) {
-        let (statuses, contacts) = tokio::join!(
-            member_statuses(call, node, &document),
-            node.contact_members(call.timeout(), 0)
-        );
-        document["members"] = Value::Object(statuses);
-        if let Ok(contacts) = contacts {
-            document["verdict"] = json!(super::verdict::verdict(node.id(), contacts, &document));
+        let verdict = survey(node, &mut document, call.credentials(), call.timeout()).await;
+        if let Some(verdict) = verdict {
+            document["verdict"] = json!(verdict);
         }
     }
     Reply::json(rq_api::status::encode(&document, &params.key, params.pretty))
+}
+
+/// Checks that all is well with the cluster, by the verdict of `/status?members`. The error describes the verdict.
+pub(crate) async fn check_health(
+    service: &Service,
+    credentials: Option<Credentials>,
+    timeout: Duration,
+) -> Result<(), String> {
+    let node = service.slot.get().ok_or("the store is not open")?;
+    let mut document = json!(full_status(service));
+    let verdict = survey(node, &mut document, credentials, timeout).await;
+    let verdict = verdict.ok_or("the members cannot be contacted")?;
+    match verdict.problems.first() {
+        _ if verdict.tone == Tone::Good => Ok(()),
+        Some(problem) => Err(problem.what.clone()),
+        None => Err(verdict.state),
+    }
+}
+
+/// Adds the status of all members to this node's `document`, and returns the verdict on the cluster.
+async fn survey(
+    node: &Node,
+    document: &mut Value,
+    credentials: Option<Credentials>,
+    timeout: Duration,
+) -> Option<Verdict> {
+    let (statuses, contacts) = tokio::join!(
+        member_statuses(node, document, credentials.as_ref(), timeout),
+        node.contact_members(timeout, 0)
+    );
+    document["members"] = Value::Object(statuses);
+    Some(super::verdict::verdict(node.id(), contacts.ok()?, document))
 }
 
 /// Lets the other members request this node's status.
@@ -59,12 +88,17 @@ pub(crate) fn share(service: &Arc<Service>, node: &Node) {
 }
 
 /// For each member's node ID, its `status`, or the `error` of requesting it. `own` is the status of this node.
-async fn member_statuses(call: &HttpCall<'_>, node: &Node, own: &Value) -> Map<String, Value> {
+async fn member_statuses(
+    node: &Node,
+    own: &Value,
+    credentials: Option<&Credentials>,
+    timeout: Duration,
+) -> Map<String, Value> {
     let requests = node.members().into_iter().map(|member| async move {
         if member.id == node.id() {
             return (member.id, json!({ "status": own }));
         }
-        let response = node.member_status(&member, call.credentials(), call.timeout()).await;
+        let response = node.member_status(&member, credentials.cloned(), timeout).await;
         let entry = match response.map(|bytes| serde_json::from_slice::<Value>(&bytes)) {
             Ok(Ok(status)) => json!({ "status": status }),
             Ok(Err(error)) => json!({ "error": format!("malformed status: {error}") }),

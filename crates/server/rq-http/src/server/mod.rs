@@ -186,6 +186,18 @@ impl Server {
         move || (debug::counters(&service), collect(&service))
     }
 
+    /// Checks that all is well with the cluster. The members' status is requested with `credentials`.
+    ///
+    /// # Errors
+    /// The most severe problem that `rqctl status` would show.
+    pub async fn check_health(
+        &self,
+        credentials: Option<rq_security::Credentials>,
+        timeout: Duration,
+    ) -> Result<(), String> {
+        status::check_health(&self.service, credentials, timeout).await
+    }
+
     /// How many connections are open.
     pub fn connections(&self) -> usize {
         self.monitor.count()

@@ -1,0 +1,45 @@
+//! Requests `-heartbeat-url` while this node is the leader and all is well with the cluster.
+
+use std::{
+    convert::Infallible,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
+
+use super::{RunningNode, cluster::credentials};
+
+/// How long a member may take to report its status.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Sends heartbeats until the future is dropped.
+pub(super) async fn run(running: &RunningNode) -> Infallible {
+    let Some(heartbeat) = &running.config.heartbeat else { return std::future::pending().await };
+    let was_well = AtomicBool::new(true);
+    let is_well = || async {
+        if !running.node.is_leader() {
+            return false;
+        }
+        let health = check_health(running).await;
+        match (was_well.swap(health.is_ok(), Ordering::Relaxed), &health) {
+            (true, Err(problem)) => {
+                tracing::warn!(component = "heartbeat", "heartbeats are withheld: {problem}");
+            }
+            (false, Ok(())) => tracing::info!(component = "heartbeat", "heartbeats resume"),
+            _ => {}
+        }
+        health.is_ok()
+    };
+    heartbeat.run(is_well, |message| tracing::warn!(component = "heartbeat", "{message}")).await
+}
+
+async fn check_health(running: &RunningNode) -> Result<(), String> {
+    let RunningNode { server, users, config, .. } = running;
+    let credentials = credentials(&config.cluster.join_as, users)?;
+    server.check_health(credentials, MEMBER_TIMEOUT).await.map_err(|problem| {
+        if users.is_restricted() {
+            format!("{problem}. If rqctl status shows no problem, grant the status permission to the user of -join-as")
+        } else {
+            problem
+        }
+    })
+}
