@@ -39,7 +39,7 @@ pub(crate) enum Layout {
 }
 
 impl Layout {
-    fn directory(self, level: u8) -> String {
+    pub(crate) fn directory(self, level: u8) -> String {
         match self {
             Self::S3 => format!("{level:04x}"),
             Self::Plain => format!("ltx/{level}"),
@@ -90,7 +90,13 @@ impl Archive {
     /// # Errors
     /// The URL is invalid, or the settings of its store are.
     pub fn open(url: &str) -> Result<Self, OpenError> {
-        Ok(Self::within(Arc::new(BlobStore::open(url)?.into_blocking())))
+        let store = BlobStore::open(url)?;
+        if let Some(class) = store.cold_storage_class() {
+            return Err(OpenError::Setting(format!(
+                "an archive must be readable at once, which the storage class {class} is not; use STANDARD_IA or GLACIER_IR"
+            )));
+        }
+        Ok(Self::within(Arc::new(store.into_blocking())))
     }
 
     /// The archive in the given store.

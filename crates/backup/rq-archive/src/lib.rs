@@ -16,6 +16,8 @@
 //! an outage of the store. Files of higher levels (*shortcuts*) are also written from the database, never merged from
 //! lower ones: they need no downloads, and inherit no damage.
 //!
+//! A node runs a [`Service`]. A [`Watcher`] archives many plain files, each below a common prefix (`tree`).
+//!
 //! # Reading
 //! The [`Catalog`] lists the files and finds the cheapest chain to each point. `restore`, `follow` and `view` apply a chain;
 //! `prune` deletes files that no retained point needs; `verify` finds damage.
@@ -48,6 +50,7 @@ mod restore;
 mod search;
 mod service;
 mod timeline;
+mod tree;
 mod verify;
 mod view;
 mod when;
@@ -65,6 +68,7 @@ pub use service::{
     plain::PlainFile,
     proof::Proof,
     status::{Restorable, Status},
+    watcher::{FileProgress, FileStatus, Selection, WatchOptions, Watcher},
 };
 pub use timeline::Timeline;
 pub use verify::Depth;

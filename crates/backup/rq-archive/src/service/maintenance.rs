@@ -8,44 +8,75 @@ use std::{
 use jiff::Timestamp;
 use rq_sync::lock;
 
-use super::{ServiceState, proof::Proof, status::Restorable};
+use super::{
+    ServiceState,
+    proof::Proof,
+    status::{Restorable, Status},
+};
 use crate::{At, Catalog, Error, Gap, Loss, Tiers};
 
-/// Lists the archive as often as files of level 3 are written, and after each restore test and snapshot.
+/// What the last maintenance has seen.
+#[derive(Default)]
+pub(super) struct Maintenance {
+    last: Option<Instant>,
+    last_proof: Option<Timestamp>,
+    last_repair: Option<Instant>,
+    snapshots: u64,
+    txid: u64,
+}
+
+/// Maintains the archive whenever that is due, until the service is stopped.
 pub(super) fn run(shared: &ServiceState) {
     let Some(keep) = shared.settings.keep else { return };
-    let [_, every, snapshots] = shared.settings.levels.0;
-    let (mut last, mut last_proof): (Option<Instant>, _) = (None, None);
-    let mut snapshots_seen = 0;
-    let mut last_repair: Option<Instant> = None;
-    while shared.pause(every.min(Duration::from_millis(500))) {
+    let mut maintenance = Maintenance::default();
+    while shared.pause(shared.settings.levels.0[1].min(Duration::from_millis(500))) {
         let mut status = lock(&shared.status);
         if !status.writing {
-            (status.lost, status.upkeep_error, last) = (Vec::new(), None, None);
-            status.restorable = None;
-            continue;
+            (status.lost, status.upkeep_error, status.restorable) = (Vec::new(), None, None);
+            maintenance.last = None;
+        } else if maintenance.is_due(shared, &status) {
+            drop(status);
+            maintenance.run(shared, keep);
         }
-        let (proof, every) =
-            (status.proof.clone(), if status.upkeep_error.is_some() { every / 10 } else { every });
+    }
+}
+
+impl Maintenance {
+    /// The archive is listed as often as files of level 3 are written, and after each restore test and snapshot.
+    pub(super) fn is_due(&self, shared: &ServiceState, status: &Status) -> bool {
+        let every =
+            shared.settings.levels.0[1] / if status.upkeep_error.is_some() { 10 } else { 1 };
         // `status.time` is unset while a snapshot that starts or repairs the archive is in progress.
-        if status.time.is_none()
-            || (last_proof == proof.ended
-                && snapshots_seen == status.snapshots
-                && last.is_some_and(|last| last.elapsed() < every))
-        {
-            continue;
-        }
-        snapshots_seen = status.snapshots;
-        drop(status);
+        status.time.is_some()
+            && (self.is_outdated(status) || self.last.is_none_or(|last| last.elapsed() >= every))
+    }
+
+    /// Whether the last maintenance has succeeded, and the archive has not changed since.
+    pub(super) fn is_current(&self, status: &Status) -> bool {
+        self.txid == status.txid
+            && status.upkeep_error.is_none()
+            && status.lost.is_empty()
+            && !self.is_outdated(status)
+    }
+
+    fn is_outdated(&self, status: &Status) -> bool {
+        self.last_proof != status.proof.ended || self.snapshots != status.snapshots
+    }
+
+    pub(super) fn run(&mut self, shared: &ServiceState, keep: Tiers) {
+        let Status { proof, snapshots, txid, .. } = lock(&shared.status).clone();
         // If a snapshot has not helped, the next one will not either.
-        let trusts_proof = last_proof != proof.ended
-            && last_repair.is_none_or(|last_repair| last_repair.elapsed() >= snapshots);
+        let trusts_proof = self.last_proof != proof.ended
+            && self
+                .last_repair
+                .is_none_or(|repair| repair.elapsed() >= shared.settings.levels.0[2]);
         let result = check_and_prune(shared, keep, &proof, trusts_proof);
         if trusts_proof && proof.wrong_txid.is_some() {
-            last_repair = Some(Instant::now());
+            self.last_repair = Some(Instant::now());
         }
         shared.report("maintenance of", |status| &mut status.upkeep_error, result.as_ref().err());
-        (last, last_proof) = (Some(Instant::now()), proof.ended);
+        *self =
+            Self { last: Some(Instant::now()), last_proof: proof.ended, snapshots, txid, ..*self };
     }
 }
 

@@ -6,6 +6,8 @@
 //! | `upload` | on the leader | uploads these files in order, and advances the head |
 //! | `maintenance` | on the leader | finds losses, prunes |
 //! | `proof` | on all nodes | runs the restore test when it is this node's turn |
+//!
+//! `watcher` runs the same steps for many plain files, as tasks on shared threads.
 
 mod claim;
 mod maintenance;
@@ -16,6 +18,7 @@ mod signal;
 mod spool;
 pub(crate) mod status;
 mod upload;
+pub(crate) mod watcher;
 
 use std::{
     path::PathBuf,
@@ -137,28 +140,7 @@ struct ServiceState {
 impl Service {
     /// Starts the threads. Failures are logged and shown in the status, and the failed step is retried.
     pub fn start(archive: Archive, database: Arc<dyn Database>, settings: Settings) -> Self {
-        let status = Mutex::new(Status {
-            url: archive.to_string(),
-            encrypted: !archive.recipients.is_empty(),
-            ..Status::default()
-        });
-        let (needs_snapshot, is_taken, is_stopped, head_continues, is_closing, shortcuts) =
-            Default::default();
-        let started = Timestamp::now();
-        let shared = Arc::new(ServiceState {
-            archive,
-            database,
-            settings,
-            started,
-            status,
-            needs_snapshot,
-            is_taken,
-            is_stopped,
-            head_continues,
-            is_closing,
-            shortcuts,
-            changed: Signal::default(),
-        });
+        let shared = ServiceState::new(archive, database, settings);
         shared.spawn("rq-arch-maint", |shared| maintenance::run(shared));
         shared.spawn("rq-arch-proof", |shared| proof::run(shared));
         Self { recorder: shared.spawn("rq-arch-record", record::run), shared }
@@ -215,6 +197,31 @@ impl Drop for Service {
 }
 
 impl ServiceState {
+    fn new(archive: Archive, database: Arc<dyn Database>, settings: Settings) -> Arc<Self> {
+        let status = Mutex::new(Status {
+            url: archive.to_string(),
+            encrypted: !archive.recipients.is_empty(),
+            ..Status::default()
+        });
+        let (needs_snapshot, is_taken, is_stopped, head_continues, is_closing, shortcuts) =
+            Default::default();
+        let started = Timestamp::now();
+        Arc::new(Self {
+            archive,
+            database,
+            settings,
+            started,
+            status,
+            needs_snapshot,
+            is_taken,
+            is_stopped,
+            head_continues,
+            is_closing,
+            shortcuts,
+            changed: Signal::default(),
+        })
+    }
+
     fn spawn<T: Send + 'static>(
         self: &Arc<Self>,
         name: &str,

@@ -3,6 +3,7 @@
 //! Such a file has no Raft log. Its snapshots are numbered in place of log indexes, each before it is taken.
 
 use std::{
+    fmt,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -12,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::{FileReplacement, WatchedDatabase};
+use rq_sqlite::{FileReplacement, TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
 use super::{Database, Leadership, Moments, POLL_INTERVAL, signal::Signal};
@@ -22,17 +23,43 @@ use crate::Error;
 const FREE_BYTES_MIN: u64 = 256 << 20;
 
 /// A SQLite file in WAL mode that another program writes.
-#[derive(Debug)]
 pub struct PlainFile {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     scratch: PathBuf,
-    next: Arc<AtomicU64>,
-    /// Set from the replacement of the file until the new file has been checked.
-    replacement: Arc<Mutex<Option<FileReplacement>>>,
+    pub(super) history: Arc<FileHistory>,
     awaited: AtomicU64,
     archived: AtomicU64,
     /// Notified when `archived` increases.
     progress: Signal,
+    hurry: Box<dyn Fn() + Send + Sync>,
+}
+
+/// What all connections to a plain file have seen.
+#[derive(Default)]
+pub(super) struct FileHistory {
+    snapshots: AtomicU64,
+    /// Set from the replacement of the file until the new file has been checked.
+    replacement: Mutex<Option<FileReplacement>>,
+}
+
+impl FileHistory {
+    /// Takes a snapshot, and numbers it.
+    pub(super) fn moment(&self, watched: &mut WatchedDatabase) -> Result<TrackedSnapshot, Error> {
+        let index = self.snapshots.fetch_add(1, SeqCst) + 1;
+        let moment = watched.moment();
+        if let Some(found) = watched.replacement() {
+            *lock(&self.replacement) = Some(found);
+        }
+        let mut moment = moment?;
+        moment.applied.index = index;
+        Ok(moment)
+    }
+}
+
+impl fmt::Debug for PlainFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.fmt(f)
+    }
 }
 
 impl PlainFile {
@@ -43,20 +70,43 @@ impl PlainFile {
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, Error> {
         let path = path.canonicalize().map_err(Error::file(path))?;
         WatchedDatabase::open(&path, scratch)?;
-        let (awaited, archived, progress) = Default::default();
-        Ok(Self {
+        Ok(Self::new(path, scratch, || {}))
+    }
+
+    /// Does not open the file. `hurry` is called when a thread begins to wait for the archive.
+    pub(super) fn new(
+        path: PathBuf,
+        scratch: &Path,
+        hurry: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
+        let (history, awaited, archived, progress) = Default::default();
+        Self {
             path,
             scratch: scratch.to_owned(),
-            next: Arc::new(1.into()),
-            replacement: Arc::default(),
+            history,
             awaited,
             archived,
             progress,
-        })
+            hurry: Box::new(hurry),
+        }
     }
 
-    fn open_current_file(&self) -> Result<WatchedDatabase, Error> {
-        let mut replacement = lock(&self.replacement);
+    /// Makes the next opening check the file as a new one.
+    pub(super) fn expect_replacement(&self) {
+        lock(&self.history.replacement).get_or_insert_default();
+    }
+
+    /// Ends the waits for the archive of a deleted file.
+    pub(super) fn stop_waiting(&self) {
+        self.record_archived(u64::MAX);
+    }
+
+    pub(super) fn is_archived(&self, index: u64) -> bool {
+        self.archived.load(SeqCst) >= index
+    }
+
+    pub(super) fn open_current_file(&self) -> Result<WatchedDatabase, Error> {
+        let mut replacement = lock(&self.history.replacement);
         let watched = match *replacement {
             Some(found) => WatchedDatabase::open_after(found, &self.path, &self.scratch)?,
             None => WatchedDatabase::open(&self.path, &self.scratch)?,
@@ -84,7 +134,7 @@ impl Database for PlainFile {
     }
 
     fn applied(&self) -> u64 {
-        self.next.load(SeqCst)
+        self.history.snapshots.load(SeqCst) + 1
     }
 
     /// Does nothing: the index increases with each snapshot.
@@ -93,7 +143,7 @@ impl Database for PlainFile {
     /// Never throttled, because the WAL grows while the pages are read.
     fn track(&self, _: bool) -> Result<Moments, Error> {
         let watched = Arc::new(Mutex::new(self.open_current_file()?));
-        let (polled, replacement) = (Arc::downgrade(&watched), Arc::clone(&self.replacement));
+        let (polled, history) = (Arc::downgrade(&watched), Arc::clone(&self.history));
         let poll = move || {
             while polled.upgrade().map(|watched| lock(&watched).poll()).is_some() {
                 thread::sleep(POLL_INTERVAL);
@@ -103,18 +153,7 @@ impl Database for PlainFile {
             .name("rq-arch-poll".to_owned())
             .spawn(poll)
             .map_err(Error::file(&self.path))?;
-        let next = Arc::clone(&self.next);
-        Ok(Box::new(move || {
-            let index = next.fetch_add(1, SeqCst);
-            let mut watched = lock(&watched);
-            let moment = watched.moment();
-            if let Some(found) = watched.replacement() {
-                *lock(&replacement) = Some(found);
-            }
-            let mut moment = moment?;
-            moment.applied.index = index;
-            Ok(moment)
-        }))
+        Ok(Box::new(move || history.moment(&mut lock(&watched))))
     }
 
     fn has_space_for(&self, bytes: u64) -> bool {
@@ -135,6 +174,7 @@ impl Database for PlainFile {
 
     fn wait_archived(&self, index: u64, timeout: Duration) -> bool {
         self.awaited.fetch_max(index, SeqCst);
-        self.progress.wait_until(timeout, || self.archived.load(SeqCst) >= index)
+        (self.hurry)();
+        self.progress.wait_until(timeout, || self.is_archived(index))
     }
 }

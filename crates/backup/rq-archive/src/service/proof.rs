@@ -9,6 +9,7 @@
 use std::{
     collections::BTreeMap,
     path::Path,
+    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
@@ -50,6 +51,12 @@ pub struct Proof {
 }
 
 impl Proof {
+    /// Whether the interval between two tests has passed. It is shorter after a failure.
+    pub(super) fn is_due(&self, every: Duration) -> bool {
+        let has_failed = self.error.is_some() || self.ended < self.began;
+        self.began.is_none_or(|began| is_older(began, if has_failed { every / 8 } else { every }))
+    }
+
     /// Discards results from another timeline or other keys, which say nothing about the newest point.
     fn valid_for(self, head: Option<&Head>) -> Self {
         let is_valid = head.is_none_or(|head| match &self.scope {
@@ -93,7 +100,7 @@ pub(super) fn run(shared: &ServiceState) {
         let Ok((proof, version)) = shared.archive.proof_and_version() else { continue };
         let Ok(head) = shared.archive.head() else { continue };
         let head = head.map(|(head, _)| head);
-        let mut proof = proof.valid_for(head.as_ref());
+        let proof = proof.valid_for(head.as_ref());
         if head.is_some_and(|head| head.owner != shared.database.owner()) {
             // Clearing the result also triggers maintenance on an idle leader, which then notices the takeover.
             lock(&shared.status).proof = Proof::default();
@@ -102,12 +109,7 @@ pub(super) fn run(shared: &ServiceState) {
             continue;
         }
         lock(&shared.status).proof = proof.clone();
-        let is_due = every.is_some_and(|every| {
-            let has_failed = proof.error.is_some() || proof.ended < proof.began;
-            proof
-                .began
-                .is_none_or(|began| is_older(began, if has_failed { every / 8 } else { every }))
-        });
+        let is_due = every.is_some_and(|every| proof.is_due(every));
         overdue = if is_due { overdue + 1 } else { 0 };
         let database = &shared.database;
         let yields = database.leadership().is_some() && !database.is_alone() && overdue <= 3;
@@ -118,14 +120,40 @@ pub(super) fn run(shared: &ServiceState) {
         {
             continue;
         }
-        // The first snapshot, or new keys, may have arrived during the wait.
-        let Ok(Some((head, _))) = shared.archive.head() else { continue };
-        proof = Proof { scope: Some(scope_of(&head)), ..proof.valid_for(Some(&head)) };
-        proof.began = Some(Timestamp::now());
-        if shared.archive.swap(PROOF, version.as_ref(), &proof).is_ok() {
-            attempt(shared, proof);
-        }
+        drop(claim_and_attempt(shared, proof, version.as_ref()));
     }
+}
+
+/// Fetches the last result, and runs a test if the newest point still needs one. For an archive without other nodes.
+pub(super) fn run_once(shared: &ServiceState, every: Duration) -> Result<(), Error> {
+    let (proof, version) = shared.archive.proof_and_version()?;
+    let head = shared.archive.head()?.map(|(head, _)| head);
+    if head.as_ref().is_none_or(|head| head.process != shared.started) {
+        return Err(Error::Fenced);
+    }
+    let proof = proof.valid_for(head.as_ref());
+    let mut status = lock(&shared.status);
+    status.proof = proof.clone();
+    if status.is_verified() || !proof.is_due(every) {
+        return Ok(());
+    }
+    drop(status);
+    claim_and_attempt(shared, proof, version.as_ref())
+}
+
+/// Runs a test, unless another node has begun one since `version`.
+fn claim_and_attempt(
+    shared: &ServiceState,
+    proof: Proof,
+    version: Option<&rq_blob::Version>,
+) -> Result<(), Error> {
+    // The first snapshot, or new keys, may have arrived meanwhile.
+    let (head, _) = shared.archive.head()?.ok_or(Error::Empty)?;
+    let (scope, began) = (Some(scope_of(&head)), Some(Timestamp::now()));
+    let proof = Proof { scope, began, ..proof.valid_for(Some(&head)) };
+    shared.archive.swap(PROOF, version, &proof)?;
+    attempt(shared, proof);
+    Ok(())
 }
 
 fn attempt(shared: &ServiceState, mut proof: Proof) {
@@ -136,7 +164,10 @@ fn attempt(shared: &ServiceState, mut proof: Proof) {
     let result = directory.and_then(|directory| {
         restore_and_compare(shared, &mut proof, &directory.path().join("db.sqlite"))
     });
-    if !shared.pause(Duration::ZERO) {
+    // A shutdown may have removed the temporary files.
+    if !shared.pause(Duration::ZERO)
+        || (result.is_err() && shared.is_closing.load(Ordering::Relaxed))
+    {
         return;
     }
     match &result {

@@ -20,7 +20,7 @@ use super::{
     claim::{Claim, NewestPoint, claim},
     is_older,
     spool::FilePlan,
-    upload::{ChainLink, Uploads},
+    upload::{Chain, ChainLink, Retries, Uploads},
 };
 use crate::{Error, Head, archive::SNAPSHOTS, head::Gap};
 
@@ -56,7 +56,7 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
             checked.and_then(|()| claim(shared, &leadership, claimed_before)).and_then(|claim| {
                 claimed_before = true;
                 let may_shrink = claim.was_released || leadership.term.is_some();
-                Recorder::new(shared, claim).run(&leadership, may_shrink)
+                RecorderThreads::start(shared, claim).run(&leadership, may_shrink)
             });
         pause = (pause * 2).clamp(BACKOFF.0, BACKOFF.1);
         // Being fenced is expected on a node that has lost leadership.
@@ -64,31 +64,41 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
             continue;
         };
         shared.report_writing(Some(&error));
-        let is_taken = |(head, _): (Head, _)| {
-            claimed_before && !head.released && head.process != shared.started
-        };
-        let is_final = match error {
-            _ if leadership.term.is_some() => false,
-            Error::Fenced => shared.archive.head().is_ok_and(|head| head.is_some_and(is_taken)),
-            _ => matches!(
-                error,
-                Error::Foreign(_) | Error::Shrunk | Error::Unencrypted | Error::Format(_)
-            ),
-        };
-        if is_final {
+        if leadership.term.is_none() && is_refusal(shared, &error, claimed_before) {
             return;
         }
     }
 }
 
+/// Whether an error about a plain file lasts until the operator acts.
+pub(super) fn is_refusal(shared: &ServiceState, error: &Error, claimed_before: bool) -> bool {
+    let is_taken =
+        |(head, _): (Head, _)| claimed_before && !head.released && head.process != shared.started;
+    match error {
+        Error::Fenced => shared.archive.head().is_ok_and(|head| head.is_some_and(is_taken)),
+        _ => matches!(
+            error,
+            Error::Foreign(_) | Error::Shrunk | Error::Unencrypted | Error::Format(_)
+        ),
+    }
+}
+
+/// Runs a [`Recorder`], with threads for its uploads.
+struct RecorderThreads {
+    recorder: Recorder,
+    /// The threads that upload the chain and the current higher-level file.
+    chain: Option<JoinHandle<Result<(), Error>>>,
+    shortcut: Option<JoinHandle<Result<(), Error>>>,
+}
+
 /// Writes restore points for the duration of one claim.
-struct Recorder<'a> {
-    shared: &'a Arc<ServiceState>,
+pub(super) struct Recorder {
+    shared: Arc<ServiceState>,
     head: Head,
     /// The newest point that was written to disk.
     tip: NewestPoint,
     /// The last log entry in that point.
-    index: Option<u64>,
+    pub(super) index: Option<u64>,
     /// What has changed since the last file of level 2, and of level 3.
     levels: [Option<ChangedPages>; 2],
     snapshot: (u64, Timestamp),
@@ -98,11 +108,8 @@ struct Recorder<'a> {
     waiting: VecDeque<(u64, Timestamp)>,
     /// The start of the current gap, if there is one.
     gap: Option<Timestamp>,
-    uploads: Arc<Uploads>,
+    pub(super) uploads: Arc<Uploads>,
     links: Sender<ChainLink>,
-    /// The threads that upload the chain and the current higher-level file.
-    chain: Option<JoinHandle<Result<(), Error>>>,
-    shortcut: Option<JoinHandle<Result<(), Error>>>,
 }
 
 /// The pages that have changed since a point.
@@ -113,8 +120,89 @@ struct ChangedPages {
     pages: PageSet,
 }
 
-impl<'a> Recorder<'a> {
-    fn new(shared: &'a Arc<ServiceState>, claim: Claim) -> Self {
+impl RecorderThreads {
+    fn start(shared: &Arc<ServiceState>, claim: Claim) -> Self {
+        let (recorder, chain) = Recorder::new(shared, claim, Retries::UntilAbandoned);
+        let uploads = Arc::clone(&recorder.uploads);
+        let chain = Some(shared.spawn("rq-arch-upload", move |_| uploads.run(chain)));
+        Self { recorder, chain, shortcut: None }
+    }
+
+    /// Records until the leadership ends, or the archive must be claimed again.
+    fn run(mut self, leadership: &Leadership, may_shrink: bool) -> Result<(), Error> {
+        let shared = Arc::clone(&self.recorder.shared);
+        let ServiceState { database, settings, needs_snapshot, is_taken, .. } = &*shared;
+        let mut moments = database.track(false)?;
+        let mut last: Option<Instant> = None;
+        while database.leadership().as_ref() == Some(leadership)
+            && !needs_snapshot.load(Ordering::Relaxed)
+            && !is_taken.swap(false, Ordering::Relaxed)
+            && shared.pause(POLL_INTERVAL.min(settings.interval))
+        {
+            self.check_uploads()?;
+            let (recorder, allows_shortcut) = (&mut self.recorder, self.shortcut.is_none());
+            let is_awaited =
+                Some(database.awaited()) > recorder.index && recorder.waiting.is_empty();
+            let interval = if is_awaited {
+                HURRIED_INTERVAL.min(settings.interval)
+            } else {
+                settings.interval
+            };
+            let has_work = Some(database.applied()) > recorder.index
+                || (allows_shortcut && recorder.due().is_some());
+            if !has_work || last.is_some_and(|last| last.elapsed() < interval) {
+                continue;
+            }
+            last = Some(Instant::now());
+            // Retry once: a database that is being replaced is unavailable only briefly.
+            let mut moment = moments().or_else(|_| moments())?;
+            // The next leader archives its own entries.
+            if leadership.term.is_some_and(|term| term != moment.applied.term) {
+                break;
+            }
+            if !may_shrink && recorder.index.is_none() && recorder.has_shrunk(&moment) {
+                return Err(Error::Shrunk);
+            }
+            if let Some(draft) = recorder.record(&mut moment, allows_shortcut)? {
+                self.write_shortcut(draft, moment);
+            }
+        }
+        Ok(())
+    }
+
+    fn check_uploads(&mut self) -> Result<(), Error> {
+        for thread in [&mut self.chain, &mut self.shortcut] {
+            if let Some(ended) = thread.take_if(|thread| thread.is_finished()) {
+                ended.join().expect("uploading does not panic")?;
+            }
+        }
+        self.recorder.update_status();
+        Ok(())
+    }
+
+    /// Writes and uploads a higher-level file on another thread, so that the chain continues meanwhile.
+    fn write_shortcut(&mut self, draft: FilePlan, mut moment: TrackedSnapshot) {
+        let uploads = Arc::clone(&self.recorder.uploads);
+        self.shortcut = Some(self.recorder.shared.spawn("rq-arch-level", move |shared| {
+            let spooled = draft.spool(&mut moment, shared);
+            drop((moment, draft));
+            let stored = spooled.and_then(|spooled| uploads.shortcut(&spooled));
+            shared.shortcuts.fetch_sub(1, Ordering::Relaxed);
+            shared.changed.notify();
+            stored
+        }));
+    }
+}
+
+impl Drop for RecorderThreads {
+    fn drop(&mut self) {
+        self.recorder.uploads.abandon();
+    }
+}
+
+impl Recorder {
+    /// Returns the recorder, and the chain that receives its restore points.
+    pub(super) fn new(shared: &Arc<ServiceState>, claim: Claim, retries: Retries) -> (Self, Chain) {
         let Claim { head, version, tip, snapshot, .. } = claim;
         tracing::info!(
             component = "archive",
@@ -128,13 +216,11 @@ impl<'a> Recorder<'a> {
         (status.writing, status.txid, status.time) =
             (true, tip.txid, (!tip.sums.pages.is_empty()).then_some(tip.time));
         drop(status);
-        let (uploads, (links, queue)) = (Arc::new(Uploads::new(shared, &head)), mpsc::channel());
-        let (uploading, first) = (Arc::clone(&uploads), head.clone());
-        Self {
-            chain: Some(
-                shared.spawn("rq-arch-upload", move |_| uploading.chain(first, version, &queue)),
-            ),
-            shared,
+        let (uploads, (links, queue)) =
+            (Arc::new(Uploads::new(shared, &head, retries)), mpsc::channel());
+        let chain = Chain::new(head.clone(), version, queue);
+        let recorder = Self {
+            shared: Arc::clone(shared),
             head,
             tip,
             index: None,
@@ -145,69 +231,48 @@ impl<'a> Recorder<'a> {
             gap: None,
             uploads,
             links,
-            shortcut: None,
-        }
+        };
+        (recorder, chain)
     }
 
-    /// Records until the leadership ends, or the archive must be claimed again.
-    fn run(mut self, leadership: &Leadership, may_shrink: bool) -> Result<(), Error> {
-        let ServiceState { database, settings, needs_snapshot, is_taken, .. } = &**self.shared;
-        let mut moments = database.track(false)?;
-        let mut last: Option<Instant> = None;
-        while database.leadership().as_ref() == Some(leadership)
-            && !needs_snapshot.load(Ordering::Relaxed)
-            && !is_taken.swap(false, Ordering::Relaxed)
-            && self.shared.pause(POLL_INTERVAL.min(settings.interval))
-        {
-            self.check_uploads()?;
-            let is_awaited = Some(database.awaited()) > self.index && self.waiting.is_empty();
-            let interval = if is_awaited {
-                HURRIED_INTERVAL.min(settings.interval)
-            } else {
-                settings.interval
-            };
-            let has_work = Some(database.applied()) > self.index || self.due().is_some();
-            if !has_work || last.is_some_and(|last| last.elapsed() < interval) {
-                continue;
-            }
-            last = Some(Instant::now());
-            // Retry once: a database that is being replaced is unavailable only briefly.
-            let mut moment = moments().or_else(|_| moments())?;
-            // The next leader archives its own entries.
-            if leadership.term.is_some_and(|term| term != moment.applied.term) {
-                break;
-            }
-            // A plain file has no identity. If the application has recreated it, the new file must not become the newest point.
-            if !may_shrink
-                && self.index.is_none()
-                && moment.sums.bytes() * 4 < self.tip.sums.bytes()
-            {
-                return Err(Error::Shrunk);
-            }
-            let Some(mut link) = self.extend_chain(&mut moment)? else { continue };
-            if let Some(level) = self.due().filter(|_| moment.sums == self.tip.sums) {
-                self.write_shortcut(level, moment);
-                link.updates_head = true;
-            }
-            // If the thread has ended, the next check of the uploads reports why.
-            drop(self.links.send(link));
-        }
-        Ok(())
+    /// Whether `moment` is much smaller than the newest point. A plain file has no identity: if the application has
+    /// recreated the file, the new one must not become the newest point.
+    pub(super) fn has_shrunk(&self, moment: &TrackedSnapshot) -> bool {
+        moment.sums.bytes() * 4 < self.tip.sums.bytes()
     }
 
-    fn check_uploads(&mut self) -> Result<(), Error> {
-        for thread in [&mut self.chain, &mut self.shortcut] {
-            if let Some(ended) = thread.take_if(|thread| thread.is_finished()) {
-                ended.join().expect("uploading does not panic")?;
-            }
-        }
+    /// Queues a restore point for `moment`. If `allows_shortcut`, also plans a higher-level file that is due, which the
+    /// caller must write from `moment`, and then subtract from `ServiceState::shortcuts`.
+    pub(super) fn record(
+        &mut self,
+        moment: &mut TrackedSnapshot,
+        allows_shortcut: bool,
+    ) -> Result<Option<FilePlan>, Error> {
+        let Some(mut link) = self.extend_chain(moment)? else { return Ok(None) };
+        let level =
+            allows_shortcut.then(|| self.due()).flatten().filter(|_| moment.sums == self.tip.sums);
+        link.updates_head |= level.is_some();
+        let shortcut = level.and_then(|level| self.plan_shortcut(level));
+        // A flush that sees the point must also see the higher-level file.
+        self.shared.shortcuts.fetch_add(shortcut.is_some().into(), Ordering::Relaxed);
+        // If the uploads have ended, their next check reports why.
+        drop(self.links.send(link));
+        Ok(shortcut)
+    }
+
+    /// Records that the database cannot be read, and so has no restore points from now on.
+    pub(super) fn begin_gap(&mut self) {
+        self.gap.get_or_insert_with(Timestamp::now);
+    }
+
+    /// Updates the status with the progress of the uploads.
+    pub(super) fn update_status(&mut self) {
         while self.waiting.pop_front_if(|(txid, _)| *txid <= self.uploads.stored()).is_some() {}
         let mut status = lock(&self.shared.status);
         status.waiting_bytes = self.uploads.waiting.load(Ordering::Relaxed);
         if self.index.is_some() {
             status.behind_since = self.waiting.front().map(|(_, since)| *since).or(self.gap);
         }
-        Ok(())
     }
 
     /// Creates a restore point from `moment`, if it differs from the last one. Returns `None` if that must be postponed.
@@ -233,7 +298,7 @@ impl<'a> Recorder<'a> {
             if !self.has_space_for(&draft) {
                 return Ok(None);
             }
-            let spooled = draft.spool(moment, self.shared)?;
+            let spooled = draft.spool(moment, &self.shared)?;
             self.uploads.waiting.fetch_add(spooled.file.bytes, Ordering::Relaxed);
             self.waiting.push_back((txid, self.gap.unwrap_or(draft.to.time)));
             for changes in &mut self.levels {
@@ -268,7 +333,7 @@ impl<'a> Recorder<'a> {
 
     /// Whether the spool has space for this file. If not, a gap begins, which the next spooled file closes.
     fn has_space_for(&mut self, draft: &FilePlan) -> bool {
-        let ServiceState { database, settings, status, archive, .. } = &**self.shared;
+        let ServiceState { database, settings, status, archive, .. } = &*self.shared;
         let waiting = self.uploads.waiting.load(Ordering::Relaxed);
         // During a gap, drain the spool completely first. Otherwise every finished upload would be followed by a new gap.
         let is_within = waiting == 0 || (self.gap.is_none() && waiting < settings.spool_bytes);
@@ -309,11 +374,8 @@ impl<'a> Recorder<'a> {
 
     /// The highest level of which a file is due. Levels 2 and 3 are aligned to the wall clock, so that a new leader
     /// keeps the schedule.
-    fn due(&self) -> Option<u8> {
-        let ServiceState { database, settings, .. } = &**self.shared;
-        if self.shortcut.is_some() {
-            return None;
-        }
+    pub(super) fn due(&self) -> Option<u8> {
+        let ServiceState { database, settings, .. } = &*self.shared;
         let [.., snapshots] = settings.levels.0;
         if self.tip.txid > self.snapshot.0 && is_older(self.snapshot.1, snapshots) {
             let bytes = self.tip.sums.bytes();
@@ -331,27 +393,16 @@ impl<'a> Recorder<'a> {
         due.map(|((level, _), _)| level)
     }
 
-    /// Writes and uploads a higher-level file on another thread, so that the chain continues meanwhile.
-    fn write_shortcut(&mut self, level: u8, mut moment: TrackedSnapshot) {
+    /// Plans a higher-level file that ends at the newest point; `None` if the disk has no space for it.
+    fn plan_shortcut(&mut self, level: u8) -> Option<FilePlan> {
         let (from, pages) = match self.levels.get(usize::from(level) - 2) {
             Some(Some(changes)) => (changes.from, changes.pages.clone()),
             _ => (0, (1..=self.tip.sums.page_count()).collect()),
         };
         let draft = FilePlan { layout: self.head.layout, level, from, to: self.tip.clone(), pages };
-        if self.shared.database.admit_copy(draft.bytes()).is_err() {
-            return;
-        }
+        self.shared.database.admit_copy(draft.bytes()).ok()?;
         self.note_level(level);
-        let uploads = Arc::clone(&self.uploads);
-        self.shared.shortcuts.fetch_add(1, Ordering::Relaxed);
-        self.shortcut = Some(self.shared.spawn("rq-arch-level", move |shared| {
-            let spooled = draft.spool(&mut moment, shared);
-            drop((moment, draft));
-            let stored = spooled.and_then(|spooled| uploads.shortcut(&spooled));
-            shared.shortcuts.fetch_sub(1, Ordering::Relaxed);
-            shared.changed.notify();
-            stored
-        }));
+        Some(draft)
     }
 
     /// Records that a file of this level ends at the newest point. The lower levels restart there.
@@ -361,16 +412,6 @@ impl<'a> Recorder<'a> {
         if level == SNAPSHOTS {
             self.snapshot = (self.tip.txid, Timestamp::now());
         }
-    }
-}
-
-impl Drop for Recorder<'_> {
-    fn drop(&mut self) {
-        self.uploads.is_abandoned.store(true, Ordering::Relaxed);
-        self.shared.head_continues.store(false, Ordering::Relaxed);
-        self.shared.changed.notify();
-        let mut status = lock(&self.shared.status);
-        (status.writing, status.waiting_bytes) = (false, 0);
     }
 }
 

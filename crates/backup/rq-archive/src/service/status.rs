@@ -58,6 +58,13 @@ pub struct Status {
     pub proof: Proof,
 }
 
+impl Status {
+    /// Whether the newest point has passed the last restore test.
+    pub fn is_verified(&self) -> bool {
+        self.proof.time.is_some() && self.proof.txid >= self.txid && self.proof.error.is_none()
+    }
+}
+
 /// The times that an archive can be restored to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Restorable {

@@ -57,6 +57,63 @@ struct HeadState {
     uploaded: [Option<Instant>; 2],
     /// Whether this process was still the owner after the last upload.
     is_confirmed: bool,
+    /// Whether the last write of the head has failed. It may have taken effect, so it must be repeated unchanged.
+    is_unwritten: bool,
+}
+
+/// The links that await upload, and the head that they extend.
+pub(super) struct Chain {
+    links: Receiver<ChainLink>,
+    /// The link before those in `links`.
+    next: Option<ChainLink>,
+    state: HeadState,
+    batch: Batch,
+    /// The last entry that is uploaded.
+    index: Option<u64>,
+    /// The last entry that was reported as archived.
+    reported: Option<u64>,
+}
+
+/// What remains to be done for the links that were just uploaded.
+#[derive(Default)]
+struct Batch {
+    sums: Option<(u64, Arc<Sums>)>,
+    /// The time of the last file.
+    time: Option<Timestamp>,
+    bytes: u64,
+    updates_head: bool,
+}
+
+/// Who repeats a request that the store has failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retries {
+    /// The upload itself, which blocks meanwhile.
+    UntilAbandoned,
+    /// The caller, whose thread also serves other archives.
+    ByCaller,
+}
+
+impl Chain {
+    pub(super) fn new(head: Head, version: Version, links: Receiver<ChainLink>) -> Self {
+        let state = HeadState {
+            head,
+            version,
+            written: Instant::now(),
+            files: 0,
+            uploaded: [None; 2],
+            is_confirmed: true,
+            is_unwritten: false,
+        };
+        Self { links, next: None, state, batch: Batch::default(), index: None, reported: None }
+    }
+
+    /// Whether a link awaits upload.
+    pub(super) fn has_links(&mut self) -> bool {
+        if self.next.is_none() {
+            self.next = self.links.try_recv().ok();
+        }
+        self.next.is_some()
+    }
 }
 
 /// The uploads under one claim.
@@ -70,11 +127,12 @@ pub(super) struct Uploads {
     /// The size of the spooled files that await upload.
     pub(super) waiting: AtomicU64,
     /// Set when the recorder has ended. Failed uploads are then no longer retried.
-    pub(super) is_abandoned: AtomicBool,
+    is_abandoned: AtomicBool,
+    retries: Retries,
 }
 
 impl Uploads {
-    pub(super) fn new(shared: &Arc<ServiceState>, head: &Head) -> Self {
+    pub(super) fn new(shared: &Arc<ServiceState>, head: &Head, retries: Retries) -> Self {
         let (waiting, is_abandoned) = Default::default();
         Self {
             shared: Arc::clone(shared),
@@ -83,6 +141,7 @@ impl Uploads {
             in_head: head.txid.into(),
             waiting,
             is_abandoned,
+            retries,
         }
     }
 
@@ -91,77 +150,85 @@ impl Uploads {
         self.stored.load(Ordering::Relaxed)
     }
 
-    /// Stores the links of the chain until there are no more.
-    pub(super) fn chain(
-        &self,
-        head: Head,
-        version: Version,
-        links: &Receiver<ChainLink>,
-    ) -> Result<(), Error> {
-        let ServiceState { archive, database, status, .. } = &*self.shared;
-        let mut state = HeadState {
-            head,
-            version,
-            written: Instant::now(),
-            files: 0,
-            uploaded: [None; 2],
-            is_confirmed: true,
-        };
-        // The last entry that is uploaded, and the last one that was reported as archived.
-        let (mut index, mut reported) = (None, None);
+    /// Ends the claim: failed uploads are no longer retried.
+    pub(super) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+        self.shared.head_continues.store(false, Ordering::Relaxed);
+        self.shared.changed.notify();
+        let mut status = lock(&self.shared.status);
+        (status.writing, status.waiting_bytes) = (false, 0);
+    }
+
+    /// Stores the links of the chain until the recorder has ended.
+    pub(super) fn run(&self, mut chain: Chain) -> Result<(), Error> {
         loop {
-            let first = match links.recv_timeout(if state.head.continues {
-                POLL_INTERVAL
-            } else {
-                Duration::MAX
-            }) {
+            let timeout = if chain.state.head.continues { POLL_INTERVAL } else { Duration::MAX };
+            chain.next = match chain.links.recv_timeout(timeout) {
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
                 received => received.ok(),
             };
-            let (mut sums, mut time, mut bytes, mut updates_head) = (None, None, 0, false);
-            let is_idle = first.is_none();
-            for link in first.into_iter().chain(links.try_iter()) {
-                if let Some(spooled) = link.file {
-                    self.store(&spooled)?;
-                    (time, bytes) = (Some(spooled.header.time), bytes + spooled.file.bytes);
-                    self.add_file(&mut state, spooled.file, link.sums.is_some());
-                }
-                if let Some(gap) = link.gap {
-                    state.head.add_gap(gap);
-                }
-                (index, sums) =
-                    (Some(link.index), link.sums.map(|sums| (state.head.txid, sums)).or(sums));
-                updates_head |= link.updates_head;
-                if state.files == FILES_AT_ONCE {
-                    break;
-                }
-            }
-            self.update_head(&mut state, updates_head)?;
-            if time.is_some() {
-                self.stored.store(state.head.txid, Ordering::Relaxed);
-                self.waiting.fetch_sub(bytes, Ordering::Relaxed);
-                let mut status = lock(status);
-                (status.txid, status.time) = (state.head.txid, time);
-            }
-            if !state.is_confirmed && database.awaited() > reported.unwrap_or_default() {
-                let found = self.retry(|| Ok(archive.store.get(HEAD)?))?;
-                found
-                    .filter(|found| found.content == state.version.content)
-                    .ok_or(Error::Fenced)?;
-                state.is_confirmed = true;
-            }
-            if let Some((txid, sums)) = sums {
-                self.retry(|| archive.store_sums(txid, &sums))?;
-            }
-            let archived = index.filter(|_| state.is_confirmed && (!is_idle || index > reported));
-            if !is_idle || archived.is_some() {
-                self.shared.report_writing(None);
-            }
-            if let Some(archived) = archived {
-                database.record_archived(archived);
-                reported = index;
-            }
+            self.advance(&mut chain)?;
         }
+    }
+
+    /// Stores the links that share the next update of the head. After an error of the store, the next call resumes.
+    pub(super) fn advance(&self, chain: &mut Chain) -> Result<(), Error> {
+        let ServiceState { archive, database, status, .. } = &*self.shared;
+        let is_idle = !chain.has_links();
+        if chain.state.is_unwritten {
+            self.write_head(&mut chain.state)?;
+        }
+        self.store_links(chain)?;
+        let Chain { state, batch, index, reported, .. } = chain;
+        self.update_head(state, batch.updates_head)?;
+        if let Some(time) = batch.time.take() {
+            self.stored.store(state.head.txid, Ordering::Relaxed);
+            self.waiting.fetch_sub(std::mem::take(&mut batch.bytes), Ordering::Relaxed);
+            let mut status = lock(status);
+            (status.txid, status.time) = (state.head.txid, Some(time));
+        }
+        if !state.is_confirmed && database.awaited() > reported.unwrap_or_default() {
+            let found = self.retry(|| Ok(archive.store.get(HEAD)?))?;
+            found.filter(|found| found.content == state.version.content).ok_or(Error::Fenced)?;
+            state.is_confirmed = true;
+        }
+        if let Some((txid, sums)) = &batch.sums {
+            self.retry(|| archive.store_sums(*txid, sums))?;
+        }
+        *batch = Batch::default();
+        let archived = index.filter(|_| state.is_confirmed && (!is_idle || index > reported));
+        if !is_idle || archived.is_some() {
+            self.shared.report_writing(None);
+        }
+        if let Some(archived) = archived {
+            database.record_archived(archived);
+            *reported = *index;
+        }
+        Ok(())
+    }
+
+    fn store_links(&self, chain: &mut Chain) -> Result<(), Error> {
+        while chain.state.files < FILES_AT_ONCE && chain.has_links() {
+            let Chain { state, batch, next, index, .. } = &mut *chain;
+            if let Some(ChainLink { file: Some(spooled), .. }) = next {
+                self.store(spooled)?;
+            }
+            let link = next.take().expect("the chain has a link");
+            if let Some(spooled) = link.file {
+                batch.time = Some(spooled.header.time);
+                batch.bytes += spooled.file.bytes;
+                self.add_file(state, spooled.file, link.sums.is_some());
+            }
+            if let Some(gap) = link.gap {
+                state.head.add_gap(gap);
+            }
+            if let Some(sums) = link.sums {
+                batch.sums = Some((state.head.txid, sums));
+            }
+            batch.updates_head |= link.updates_head;
+            *index = Some(link.index);
+        }
+        Ok(())
     }
 
     /// Adds an uploaded file to the head in memory. `has_sums` says whether the checksums of its point will be stored.
@@ -180,11 +247,23 @@ impl Uploads {
         (state.files, state.is_confirmed) = (state.files + 1, false);
     }
 
+    /// Whether the head must be rewritten even without a new link.
+    pub(super) fn is_head_overdue(&self, chain: &Chain) -> bool {
+        self.is_overdue(&chain.state)
+    }
+
+    fn is_overdue(&self, state: &HeadState) -> bool {
+        let longest = self.shared.settings.interval.saturating_mul(HEAD_INTERVALS);
+        state.head.continues
+            && (self.shared.is_closing.load(Ordering::Relaxed)
+                || state.written.elapsed() >= longest)
+    }
+
     /// Rewrites the head if that is due, or is `needed` and there are new files.
     fn update_head(&self, state: &mut HeadState, is_needed: bool) -> Result<(), Error> {
         let longest = self.shared.settings.interval.saturating_mul(HEAD_INTERVALS);
         let is_closing = self.shared.is_closing.load(Ordering::Relaxed);
-        let is_overdue = state.head.continues && (is_closing || state.written.elapsed() >= longest);
+        let is_overdue = self.is_overdue(state);
         let is_needed = is_needed || !state.head.continues || state.files == FILES_AT_ONCE;
         let has_application = self.shared.database.has_application();
         let has_changed = has_application != state.head.has_application;
@@ -194,8 +273,14 @@ impl Uploads {
         state.head.has_application = has_application;
         state.head.continues = !is_closing
             && state.uploaded[0].is_some_and(|before_last| before_last.elapsed() < longest / 2);
+        self.write_head(state)
+    }
+
+    fn write_head(&self, state: &mut HeadState) -> Result<(), Error> {
+        state.is_unwritten = true;
         state.version =
             self.retry(|| self.shared.archive.swap(HEAD, Some(&state.version), &state.head))?;
+        state.is_unwritten = false;
         (state.written, state.files, state.is_confirmed) = (Instant::now(), 0, true);
         self.in_head.store(state.head.txid, Ordering::Relaxed);
         self.shared.head_continues.store(state.head.continues, Ordering::Relaxed);
@@ -203,9 +288,14 @@ impl Uploads {
         Ok(())
     }
 
+    /// Whether the stored head has reached the end of a higher-level file.
+    pub(super) fn has_reached(&self, spooled: &SpooledFile) -> bool {
+        self.in_head.load(Ordering::Relaxed) >= spooled.file.max
+    }
+
     /// Stores a file of a higher level once the chain has reached its end.
     pub(super) fn shortcut(&self, spooled: &SpooledFile) -> Result<(), Error> {
-        let is_reached = || self.in_head.load(Ordering::Relaxed) >= spooled.file.max;
+        let is_reached = || self.has_reached(spooled);
         self.shared.changed.wait_until(Duration::MAX, || is_reached() || self.is_cancelled());
         if !is_reached() {
             return Ok(());
@@ -247,7 +337,9 @@ impl Uploads {
         let mut pause = BACKOFF.0;
         loop {
             match work() {
-                Err(error @ Error::Store(_)) if !self.is_cancelled() => {
+                Err(error @ Error::Store(_))
+                    if self.retries == Retries::UntilAbandoned && !self.is_cancelled() =>
+                {
                     self.shared.report_writing(Some(&error));
                     self.shared.changed.wait_until(pause, || self.is_cancelled());
                     pause = BACKOFF.1.min(pause * 2);

@@ -7,6 +7,7 @@ mod cost;
 mod damage;
 mod encryption;
 mod store;
+mod watcher;
 mod writing;
 
 use std::{

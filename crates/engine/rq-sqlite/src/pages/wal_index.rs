@@ -20,7 +20,11 @@ use crate::file::sibling_path;
 /// The byte on which every process that uses the index holds a shared lock.
 const USERS_LOCK: libc::off_t = 128;
 
-/// Closing a descriptor would drop this process's SQLite locks on the file, so each stays open until its file is deleted.
+/// The byte that a process locks during a write transaction.
+const WRITER_LOCK: libc::off_t = 120;
+
+/// Closing a descriptor would drop this process's SQLite locks on the file, so each stays open until its file is deleted
+/// or released.
 static OPEN_FILES: Mutex<Vec<Arc<File>>> = Mutex::new(Vec::new());
 
 /// The WAL index of a database.
@@ -75,10 +79,27 @@ impl WalIndex {
 
     /// Whether another process has the database open. Unlike `/proc/locks`, this also covers other containers.
     pub(super) fn has_other_user(&self) -> bool {
+        self.is_locked_by_other(USERS_LOCK)
+    }
+
+    /// Whether another process is in a write transaction.
+    pub(super) fn has_other_writer(&self) -> bool {
+        self.is_locked_by_other(WRITER_LOCK)
+    }
+
+    /// Closes the descriptor, unless it is shared. This process must have no other connection to the database.
+    pub(super) fn release(self) {
+        let mut files = lock(&OPEN_FILES);
+        if Arc::strong_count(&self.0) == 2 {
+            files.retain(|file| !Arc::ptr_eq(file, &self.0));
+        }
+    }
+
+    fn is_locked_by_other(&self, byte: libc::off_t) -> bool {
         // SAFETY: the structure consists of integers.
         let mut query: libc::flock = unsafe { std::mem::zeroed() };
         query.l_type = libc::F_WRLCK.try_into().expect("lock types are small");
-        (query.l_start, query.l_len) = (USERS_LOCK, 1);
+        (query.l_start, query.l_len) = (byte, 1);
         // SAFETY: the descriptor is open, and the call writes only to `query`.
         let code = unsafe { libc::fcntl(self.0.as_raw_fd(), libc::F_GETLK, &raw mut query) };
         code != 0 || i64::from(query.l_type) != i64::from(libc::F_UNLCK)

@@ -25,7 +25,7 @@ use crate::{
     pages::{
         replacement::{FileChange, FileReplacement, Observation},
         tracker::{TrackedSnapshot, Tracker},
-        wal_index::WalIndex,
+        wal_index::{WalIndex, WalState},
     },
     read::page_reader::{PageReadError, PageReader},
     read::readers::Readers,
@@ -65,6 +65,8 @@ pub struct WatchedDatabase {
 struct OpenDatabase {
     readers: Readers,
     guard: PageReader,
+    /// A former guard, which is reused because opening a connection costs more than a small snapshot.
+    spare: Option<PageReader>,
     locker: VfsConnection,
     checkpointer: VfsConnection,
     index: WalIndex,
@@ -79,11 +81,16 @@ struct OpenDatabase {
     frames: u32,
     /// The number of frames in the WAL after the last complete checkpoint.
     checkpointed: u32,
+    /// The WAL just before the last snapshot.
+    recorded: Option<WalState>,
 }
 
 impl WatchedDatabase {
     /// Part of the text of every error about the state of the file.
     pub const OPERATION: &str = OPERATION;
+    /// Part of the text of the error for a database with a rollback journal.
+    pub const NOT_IN_WAL_MODE: &str =
+        "it is not in WAL mode: run PRAGMA journal_mode = WAL on it once, or use --enable-wal";
 
     /// Opens the database.
     ///
@@ -116,13 +123,56 @@ impl WatchedDatabase {
         Ok(watched)
     }
 
+    /// Switches a database to WAL mode, unless it has that mode.
+    ///
+    /// # Errors
+    /// The file is not a writable database, or another program keeps it locked.
+    pub fn enable_wal(path: &Path, scratch: &Path) -> Result<(), PageReadError> {
+        let readers = Readers::of_file(path, scratch)?;
+        let enable = || -> Result<(), SqliteError> {
+            let connection =
+                connection::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE, readers.file().1)?;
+            Ok(connection.query_row("PRAGMA journal_mode = WAL", [], |_| Ok(()))?)
+        };
+        enable().map_err(|error| error.into_local("enabling WAL mode").into())
+    }
+
+    /// Whether a commit has followed the last snapshot, or is in progress. Reads no page.
+    pub fn has_new_commits(&self) -> bool {
+        let Ok(open) = &self.open else { return true };
+        let end = |wal: WalState| (wal.salt, wal.frames);
+        // In this order, a transaction that ends between the two checks is noticed.
+        open.index.has_other_writer()
+            || open.recorded.is_none()
+            || open.index.state().ok().map(end) != open.recorded.map(end)
+    }
+
+    /// Whether the other programs have left a WAL that [`Self::poll`] would empty.
+    pub fn has_abandoned_wal(&self) -> bool {
+        self.open.as_ref().is_ok_and(|open| {
+            let is_used = |wal: WalState| {
+                wal.frames > 0 || (wal.page_count > 0 && open.observation.has_precise_times())
+            };
+            !open.index.has_other_user() && open.index.state().is_ok_and(is_used)
+        })
+    }
+
+    /// Closes the database with all its descriptors. This process must have no other connection to the database, not
+    /// even that of a snapshot, because that connection would lose its locks.
+    pub fn close(self) {
+        drop(self.tracker);
+        if let Ok(index) = self.open.map(|open| open.index) {
+            index.release();
+        }
+    }
+
     /// What [`Self::open_after`] needs, once the file has been replaced or overwritten.
     pub fn replacement(&self) -> Option<FileReplacement> {
         self.replacement
     }
 
-    /// Closes a file that was replaced, and empties the WAL if no other process has the database open. Call this many
-    /// times per second. The next snapshot reports any failure.
+    /// Closes a file that was replaced, and empties the WAL if no other process has the database open. That takes
+    /// several calls without a change between them. The next snapshot reports any failure.
     pub fn poll(&mut self) {
         let open = std::mem::replace(&mut self.open, Err(PageReadError::Interrupted));
         self.open = open.and_then(|mut open| {
@@ -208,7 +258,7 @@ impl OpenDatabase {
         };
         let (locker, checkpointer, mode) = connect().map_err(local)?;
         if mode != "wal" {
-            return Err(refusal("it is not in WAL mode: run PRAGMA journal_mode = WAL on it once"));
+            return Err(refusal(WatchedDatabase::NOT_IN_WAL_MODE));
         }
         let mut guard = readers.page_reader()?;
         guard.begin()?;
@@ -231,6 +281,8 @@ impl OpenDatabase {
             suspicion: FileReplacement::default(),
             frames,
             checkpointed: 0,
+            recorded: None,
+            spare: None,
         })
     }
 
@@ -264,6 +316,7 @@ impl OpenDatabase {
             FileChange::Replaced => return Err(refusal(REPLACED)),
         }
         tracker.prepare(false)?;
+        self.recorded = Some(self.observation.wal);
         self.frames = tracker.cut_external()?;
         let mut snapshot = tracker.finish()?;
         let must_compare = match self.observe()? {
@@ -330,12 +383,12 @@ impl OpenDatabase {
     }
 
     fn advance_guard(&mut self) -> Result<(), PageReadError> {
-        let mut next = self.readers.page_reader()?;
+        let mut next = self.spare.take().map_or_else(|| self.readers.page_reader(), Ok)?;
         next.begin()?;
         self.frames = next.report_frames(self.readers.listeners())?;
         // The new guard allows a checkpoint or a restart, which would erase the traces of the previous one.
         self.observe()?;
-        self.guard = next;
+        self.spare.insert(std::mem::replace(&mut self.guard, next)).end();
         Ok(())
     }
 

@@ -1,0 +1,304 @@
+//! The work of each [`Task`], and the condition under which it is due.
+
+use std::{
+    fs::DirBuilder,
+    os::unix::fs::DirBuilderExt as _,
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+};
+
+use rq_sqlite::{TrackedSnapshot, WatchedDatabase};
+use rq_sync::lock;
+
+use super::{
+    file::{Presence, Session, Task, WatchedFile},
+    source::{DatabaseStamp, Source},
+};
+use crate::{
+    Database as _, Error, Leadership,
+    service::{
+        claim::claim, maintenance::Maintenance, proof, record::Recorder, spool::FilePlan,
+        upload::Retries,
+    },
+};
+
+impl WatchedFile {
+    /// Whether a task has work. Never blocks: a part that is locked is in use, and is checked again at the next poll.
+    pub(super) fn is_due(
+        &self,
+        task: Task,
+        session: &Session,
+        stamp: Option<DatabaseStamp>,
+    ) -> bool {
+        match task {
+            Task::Start | Task::Retire => false,
+            Task::Record if self.is_closing() => lock(&self.schedule).final_index.is_none(),
+            Task::Record => self.source.try_lock().is_ok_and(|source| {
+                self.needs_point(&source, session, stamp)
+                    || source.has_abandoned_wal()
+                    || self.can_close(&source)
+            }),
+            Task::Upload => session.chain.try_lock().is_ok_and(|mut chain| {
+                chain.has_links() || session.uploads.is_head_overdue(&chain)
+            }),
+            // A file of a higher level cannot be uploaded before the chain.
+            Task::Shortcut => {
+                self.plain.is_archived(1)
+                    && (session.shortcut.try_lock().is_ok_and(|spooled| spooled.is_some())
+                        || session
+                            .recorder
+                            .try_lock()
+                            .is_ok_and(|recorder| recorder.due().is_some()))
+            }
+            Task::Maintain => {
+                self.plain.is_archived(1)
+                    && !self.is_closing()
+                    && (self.needs_restore_test()
+                        || self
+                            .maintenance
+                            .try_lock()
+                            .is_ok_and(|last| self.needs_maintenance(&last)))
+            }
+        }
+    }
+
+    pub(super) fn perform(
+        self: &Arc<Self>,
+        task: Task,
+        session: Option<&Arc<Session>>,
+    ) -> Result<(), Error> {
+        match (task, session) {
+            (Task::Start, None) => self.start(),
+            (Task::Record, Some(session)) => {
+                let has_link = self.record(session)?;
+                if has_link {
+                    self.request(Task::Upload);
+                }
+                Ok(())
+            }
+            (Task::Upload, Some(session)) => self.upload(session),
+            (Task::Shortcut, Some(session)) => self.write_shortcut(session),
+            (Task::Maintain, Some(_)) => self.maintain(),
+            (Task::Retire, _) => self.retire(session),
+            // The session has begun or ended since the request.
+            _ => Ok(()),
+        }
+    }
+
+    fn start(self: &Arc<Self>) -> Result<(), Error> {
+        let mut source = lock(&self.source);
+        let claimed = self.claim_archive(&mut source);
+        let session = claimed.inspect_err(|_| source.close(self.has_other_connections()))?;
+        drop(source);
+        match self.record(&session) {
+            Err(Error::Shrunk) => {
+                session.uploads.abandon();
+                return Err(Error::Shrunk);
+            }
+            // `Task::Record` tries again, and reports a failure.
+            Ok(_) | Err(_) => lock(&self.schedule).session = Some(Arc::clone(&session)),
+        }
+        // Uploading here limits the number of first snapshots on the disk.
+        if self.upload(&session).is_err() {
+            self.request(Task::Upload);
+        }
+        Ok(())
+    }
+
+    fn claim_archive(&self, source: &mut Source) -> Result<Arc<Session>, Error> {
+        let (shared, resources) = (&self.shared, &self.resources);
+        if resources.options.enables_wal {
+            WatchedDatabase::enable_wal(&self.plain.path, &shared.settings.scratch)?;
+        }
+        // A file that cannot be archived gets no archive.
+        source.open(&self.plain, &resources.open_databases)?;
+        let mut is_checked = lock(&resources.is_store_checked);
+        if !*is_checked {
+            shared.check_store()?;
+            *is_checked = true;
+        }
+        drop(is_checked);
+        let claimed_before = lock(&self.schedule).claimed_before;
+        let claim = claim(shared, &Leadership { term: None }, claimed_before)?;
+        lock(&self.schedule).claimed_before = true;
+        (source.recorded, source.may_be_new) = (None, !claim.was_released);
+        shared.archive.forget_deletion()?;
+        let (recorder, chain) = Recorder::new(shared, claim, Retries::ByCaller);
+        let uploads = Arc::clone(&recorder.uploads);
+        Ok(Arc::new(Session {
+            recorder: recorder.into(),
+            chain: chain.into(),
+            shortcut: Mutex::default(),
+            uploads,
+        }))
+    }
+
+    /// Returns whether a snapshot was taken.
+    fn record(&self, session: &Session) -> Result<bool, Error> {
+        let (mut source, is_final) = (lock(&self.source), self.is_closing());
+        let stamp = || DatabaseStamp::of(&self.plain.path).ok();
+        let needs_point = self.needs_point(&source, session, stamp());
+        if needs_point {
+            self.take_point(&mut source, session, false)?;
+        } else {
+            source.empty_abandoned_wal();
+        }
+        if is_final && source.recorded.is_some() {
+            let index = lock(&session.recorder).index;
+            lock(&self.schedule).final_index = index;
+        }
+        if self.can_close(&source) && !source.has_changed(stamp()) {
+            source.close(false);
+        }
+        Ok(needs_point)
+    }
+
+    fn needs_point(
+        &self,
+        source: &Source,
+        session: &Session,
+        stamp: Option<DatabaseStamp>,
+    ) -> bool {
+        // Polls are not exactly periodic.
+        let interval = self
+            .shared
+            .settings
+            .interval
+            .saturating_sub(self.resources.options.poll_interval() / 2);
+        let is_time =
+            self.is_closing() || source.recorded.is_none_or(|(_, time)| time.elapsed() >= interval);
+        // The recorder is locked for long only together with the source.
+        (is_time && source.has_changed(stamp))
+            || Some(self.plain.awaited()) > lock(&session.recorder).index
+    }
+
+    fn can_close(&self, source: &Source) -> bool {
+        self.is_in_directory() && source.is_expendable() && !self.has_other_connections()
+    }
+
+    /// Queues a restore point. Returns a higher-level file that is due, with the snapshot from which to write it.
+    fn take_point(
+        &self,
+        source: &mut Source,
+        session: &Session,
+        allows_shortcut: bool,
+    ) -> Result<Option<(FilePlan, TrackedSnapshot)>, Error> {
+        let mut recorder = lock(&session.recorder);
+        let snapshot = source.snapshot(&self.plain, &self.resources.open_databases);
+        source.may_be_new |= snapshot.is_err() && recorder.index.is_some();
+        let recorded = snapshot.and_then(|mut moment| {
+            if source.may_be_new && recorder.has_shrunk(&moment) {
+                return Err(Error::Shrunk);
+            }
+            let shortcut = recorder.record(&mut moment, allows_shortcut)?;
+            source.may_be_new = false;
+            // A full spool postpones the point.
+            source.recorded.take_if(|_| recorder.index != Some(moment.applied.index));
+            Ok(shortcut.map(|draft| (draft, moment)))
+        });
+        if let Err(error) = &recorded {
+            recorder.begin_gap();
+            source.recorded = None;
+            source.close(self.has_other_connections());
+            if self.resources.options.enables_wal
+                && error.to_string().contains(WatchedDatabase::NOT_IN_WAL_MODE)
+            {
+                WatchedDatabase::enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
+            }
+            // The application may have emptied its directory.
+            drop(DirBuilder::new().mode(0o700).create(&self.shared.settings.scratch));
+        }
+        recorded
+    }
+
+    /// Uploads one batch, so that a backlog takes turns with the other files.
+    fn upload(self: &Arc<Self>, session: &Session) -> Result<(), Error> {
+        let mut chain = lock(&session.chain);
+        session.uploads.advance(&mut chain)?;
+        if chain.has_links() {
+            self.request(Task::Upload);
+        }
+        Ok(())
+    }
+
+    fn write_shortcut(self: &Arc<Self>, session: &Session) -> Result<(), Error> {
+        let mut shortcut = lock(&session.shortcut);
+        if shortcut.is_none() {
+            let planned = self.take_point(&mut lock(&self.source), session, true)?;
+            self.request(Task::Upload);
+            if let Some((draft, mut moment)) = planned {
+                // The session keeps track of the file from here on.
+                self.shared.shortcuts.fetch_sub(1, Relaxed);
+                *shortcut = Some(draft.spool(&mut moment, &self.shared)?);
+            }
+        }
+        if let Some(spooled) =
+            shortcut.as_ref().filter(|spooled| session.uploads.has_reached(spooled))
+        {
+            session.uploads.shortcut(spooled)?;
+            *shortcut = None;
+        }
+        Ok(())
+    }
+
+    fn maintain(&self) -> Result<(), Error> {
+        let (shared, mut maintenance) = (&self.shared, lock(&self.maintenance));
+        if self.is_closing() {
+            return Ok(());
+        }
+        if let Some(every) = shared.settings.proof_interval.filter(|_| self.needs_restore_test()) {
+            // Closing the source would drop the locks of the test, so wait for a task that is about to do that.
+            drop(lock(&self.source));
+            proof::run_once(shared, every)?;
+        }
+        if let Some(keep) = shared.settings.keep.filter(|_| self.needs_maintenance(&maintenance)) {
+            maintenance.run(shared, keep);
+        }
+        Ok(())
+    }
+
+    fn needs_restore_test(&self) -> bool {
+        let status = lock(&self.shared.status);
+        status.time.is_some()
+            && !status.is_verified()
+            && self.shared.settings.proof_interval.is_some_and(|every| status.proof.is_due(every))
+    }
+
+    fn needs_maintenance(&self, last: &Maintenance) -> bool {
+        let status = lock(&self.shared.status);
+        self.shared.settings.keep.is_some()
+            && !last.is_current(&status)
+            && last.is_due(&self.shared, &status)
+    }
+
+    fn retire(&self, session: Option<&Arc<Session>>) -> Result<(), Error> {
+        let mut source = lock(&self.source);
+        source.empty_abandoned_wal();
+        source.close(false);
+        let finish = || {
+            if let Some(session) = session {
+                let mut chain = lock(&session.chain);
+                session.uploads.advance(&mut chain)?;
+                while chain.has_links() {
+                    session.uploads.advance(&mut chain)?;
+                }
+            }
+            let (archive, claimed_before) =
+                (&self.shared.archive, lock(&self.schedule).claimed_before);
+            let is_own = archive.head()?.is_some_and(|(head, _)| {
+                head.owner == self.plain.owner()
+                    && (!claimed_before || head.process == self.shared.started)
+            });
+            if is_own { archive.record_deletion() } else { Ok(()) }
+        };
+        // Any other error means that this process may not write the archive.
+        if let Err(error @ Error::Store(_)) = finish() {
+            return Err(error);
+        }
+        lock(&self.schedule).presence = Presence::Retired;
+        Ok(())
+    }
+
+    pub(super) fn is_closing(&self) -> bool {
+        self.shared.is_closing.load(Relaxed)
+    }
+}
