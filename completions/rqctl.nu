@@ -3106,10 +3106,14 @@ module completions {
     --compress: string@"nu-complete rqctl backup create compress" # Compress the backup; gzip if no format is given [default: by file extension, .gz or .zst]
     --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Other commands decrypt with --identity [default for a directory or a name ending in .age: the profile's recipients]
     --tables: string          # Back up only these comma-separated tables; requires --format=sql
+    --exclude-table: string   # Leave out this table, with its indexes and triggers; may be repeated. The backup is marked as partial
+    --exclude-rows: string    # Leave out the rows of this table, but keep its definition; may be repeated. The backup is marked as partial
+    --file-mode: string       # Permissions of a local backup and its manifest, in octal, like 640 [default: 600]
+    --limit-rate: string      # Store at most this much per second on average, like 10MB
     --node: string@"nu-complete rqctl node"            # Back up this node's data, which may be out of date [default: the leader's]
     --force                   # Overwrite an existing file. For a directory: accept an empty database, or a new cluster as the successor of the previous one
     --no-check                # Skip SQLite's integrity check, the slowest step; the size and checksum are still checked
-    --max-age: string         # Do nothing if a backup with the same --tables and --encrypt-to is newer than this
+    --max-age: string         # Do nothing if a backup with the same --tables, exclusions and --encrypt-to is newer than this
     --retries: string         # Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes
     --lock: path              # Lock file, created if missing; exits with code 10 if another run holds it
     --lock-wait: string       # Wait this long for the lock, like flock -w
@@ -3142,7 +3146,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    destination: path         # File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`), or - for standard output. For a directory, or a name that ends in /, the file is named after the current time
+    destination: path         # File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`, `sftp://HOST/PATH`, `webdavs://HOST/PATH`), or - for standard output. For a directory, or a name that ends in /, the file is named after the current time
   ]
 
   def "nu-complete rqctl backup list tls" [] {
@@ -3304,9 +3308,11 @@ module completions {
   # Remove old backups according to retention rules
   export extern "rqctl backup prune" [
     --keep-last: string       # Keep this many of the newest backups
+    --keep-hourly: string     # Keep one backup per hour, for this many hours that have backups
     --keep-daily: string      # Keep one backup per day, for this many days that have backups
     --keep-weekly: string     # Keep one backup per week, for this many weeks that have backups
     --keep-monthly: string    # Keep one backup per month, for this many months that have backups
+    --keep-yearly: string     # Keep one backup per year, for this many years that have backups
     --keep-within: string     # Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -3334,6 +3340,98 @@ module completions {
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
     place: directory          # Directory, or a URL like `s3://BUCKET/PREFIX/`
+  ]
+
+  def "nu-complete rqctl backup pin tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl backup pin output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl backup pin progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl backup pin log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Protect a backup from pruning, by rqctl and by automatic backups
+  export extern "rqctl backup pin" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl backup pin tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl backup pin output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl backup pin progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl backup pin log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    copy: path                # Backup file or URL, or a directory to use its newest backup
+  ]
+
+  def "nu-complete rqctl backup unpin tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl backup unpin output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl backup unpin progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl backup unpin log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Let a pinned backup be pruned again
+  export extern "rqctl backup unpin" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl backup unpin tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl backup unpin output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl backup unpin progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl backup unpin log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    copy: path                # Backup file or URL, or a directory to use its newest backup
   ]
 
   def "nu-complete rqctl backup drill tls" [] {
@@ -3456,6 +3554,14 @@ module completions {
   export extern "rqctl backup help prune" [
   ]
 
+  # Protect a backup from pruning, by rqctl and by automatic backups
+  export extern "rqctl backup help pin" [
+  ]
+
+  # Let a pinned backup be pruned again
+  export extern "rqctl backup help unpin" [
+  ]
+
   # Test a restore in a temporary node; exits with code 8 if a check fails
   export extern "rqctl backup help drill" [
   ]
@@ -3531,6 +3637,7 @@ module completions {
 
   # Show the archive's time range, timelines, size, holds and last restore test
   export extern "rqctl archive show" [
+    --at: string              # Instead, show the restore point that each database has for this time
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3674,6 +3781,7 @@ module completions {
   # Read all files and report what cannot be restored; exits with code 8 if anything is missing or damaged
   export extern "rqctl archive verify" [
     --quick                   # Read only the end of each file, which detects missing and truncated files
+    --at: string              # Instead, restore each database as of this time in the temporary directory, and check its integrity
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3955,8 +4063,13 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Continuously archive a SQLite file that another program writes, until Ctrl-C
+  # Continuously archive a SQLite file, or all below a directory, while other programs write them
   export extern "rqctl archive watch" [
+    --pattern: string         # Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
+    --restore                 # First restore every database that is archived but missing
+    --enable-wal              # Switch databases to WAL mode
+    --metrics-addr: string    # Serve Prometheus metrics for each database at /metrics, without authentication
+    --heartbeat-url: string   # Request this URL every minute while all is well [default: `RQ_HEARTBEAT_URL`, which keeps it out of ps]
     --encrypt-to: string      # Encrypt to this age public key, or to the keys in this file; may be repeated. Requires --identity
     --once                    # Archive the changes since the last run and exit, without pruning or restore tests
     --interval: string        # Interval between restore points while the database changes
@@ -3988,7 +4101,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    file: path                # Database file, in WAL mode. Its application needs a busy timeout, because checkpoints lock it briefly
+    path: path                # Database file or directory. Applications need WAL mode, and a busy timeout because checkpoints lock briefly
     url: directory            # Archive location: a directory, or a URL like `s3://BUCKET/PREFIX`
   ]
 
@@ -4032,7 +4145,7 @@ module completions {
   export extern "rqctl archive help serve" [
   ]
 
-  # Continuously archive a SQLite file that another program writes, until Ctrl-C
+  # Continuously archive a SQLite file, or all below a directory, while other programs write them
   export extern "rqctl archive help watch" [
   ]
 
@@ -4209,7 +4322,7 @@ module completions {
     --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index, an ID like tx5012, or the name of a hold
     --table: string           # Restore only this table, with its indexes and triggers, and leave the others alone; may be repeated
     --as: string              # Restore the table under this new name, without its triggers
-    --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
+    --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes. For the archives of a watched directory, the directory to restore all databases into
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
     --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
@@ -4262,7 +4375,7 @@ module completions {
     --at: string              # Use the newest backup or restore point at or before this time, like 2026-11-20T10:00Z or "10 minutes ago". For an archive, also a Raft index, an ID like tx5012, or the name of a hold
     --table: string           # Restore only this table, with its indexes and triggers, and leave the others alone; may be repeated
     --as: string              # Restore the table under this new name, without its triggers
-    --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
+    --to: path                # Restore into this new file instead of the cluster; an interrupted restore from an archive resumes. For the archives of a watched directory, the directory to restore all databases into
     --no-check                # Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
     --if-missing              # Do nothing if the file of --to exists, or if the cluster's database has data
     --if-backup-exists        # Exit with code 0 if the source is missing or empty; data that rq cannot read is an error
@@ -5674,7 +5787,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "watch" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -6535,6 +6648,14 @@ module completions {
   export extern "rqctl help backup prune" [
   ]
 
+  # Protect a backup from pruning, by rqctl and by automatic backups
+  export extern "rqctl help backup pin" [
+  ]
+
+  # Let a pinned backup be pruned again
+  export extern "rqctl help backup unpin" [
+  ]
+
   # Test a restore in a temporary node; exits with code 8 if a check fails
   export extern "rqctl help backup drill" [
   ]
@@ -6583,7 +6704,7 @@ module completions {
   export extern "rqctl help archive serve" [
   ]
 
-  # Continuously archive a SQLite file that another program writes, until Ctrl-C
+  # Continuously archive a SQLite file, or all below a directory, while other programs write them
   export extern "rqctl help archive watch" [
   ]
 

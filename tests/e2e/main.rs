@@ -108,6 +108,15 @@ mod false_success;
 /// `archive watch` of a file that is overwritten or replaced.
 mod replaced_file;
 
+/// `archive watch` of a directory, and with a command.
+mod watcher;
+
+/// The heartbeats of the watcher and of a cluster.
+mod heartbeats;
+
+/// Partial and pinned backups, and their permissions.
+mod backup_options;
+
 /// The demo, configuration files, and a cluster from `rqctl init`.
 mod setup;
 

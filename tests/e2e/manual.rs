@@ -41,6 +41,7 @@ executed! {
     archive "archive",
     stores "stores",
     encryption "encryption",
+    watch "watch",
     configuration "configuration",
     security "security",
     monitoring "monitoring",

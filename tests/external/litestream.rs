@@ -13,7 +13,7 @@ use rq_tests::{Node, Process, binaries};
 use rusqlite::Connection;
 use tempfile::TempDir;
 
-use crate::{Suite, clients::tool};
+use crate::{Suite, clients::tool, desk::Desk};
 
 const WRITES: [&str; 5] = [
     "CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (randomblob(60000))",
@@ -29,6 +29,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     vec![
         Suite { name: "litestream::restores_from_our_archive", need, run: ours },
         Suite { name: "litestream::has_an_archive_that_we_restore", need, run: theirs },
+        Suite { name: "litestream::lays_out_a_directory_as_we_do", need, run: directories },
     ]
 }
 
@@ -101,6 +102,36 @@ fn theirs() {
     }
     let past = Node::builder().flags(["-follow-archive", &url, "-archive-at", "latest"]).start();
     assert_eq!(past.value("SELECT count(*) FROM t WHERE a = 'last'"), 1);
+}
+
+fn directories() {
+    let desk = Desk::new();
+    desk.ok("mkdir -p data/sub; for name in a sub/b; do
+        sqlite3 data/$name.db \"PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT '$name' AS v\"; done");
+    let database = format!(
+        "{{dir: '{}', pattern: '*.db', recursive: true, replica: {{path: '{}'}}}}",
+        desk.name("data"),
+        desk.name("theirs")
+    );
+    fs::write(desk.path("litestream.yml"), format!("dbs: [{database}]\n")).unwrap();
+    let replicating = Process::start(
+        Path::new("litestream"),
+        &["replicate", "-config", &desk.name("litestream.yml")],
+    );
+    rq_tests::wait_until("both replicas", || {
+        desk.run("ls theirs/a.db/ltx/0/*.ltx theirs/sub/b.db/ltx/0/*.ltx").0 == 0
+    });
+    drop(replicating);
+    desk.expect("rm -r data; rqctl restore run theirs --to data/", 0, "restored 2 databases");
+    desk.ok(
+        "sqlite3 data/sub/b.db \"UPDATE t SET v = v || '!'\"; rqctl archive watch data ours --once",
+    );
+    desk.expect("rqctl archive watch data theirs --once", 11, "rqctl archive release");
+    desk.ok("rqctl archive release theirs --yes; rqctl archive watch data theirs --once");
+    for prefix in ["ours", "theirs"] {
+        let restore = format!("litestream restore -o {prefix}.db file://$PWD/{prefix}/sub/b.db");
+        desk.expect(&format!("{restore}; sqlite3 {prefix}.db 'SELECT v FROM t'"), 0, "sub/b!");
+    }
 }
 
 fn list(url: &str) -> Catalog {

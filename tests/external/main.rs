@@ -28,6 +28,14 @@ mod alerts;
 /// Backups and archives in MinIO.
 mod minio;
 
+/// Backups and archives on OpenSSH's SFTP server and Apache's WebDAV server.
+mod file_servers;
+
+/// A working directory for command lines.
+#[path = "../e2e/desk.rs"]
+#[expect(dead_code, reason = "the other tier uses more of it")]
+mod desk;
+
 /// Programs that read the file beside their node.
 mod local_reads;
 
@@ -117,6 +125,7 @@ fn main() -> ExitCode {
         key_stores::suites(),
         alerts::suites(),
         minio::suites(),
+        file_servers::suites(),
         litestream::suites(),
         chinook::suites(),
         sql_equal::suites(),

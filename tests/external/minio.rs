@@ -29,6 +29,11 @@ pub(crate) fn suites() -> Vec<Suite> {
     vec![
         Suite { name: "minio::backups_are_stored_listed_and_restored", need, run },
         Suite {
+            name: "minio::a_directory_is_archived_in_a_storage_class",
+            need: need_both,
+            run: storage_class,
+        },
+        Suite {
             name: "minio::a_locked_bucket_takes_backups_and_keeps_them",
             need,
             run: locked_bucket,
@@ -100,6 +105,43 @@ fn archive() {
     let url = format!("s3://copies/a/db?endpoint={endpoint}&region=us-east-1&forcePathStyle=true");
     let before = ["-timestamp", third["time"].as_str().unwrap()];
     crate::litestream::both_restore(&url, second["txid"].as_u64().unwrap(), before, &keys);
+}
+
+fn storage_class() {
+    let ((_directory, server, _process), mut desk, node) =
+        (start(), crate::desk::Desk::new(), Node::start());
+    let [id, secret] = KEYS;
+    let run = format!(
+        "export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={secret} AWS_EC2_METADATA_DISABLED=true;"
+    );
+    let query = format!("?endpoint=http://{server}&region=us-east-1&forcePathStyle=true");
+    let url =
+        |name: &str, class: &str| format!("'s3://copies/{name}{query}&storage-class={class}'");
+    node.execute(r#"["CREATE TABLE t (a)"]"#);
+    desk.connect(&node);
+    desk.ok("mkdir -p data/sub; rqctl backup create data/sub/a.db");
+    desk.expect(
+        &format!("{run} rqctl archive watch data {} --once", url("app", "glacier")),
+        2,
+        "readable at once",
+    );
+    let [archive, backup] = ["app", "b.db"].map(|name| url(name, "REDUCED_REDUNDANCY"));
+    desk.ok(&format!(
+        "{run} rqctl backup create {backup} --retries 5; rqctl archive watch data {archive} --once"
+    ));
+    desk.expect(
+        &format!("{run} rqctl backup create {}", url("c.db", "CHEAP")),
+        1,
+        "no such storage class",
+    );
+    let snapshot = "app/sub/a.db/0009/0000000000000001-0000000000000001.ltx";
+    for (name, has_class) in [("b.db", true), (snapshot, true), ("b.db.manifest.json", false)] {
+        let headers = desk.ok(&format!("curl -sfI --aws-sigv4 aws:amz:us-east-1:s3 -u {id}:{secret} http://{server}/copies/{name}"));
+        assert_eq!(headers.contains("REDUCED_REDUNDANCY"), has_class, "{name}: {headers}");
+    }
+    desk.ok(&format!(
+        "{run} rqctl restore run {archive} --to copy/; litestream restore -o a.db 's3://copies/app/sub/a.db{query}'; cmp a.db copy/sub/a.db"
+    ));
 }
 
 /// A CA whose directory has a certificate under the names that the server expects.

@@ -291,12 +291,23 @@ fn installed_used_upgraded_removed(
 
     run_application_on_mount(&machine);
     run_application_in_directory(&machine);
+    run_watcher(&machine);
     machine.run(remove);
+    machine.run("! systemctl is-active rq-watch@app");
     machine.run("! systemctl is-active rq-app@kuma rqd@apps && test ! -e /var/lib/kuma/events");
     machine.run("! systemctl is-active rq-mount@app && test ! -e /run/rq-mount/app/app.db-shm");
     assert_eq!(machine.run("systemctl is-active rqd || true"), "inactive");
     machine.run("test -f /var/lib/rq/db.sqlite");
     machine
+}
+
+/// Configures `rq-watch@app` as the manual does, and leaves it running.
+fn run_watcher(machine: &SystemContainer) {
+    let settings = rq_tests::manual::block_with("watch", "ini", "DATABASES").join("\n");
+    machine.run(&format!("cat > /etc/rq/watch-app.env <<'END'\n{settings}\nEND"));
+    machine.run("mkdir /var/lib/notes && sqlite3 /var/lib/notes/a.db 'CREATE TABLE t (v)'");
+    machine.run("systemctl enable --now rq-watch@app");
+    machine.wait_for("rqctl archive verify /var/backups/notes");
 }
 
 /// An application that records each start and each orderly stop in its database.

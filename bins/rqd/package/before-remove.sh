@@ -5,9 +5,9 @@ set -e
 case "$1" in
   remove | 0) # Debian passes "remove"; RPM passes the number of versions that remain installed.
     if [ -d /run/systemd/system ]; then
-      systemctl stop 'rq-app@*.service' 'rq-mount@*.service'
+      systemctl stop 'rq-app@*.service' 'rq-mount@*.service' 'rq-watch@*.service'
       systemctl stop 'rqd@*.service'
-      systemctl --quiet disable rq-app@.service rq-mount@.service rqd@.service
+      systemctl --quiet disable rq-app@.service rq-mount@.service rq-watch@.service rqd@.service
       for unit in /etc/systemd/system/rq-app@?*.service; do
         [ ! -f "$unit" ] || systemctl --quiet disable "${unit##*/}"
       done

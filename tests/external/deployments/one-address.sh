@@ -87,6 +87,8 @@ back_up_and_restore() {
   rqctl backup show shell.sqlite
   rqctl backup verify backups/
   rqctl backup drill backups/
+  rqctl backup pin backups/
+  rqctl backup unpin backups/
   rqctl backup prune backups/ --keep-last 1 --yes
   rqctl restore plan backups/
   prints 'on nodes? [123]' rqctl restore run backups/ --confirm "$cluster"

@@ -38,7 +38,7 @@ use crate::{
     complete,
 };
 
-/// Runs a command, and returns its exit code. Only the application of a mount has codes of its own.
+/// Runs a command, and returns its exit code. Only an application that rqctl runs has codes of its own.
 ///
 /// # Errors
 /// The command failed, or its check did not pass.
@@ -77,7 +77,7 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         Command::Backup(command) => backup::run(context, &command).await,
         Command::Restore(Restore::Plan(from)) => plan::plan(context, &from).await,
         Command::Restore(Restore::Run(from)) => replace::restore(context, &from).await,
-        Command::Archive(command) => archive::run(context, command).await,
+        Command::Archive(command) => return Box::pin(archive::run(context, command)).await,
         Command::Store(command) => store::run(context, &command).await,
         Command::Boot(args) => replace::boot(context, &args).await,
         Command::Recover(command) => recover::run(context, &command).await,

@@ -16,7 +16,7 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 41] = documents! { "man":
+pub const PAGES: [(&str, &str); 42] = documents! { "man":
     "tutorial"
     "install"
     "production"
@@ -33,6 +33,7 @@ pub const PAGES: [(&str, &str); 41] = documents! { "man":
     "discovery"
     "stores"
     "encryption"
+    "watch"
     "security"
     "monitoring"
     "operation"

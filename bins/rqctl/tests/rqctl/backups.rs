@@ -489,10 +489,10 @@ fn on_success_and_on_failure_commands_run() {
 }
 
 #[test]
-fn sftp_is_rejected_with_working_ssh_alternatives() {
+fn scp_is_rejected_with_working_ssh_alternatives() {
     let (home, server) = (home(), server(&database(4)));
     let words = |noun, verb, place| [noun, verb, place, "--host", &server.address];
-    let ended = run(&home, &words("backup", "create", "sftp://vault/a"));
+    let ended = run(&home, &words("backup", "create", "scp://vault/a"));
     assert!(ended.code == Some(2) && ended.stderr.contains("create - | ssh"), "{ended:?}");
     let mut copy = program(home.path(), &words("backup", "create", "-"))
         .arg("-q")

@@ -126,6 +126,7 @@ pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted, raise_schema_cookie, sync_adopted};
 pub use copy::diff::{Comparison, Damage, DiffError, Difference, SchemaChange, Violation};
 pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
+pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;
 pub use copy::missing::{Missing, missing_in_schema, needs_extension};

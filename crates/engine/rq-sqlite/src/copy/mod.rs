@@ -3,6 +3,7 @@
 pub(crate) mod adopt;
 pub(crate) mod diff;
 pub(crate) mod dump;
+pub(crate) mod exclude;
 pub(crate) mod export;
 mod indexes;
 pub(crate) mod integrity;

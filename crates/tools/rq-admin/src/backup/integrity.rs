@@ -58,6 +58,7 @@ pub(crate) async fn examine(
     {
         return Err(Failure::new(Exit::Invalid, format!("{} is {}", copy.path, doubt.reason)));
     }
+    copy.warn_about_exclusions();
     let scratch = scratch()?;
     let (folder, path, of) = (scratch.path().to_owned(), PathBuf::from(&copy.path), copy.clone());
     let work = async {
@@ -229,7 +230,7 @@ fn integrity_error(name: &str, error: &AdoptError) -> Failure {
     Failure::new(exit, format!("{name}: {error}"))
 }
 
-fn scratch_error(error: &io::Error) -> Failure {
+pub(crate) fn scratch_error(error: &io::Error) -> Failure {
     let message = format!("temporary directory: {error}; set TMPDIR to another directory");
     Failure::new(Exit::Failed, message)
 }

@@ -9,6 +9,7 @@ pub(crate) mod inspector;
 pub mod integrity;
 pub mod leftovers;
 pub(crate) mod output;
+pub(crate) mod rate_limit;
 pub(crate) mod schema_check;
 pub(crate) mod scratch_file;
 pub(crate) mod spool;

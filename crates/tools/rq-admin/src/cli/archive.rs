@@ -1,6 +1,6 @@
 //! Arguments of the `archive` and `store` commands.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{ffi::OsString, net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueHint};
 use rq_archive::Tiers;
@@ -15,7 +15,14 @@ use super::{
 #[derive(Clone, Debug, Subcommand)]
 pub enum Archive {
     /// Show the archive's time range, timelines, size, holds and last restore test
-    Show(ArchiveUrl),
+    Show {
+        /// The archive.
+        #[command(flatten)]
+        archive: ArchiveUrl,
+        /// Instead, show the restore point that each database has for this time
+        #[arg(long, value_name = "TIME")]
+        at: Option<RecoveryTarget>,
+    },
     /// List restore points, oldest first
     Points {
         /// The archive.
@@ -52,6 +59,9 @@ pub enum Archive {
         /// Read only the end of each file, which detects missing and truncated files
         #[arg(long)]
         quick: bool,
+        /// Instead, restore each database as of this time in the temporary directory, and check its integrity
+        #[arg(long, value_name = "TIME", conflicts_with = "quick")]
+        at: Option<RecoveryTarget>,
     },
     /// Remove restore points past their retention; the archiving node does this automatically
     Prune {
@@ -89,8 +99,14 @@ pub enum Archive {
     Release(ArchiveUrl),
     /// Query a restore point without restoring it, until Ctrl-C
     Serve(ArchiveServe),
-    /// Continuously archive a SQLite file that another program writes, until Ctrl-C
-    Watch(ArchiveWatch),
+    /// Continuously archive a SQLite file, or all below a directory, while other programs write them
+    ///
+    /// Each database of a directory has its own archive, at URL/RELATIVE/PATH. New, replaced and deleted files are
+    /// noticed. archive show, verify and release, and restore run --to DIR, take the whole URL.
+    ///
+    /// With a command, missing databases are restored first. The command receives the signals, its last commits are
+    /// archived, and its exit code is returned. See rqctl manual watch.
+    Watch(Box<ArchiveWatch>),
 }
 
 /// The location of an archive.
@@ -108,8 +124,9 @@ pub enum Store {
     /// Try everything that backups and the archive need of a store
     ///
     /// Writes, reads, lists and deletes three small objects, with conditional writes and a multipart upload. A URL can
-    /// have these parameters: endpoint and ca-file; for S3 also region, force-path-style, profile, server-side-encryption
-    /// and sse-kms-key-id; for Google credentials-path; for Azure account. See rqctl manual stores.
+    /// have these parameters: endpoint and ca-file; for S3 also region, force-path-style, profile, storage-class,
+    /// server-side-encryption and sse-kms-key-id; for Google credentials-path; for Azure account. SFTP has key-path and
+    /// ssh-config, and WebDAV has username and ca-file. See rqctl manual stores.
     Check {
         /// Directory, or a URL like `s3://BUCKET/PREFIX?endpoint=URL` [default: the cluster's archive, or the profile's
         /// store]
@@ -138,12 +155,30 @@ pub struct ArchiveServe {
 /// The arguments of `rqctl archive watch`.
 #[derive(Args, Clone, Debug)]
 pub struct ArchiveWatch {
-    /// Database file, in WAL mode. Its application needs a busy timeout, because checkpoints lock it briefly
-    #[arg(value_hint = ValueHint::FilePath)]
-    pub file: PathBuf,
+    /// Database file or directory. Applications need WAL mode, and a busy timeout because checkpoints lock briefly
+    #[arg(value_hint = ValueHint::AnyPath)]
+    pub path: PathBuf,
     /// Archive location: a directory, or a URL like `s3://BUCKET/PREFIX`
     #[arg(value_hint = ValueHint::DirPath)]
     pub url: String,
+    /// Command to run while archiving; implies --restore
+    #[arg(last = true, conflicts_with = "once")]
+    pub command: Vec<OsString>,
+    /// Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
+    #[arg(long, value_name = "GLOB", value_parser = pattern)]
+    pub pattern: Vec<String>,
+    /// First restore every database that is archived but missing
+    #[arg(long)]
+    pub restore: bool,
+    /// Switch databases to WAL mode
+    #[arg(long)]
+    pub enable_wal: bool,
+    /// Serve Prometheus metrics for each database at /metrics, without authentication
+    #[arg(long, value_name = "IP:PORT", conflicts_with = "once")]
+    pub metrics_addr: Option<SocketAddr>,
+    /// Request this URL every minute while all is well [default: `RQ_HEARTBEAT_URL`, which keeps it out of ps]
+    #[arg(long, value_name = "URL")]
+    pub heartbeat_url: Option<String>,
     /// Encrypt to this age public key, or to the keys in this file; may be repeated. Requires --identity
     #[arg(long, value_name = "RECIPIENT", value_delimiter = ',')]
     pub encrypt_to: Vec<String>,
@@ -162,6 +197,21 @@ pub struct ArchiveWatch {
     /// Interval between restore tests, which restore and check the newest restore point
     #[arg(long, value_name = "TIME", default_value = "6h", value_parser = duration)]
     pub proof_interval: Duration,
+}
+
+impl ArchiveWatch {
+    /// Whether missing databases are restored first.
+    pub(crate) fn restores(&self) -> bool {
+        self.restore || !self.command.is_empty()
+    }
+}
+
+/// Parses the value of `--pattern`.
+fn pattern(text: &str) -> Result<String, String> {
+    if !matches!(text, "*" | "**") {
+        rq_mount_protocol::patterns::check_pattern(text)?;
+    }
+    Ok(text.to_owned())
 }
 
 /// Parses the store of a profile. Paths are made absolute.

@@ -21,7 +21,7 @@ pub enum Backup {
     /// Back up the database to a file, a directory or an object store
     ///
     /// The backup is checked and then stored atomically: the destination is never partly written. Only its owner can
-    /// read it. A manifest next to it, NAME.manifest.json, describes it for the other commands.
+    /// read it, unless --file-mode is set. A manifest next to it, NAME.manifest.json, describes it for the other commands.
     ///
     /// A compressed, encrypted or remote backup is checked in the temporary directory (`TMPDIR`), which needs free space
     /// for the unencrypted database. Without that space, the backup is made unchecked, with a warning.
@@ -67,8 +67,21 @@ pub enum Backup {
     /// Remove old backups according to retention rules
     ///
     /// A backup is kept if any rule keeps it. Periods are in UTC, and the newest backup of each is kept. The
-    /// rules apply separately to each cluster. The newest backup, and files without a manifest, are never removed.
+    /// rules apply separately to each cluster. The newest backup, pinned backups, and files without a manifest
+    /// are never removed.
     Prune(BackupPrune),
+    /// Protect a backup from pruning, by rqctl and by automatic backups
+    Pin {
+        /// Backup file or URL, or a directory to use its newest backup
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
+        copy: PathBuf,
+    },
+    /// Let a pinned backup be pruned again
+    Unpin {
+        /// Backup file or URL, or a directory to use its newest backup
+        #[arg(value_name = "BACKUP", value_hint = ValueHint::FilePath, value_parser = place())]
+        copy: PathBuf,
+    },
     /// Test a restore in a temporary node; exits with code 8 if a check fails
     ///
     /// The node listens only on loopback, accepts no other clients, and is removed afterwards. It needs up to three
@@ -87,7 +100,8 @@ pub enum Backup {
 /// The arguments of `rqctl backup create`.
 #[derive(Args, Clone, Debug, Default)]
 pub struct BackupCreate {
-    /// File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`), or - for standard output. For a
+    /// File, URL (`s3://BUCKET/NAME`, `gs://BUCKET/NAME`, `az://CONTAINER/NAME`, `sftp://HOST/PATH`,
+    /// `webdavs://HOST/PATH`), or - for standard output. For a
     /// directory, or a name that ends in /, the file is named after the current time
     #[arg(value_hint = ValueHint::FilePath, value_parser = place())]
     pub destination: PathBuf,
@@ -107,6 +121,18 @@ pub struct BackupCreate {
     /// Back up only these comma-separated tables; requires --format=sql
     #[arg(long, value_delimiter = ',', value_name = "TABLES")]
     pub tables: Vec<String>,
+    /// Leave out this table, with its indexes and triggers; may be repeated. The backup is marked as partial
+    #[arg(long, value_name = "TABLE", conflicts_with = "tables")]
+    pub exclude_table: Vec<String>,
+    /// Leave out the rows of this table, but keep its definition; may be repeated. The backup is marked as partial
+    #[arg(long, value_name = "TABLE", conflicts_with = "tables")]
+    pub exclude_rows: Vec<String>,
+    /// Permissions of a local backup and its manifest, in octal, like 640 [default: 600]
+    #[arg(long, value_name = "MODE", value_parser = file_mode)]
+    pub file_mode: Option<u32>,
+    /// Store at most this much per second on average, like 10MB
+    #[arg(long, value_name = "SIZE", value_parser = rate)]
+    pub limit_rate: Option<u64>,
     /// Back up this node's data, which may be out of date [default: the leader's]
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
@@ -117,7 +143,7 @@ pub struct BackupCreate {
     /// Skip SQLite's integrity check, the slowest step; the size and checksum are still checked
     #[arg(long)]
     pub no_check: bool,
-    /// Do nothing if a backup with the same --tables and --encrypt-to is newer than this
+    /// Do nothing if a backup with the same --tables, exclusions and --encrypt-to is newer than this
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub max_age: Option<Duration>,
     /// Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes
@@ -154,6 +180,9 @@ pub struct BackupPrune {
     /// Keep this many of the newest backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_last: Option<usize>,
+    /// Keep one backup per hour, for this many hours that have backups
+    #[arg(long, value_name = "NUMBER", group = "rules")]
+    pub keep_hourly: Option<usize>,
     /// Keep one backup per day, for this many days that have backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_daily: Option<usize>,
@@ -163,6 +192,9 @@ pub struct BackupPrune {
     /// Keep one backup per month, for this many months that have backups
     #[arg(long, value_name = "NUMBER", group = "rules")]
     pub keep_monthly: Option<usize>,
+    /// Keep one backup per year, for this many years that have backups
+    #[arg(long, value_name = "NUMBER", group = "rules")]
+    pub keep_yearly: Option<usize>,
     /// Keep all backups from this long before the newest one, like 90min, 36h, 7d or 6mo; m means minutes
     #[arg(long, value_name = "TIME", value_parser = keep_within, group = "rules")]
     pub keep_within: Option<Retention<Duration>>,
@@ -240,7 +272,8 @@ pub struct RestoreFrom {
     /// Restore the table under this new name, without its triggers
     #[arg(long = "as", value_name = "NAME", requires = "tables")]
     pub new_name: Option<String>,
-    /// Restore into this new file instead of the cluster; an interrupted restore from an archive resumes
+    /// Restore into this new file instead of the cluster; an interrupted restore from an archive resumes. For the
+    /// archives of a watched directory, the directory to restore all databases into
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub to: Option<PathBuf>,
     /// Skip SQLite's integrity check of that file, the slowest step; the checksum is still checked
@@ -254,9 +287,18 @@ pub struct RestoreFrom {
     pub if_backup_exists: bool,
 }
 
-/// The error for an SFTP URL.
-const SFTP_UNSUPPORTED: &str = "SFTP is not supported; use a pipe over ssh.\n  Back up: rqctl backup create - | ssh HOST 'cat > FILE'\n  \
-     Restore: ssh HOST cat FILE | rqctl restore run -";
+/// Parses the value of `--file-mode`.
+fn file_mode(text: &str) -> Result<u32, &'static str> {
+    let mode = u32::from_str_radix(text, 8).ok().filter(|mode| (0o400..=0o777).contains(mode));
+    mode.ok_or("expected an octal mode that lets the owner read, like 640")
+}
+
+/// Parses the value of `--limit-rate`.
+fn rate(text: &str) -> Result<u64, &'static str> {
+    let bytes =
+        rq_text::size::parse(text.trim_end_matches("/s")).ok().filter(|bytes| *bytes >= 50_000);
+    bytes.ok_or("expected at least 50kB per second, like 500kB or 10MiB")
+}
 
 /// Parses a path, an object store URL, or a `file://` URL.
 pub(super) fn place() -> impl TypedValueParser<Value = PathBuf> {
@@ -272,9 +314,13 @@ pub fn parse_location(path: PathBuf) -> Result<PathBuf, &'static str> {
         None if path.to_str().is_some_and(rq_blob::is_mistyped_url) => {
             Err("a URL has two slashes, as in s3://BUCKET/NAME")
         }
-        None | Some(("s3" | "gs" | "az", _)) => Ok(path),
+        None | Some(("s3" | "gs" | "az" | "sftp" | "webdav" | "webdavs", _)) => Ok(path),
         Some(("file", path)) => Ok(path.strip_prefix("localhost").unwrap_or(path).into()),
-        Some(("sftp" | "ssh" | "scp", _)) => Err(SFTP_UNSUPPORTED),
-        Some(_) => Err("expected a path, or a URL that starts with s3://, gs:// or az://"),
+        Some(("ssh" | "scp", _)) => Err(
+            "use sftp://USER@HOST/PATH, or a pipe: rqctl backup create - | ssh HOST 'cat > FILE'",
+        ),
+        Some(_) => Err(
+            "expected a path, or a URL that starts with s3://, gs://, az://, sftp://, webdav:// or webdavs://",
+        ),
     }
 }

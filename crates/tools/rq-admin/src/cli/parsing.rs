@@ -6,7 +6,8 @@ use clap::error::ErrorKind;
 
 /// Rewrites `--compress gzip` as `--compress=gzip`. The value is optional and a file name may follow, so clap requires the `=`.
 pub fn attach_compress_value(words: &mut Vec<OsString>) {
-    if let Some(at) = words.iter().position(|word| word == "--compress")
+    if let Some(at) =
+        words.iter().take_while(|word| *word != "--").position(|word| word == "--compress")
         && let Some(form @ ("gzip" | "zstd" | "none")) =
             words.get(at + 1).and_then(|word| word.to_str())
     {

@@ -33,6 +33,8 @@ pub(crate) struct BackupFile {
     pub(crate) manifest: Result<Manifest, ManifestProblem>,
     /// Whether the database in it is known to have no tables.
     pub(crate) is_empty: bool,
+    /// Whether the backup is protected from pruning.
+    pub(crate) is_pinned: bool,
     /// The result of the last verification, if one is recorded.
     pub(crate) verified: Option<Verified>,
     /// For a listed backup that is dated in the future: the time by which it is sorted instead.
@@ -96,17 +98,26 @@ impl BackupFile {
 
     /// Whether it has a valid manifest and contains all tables.
     pub(crate) fn is_complete(&self) -> bool {
-        self.valid_manifest().is_ok_and(|manifest| manifest.tables.is_empty())
+        self.valid_manifest().is_ok_and(|manifest| !manifest.is_partial())
     }
 
     /// Whether it is not known to be partial. Automatic backups have no manifest.
     pub(super) fn may_be_complete(&self) -> bool {
-        self.manifest.as_ref().map_or(true, |manifest| manifest.tables.is_empty())
+        self.manifest.as_ref().map_or(true, |manifest| !manifest.is_partial())
     }
 
     /// Whether the backup can replace a lost database: it has tables, all of them, and is not known to be damaged.
     pub(crate) fn has_data(&self) -> bool {
         !self.is_empty && self.may_be_complete() && self.damage().is_none() && !self.may_be_script()
+    }
+
+    /// Warns that the backup was made with exclusions, which its content does not show.
+    pub(crate) fn warn_about_exclusions(&self) {
+        if let Ok(Manifest { excluded, .. }) = &self.manifest
+            && !excluded.is_empty()
+        {
+            rq_terminal::terminal::warn(&format!("{} is a partial backup, {excluded}", self.path));
+        }
     }
 
     /// Describes the damage, if any is known without reading the backup.
@@ -143,6 +154,8 @@ impl BackupFile {
             "bytes": self.bytes,
             "checked": self.valid_manifest().is_ok(),
             "empty": self.is_empty,
+            "partial": !self.may_be_complete(),
+            "pinned": self.is_pinned,
             "in_future": self.is_in_future(),
             "manifest": self.manifest.as_ref().ok(),
             "reason": self.valid_manifest().err(),

@@ -3,6 +3,7 @@
 use std::{collections::HashSet, path::Path};
 
 use futures_util::{StreamExt as _, stream};
+use rq_backup::PIN_SUFFIX;
 use rq_blob::codec::plain_name;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -46,6 +47,7 @@ impl BackupFile {
             bytes,
             modified,
             manifest,
+            is_pinned: file.with_suffix(PIN_SUFFIX)?.stat().await.is_ok(),
             is_empty,
             verified: None,
             estimated_time: None,
@@ -174,6 +176,7 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
             bytes,
             modified,
             manifest,
+            is_pinned: has(&entry.name, PIN_SUFFIX),
             is_empty,
             verified: None,
             estimated_time: None,
@@ -203,7 +206,8 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
 fn has_backup_name(name: &str) -> bool {
     let has_ending = KNOWN_EXTENSIONS.iter().any(|ending| plain_name(name).ends_with(ending));
     let is_stamped = rq_backup::time_in_name(name).is_some();
-    let is_beside = name.ends_with(SUFFIX) || name.ends_with(verified::SUFFIX);
+    let is_beside =
+        [SUFFIX, verified::SUFFIX, PIN_SUFFIX].iter().any(|suffix| name.ends_with(suffix));
     let is_preserved = rq_backup::split_preserved_name(name).is_some();
     !name.starts_with('.') && !is_beside && (has_ending || is_stamped || is_preserved)
 }

@@ -1,19 +1,22 @@
 //! The manifest: a small JSON file next to a backup that describes it.
 
+use std::{collections::BTreeSet, fmt};
+
 use jiff::Timestamp;
 pub(crate) use rq_blob::codec::Compression;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
 
-use crate::cli::BackupFileFormat;
+use crate::cli::{BackupCreate, BackupFileFormat};
 
 /// The latest version that this program reads.
-const VERSION: u64 = 3;
+const VERSION: u64 = 4;
 
 /// Describes a verified backup. Later versions may add keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Manifest {
-    /// The format version: 1, or 2 if the backup is compressed with zstd, or 3 if it is encrypted.
+    /// The format version: 1, or 2 if the backup is compressed with zstd, or 3 if it is encrypted, or 4 if
+    /// it has exclusions.
     pub(crate) version: u64,
     /// When the backup started.
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
@@ -39,6 +42,9 @@ pub(crate) struct Manifest {
     /// The tables of a partial backup; empty for a full one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tables: Vec<String>,
+    /// What was left out of a partial backup.
+    #[serde(default, skip_serializing_if = "Exclusions::is_empty")]
+    pub(crate) excluded: Exclusions,
     /// Whether the database has no tables. Earlier releases did not record this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) empty: Option<bool>,
@@ -53,7 +59,41 @@ pub(crate) struct Manifest {
     pub(crate) replacement: Option<Box<Self>>,
 }
 
+/// The tables that a backup lacks, and those whose rows it lacks. Both lists are sorted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Exclusions {
+    pub(crate) tables: Vec<String>,
+    pub(crate) rows: Vec<String>,
+}
+
+impl Exclusions {
+    pub(crate) fn of(args: &BackupCreate) -> Self {
+        let sorted = |names: &[String]| BTreeSet::from_iter(names).into_iter().cloned().collect();
+        Self { tables: sorted(&args.exclude_table), rows: sorted(&args.exclude_rows) }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tables.is_empty() && self.rows.is_empty()
+    }
+}
+
+impl fmt::Display for Exclusions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let tables = self.tables.iter().map(|name| format!("table {name}"));
+        let rows = self.rows.iter().map(|name| format!("the rows of {name}"));
+        write!(f, "without {}", tables.chain(rows).collect::<Vec<_>>().join(", "))
+    }
+}
+
 impl Manifest {
+    /// The format version of a backup with exclusions, which earlier programs must not count as a full one.
+    pub(crate) const VERSION_WITH_EXCLUSIONS: u64 = 4;
+
+    /// Whether the backup lacks tables or rows.
+    pub(crate) fn is_partial(&self) -> bool {
+        !self.tables.is_empty() || !self.excluded.is_empty()
+    }
+
     /// The oldest format version that can describe a backup with this compression and encryption.
     pub(crate) fn version_for(compression: Compression, is_encrypted: bool) -> u64 {
         match compression {

@@ -12,7 +12,11 @@ mod newest;
 mod time;
 mod verified;
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
 
 use rq_archive::At;
 use rq_terminal::failure::{Exit, Failure};
@@ -26,7 +30,7 @@ pub(crate) use self::{
     entry::BackupFile,
     listing::{SUFFIX, inventory, list},
     location::{Directory, File, is_directory, replace, unreadable},
-    manifest::{Compression, Manifest},
+    manifest::{Compression, Exclusions, Manifest},
     newest::{admit, hidden_by},
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
@@ -82,6 +86,23 @@ pub(crate) async fn announce_replacement(path: &Path, new: &Manifest) -> Result<
         // A manifest that is unreadable or wrong would make the new backup look damaged.
         None => remove_manifest(path).await,
     }
+}
+
+/// Sets the permissions of a local backup and its manifest.
+///
+/// # Errors
+/// The file system refuses the change.
+pub(crate) fn set_mode(path: &Path, mode: u32) -> Result<(), Failure> {
+    let files = [path.with_added_extension(SUFFIX.trim_start_matches('.')), path.to_owned()];
+    files
+        .iter()
+        .try_for_each(|file| fs::set_permissions(file, fs::Permissions::from_mode(mode)))
+        .map_err(|error| {
+            Failure::new(
+                Exit::Sql,
+                format!("{} exists, but --file-mode failed: {error}", path.display()),
+            )
+        })
 }
 
 /// Removes the manifest of a backup, if there is one.

@@ -118,7 +118,7 @@ pub(crate) async fn admit(
     force: bool,
 ) -> Result<Admission, Failure> {
     let is_empty = manifest.empty == Some(true);
-    if !manifest.tables.is_empty() || path == Path::new("-") {
+    if manifest.is_partial() || path == Path::new("-") {
         return Ok(Admission::default());
     }
     let directory = &cloud::parent(&path.display().to_string());

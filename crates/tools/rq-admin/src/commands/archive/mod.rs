@@ -9,18 +9,29 @@ mod shortfall;
 mod show;
 pub(super) mod store;
 pub(super) mod target;
+mod tree;
+pub(super) mod tree_restore;
 mod watch;
 
 use rq_terminal::failure::Failure;
 
-use self::store::list;
+use self::{store::list, tree::Archives};
 use crate::{Context, cli};
 
-/// `archive`.
-pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure> {
+/// `archive`. Returns the exit code, which is that of the command under `archive watch`.
+pub async fn run(context: &Context, command: cli::Archive) -> Result<u8, Failure> {
     use cli::Archive as Command;
-    match command {
-        Command::Show(archive) => show::show(context, list(context, &archive).await?).await,
+    let result = match command {
+        Command::Show { archive, at: Some(at) } => {
+            tree_restore::inspect(context, &archive, &at, false).await
+        }
+        Command::Verify { archive, at: Some(at), .. } => {
+            tree_restore::inspect(context, &archive, &at, true).await
+        }
+        Command::Show { archive, at: None } => match tree::find(context, &archive).await? {
+            Archives::One(catalog) => show::show(context, *catalog).await,
+            Archives::Many(tree) => tree.show(context).await,
+        },
         Command::Points { archive, at, limit } => {
             let catalog = list(context, &archive).await?;
             let at = target::resolve(&catalog, &at).await?;
@@ -31,8 +42,11 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure
             let at = target::resolve(&catalog, &at).await?;
             find::find(context, catalog, until, at).await
         }
-        Command::Verify { archive, quick } => {
-            show::verify(context, list(context, &archive).await?, quick).await
+        Command::Verify { archive, quick, at: None } => {
+            match tree::find(context, &archive).await? {
+                Archives::One(catalog) => show::verify(context, *catalog, quick).await,
+                Archives::Many(tree) => tree.verify(context, quick).await,
+            }
         }
         Command::Prune { archive, keep } => {
             keep.warn_if_ambiguous();
@@ -49,10 +63,12 @@ pub async fn run(context: &Context, command: cli::Archive) -> Result<(), Failure
         Command::Unhold { archive, name } => {
             retention::unhold(context, list(context, &archive).await?, name).await
         }
-        Command::Release(archive) => {
-            retention::release(context, list(context, &archive).await?).await
-        }
+        Command::Release(archive) => match tree::find(context, &archive).await? {
+            Archives::One(catalog) => retention::release(context, *catalog).await,
+            Archives::Many(tree) => tree.release(context).await,
+        },
         Command::Serve(args) => serve::serve(context, &args).await,
-        Command::Watch(args) => watch::watch(context, &args).await,
-    }
+        Command::Watch(args) => return watch::watch(context, &args).await,
+    };
+    result.map(|()| 0)
 }

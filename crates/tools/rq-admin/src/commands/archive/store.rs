@@ -79,8 +79,23 @@ pub(in crate::commands) async fn list(
         Ok(Some(data)) if data.is_old_litestream() => {
             Failure::new(Exit::Invalid, format!("{archive}: {data}"))
         }
+        Ok(Some(_)) => with_tree_advice(&archive, failure(&archive, &Error::Empty)).await,
         _ => failure(&archive, &Error::Empty),
     })
+}
+
+/// Adds advice to a "not found" error if there are archives below the location.
+pub(super) async fn with_tree_advice(location: &Archive, mut failure: Failure) -> Failure {
+    let names = blocking(location, Archive::databases).await.unwrap_or_default();
+    if let Some(first) =
+        names.first().filter(|name| !name.is_empty()).and_then(|name| location.child(name).ok())
+    {
+        failure.message.push_str(&format!(
+            "\nThat location has archives below it, for {}. Name one, such as {first}, or restore all with rqctl restore run --to DIR/",
+            crate::counted(names.len(), "database")
+        ));
+    }
+    failure
 }
 
 /// Reads the catalog of an archive, if there is one.

@@ -25,15 +25,19 @@ use rq_terminal::{
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::cron::{self, NewestBackup};
+use super::{
+    cron::{self, NewestBackup},
+    exclude::{self, BackupContent},
+};
 use crate::{
     Context,
     backup::{
-        catalog::{self, Compression, Manifest},
+        catalog::{self, Compression, Exclusions, Manifest},
         cloud,
         encryptor::{Encryptor, recipients},
         inspector::{Digest, Inspected, Inspector, Kind},
         output::BackupOutput,
+        rate_limit::RateLimit,
         scratch_file::ScratchFile,
     },
     cli::{BackupCreate, BackupFileFormat},
@@ -134,7 +138,7 @@ fn warn_about_name(args: &BackupCreate) {
     if name.split_once(':').is_some_and(|(before, _)| before.contains('@') && !before.contains('/'))
     {
         warn(&format!(
-            "{name} is a local file name; to write to another host: rqctl backup create - | ssh HOST 'cat > FILE'"
+            "{name} is a local file name; to write to another host, use sftp://USER@HOST/PATH, or rqctl backup create - | ssh HOST 'cat > FILE'"
         ));
     }
 }
@@ -215,7 +219,8 @@ async fn plan(context: &Context, args: &BackupCreate, params: &Params) -> Result
     let path = destination(args, catalog::now())?;
     let client = context.client()?;
     client.prefer_ready_host().await;
-    find_tables(&client, &args.tables).await?;
+    find_tables(&client, &[&args.tables[..], &args.exclude_table, &args.exclude_rows].concat())
+        .await?;
     if let Some(name) = &args.node {
         Cluster::list(&client).await?.member(name)?;
     }
@@ -288,6 +293,9 @@ async fn attempt(
         }
     };
     finish(target, &path, args.force, &manifest).await?;
+    if let Some(mode) = args.file_mode {
+        catalog::set_mode(&path, mode)?;
+    }
     warn_about_plaintext(args, &path).await;
     match warning {
         Some(warning) => warn(&warning),
@@ -308,10 +316,21 @@ async fn download(
     time: Timestamp,
 ) -> Result<Manifest, Failure> {
     let (client, params) = route(args, params, client).await?;
-    let progress = Progress::begin("backing up", None, context.progress());
-    let mut response = client.backup(&params).await?;
-    let metadata = ServerMetadata::read(&response);
+    let mut progress = Progress::begin("backing up", None, context.progress());
+    let response = client.backup(&params).await?;
+    let mut metadata = ServerMetadata::read(&response);
     let kind = if args.format == BackupFileFormat::Sql { Kind::Sql } else { Kind::Sqlite };
+    let exclusions = Exclusions::of(args);
+    let mut content = if exclusions.is_empty() {
+        BackupContent::Response(Box::new(response))
+    } else {
+        let reducing = exclude::reduce(response, exclusions, kind, compression(args), progress);
+        let (reduced, downloaded) = Box::pin(reducing).await?;
+        compare_checksums(&downloaded, &metadata)?;
+        metadata.sha256 = None;
+        progress = Progress::begin("storing", reduced.length(), context.progress());
+        reduced
+    };
     // rqlite, which sends no index, writes dumps that cannot be restored if there are virtual tables.
     let needs_check = !args.no_check && (kind == Kind::Sqlite || metadata.index.is_none());
     let plain = target
@@ -320,7 +339,7 @@ async fn download(
         .map(Path::to_owned);
     let scratch = (needs_check && plain.is_none()).then(ScratchFile::new);
     let mut inspector = Inspector::new(compression(args), scratch)?;
-    let encrypted = transfer(args, &mut response, &mut inspector, target, progress).await?;
+    let encrypted = transfer(args, &mut content, &mut inspector, target, progress).await?;
     let mut inspected = inspector.finish(kind)?;
     compare_checksums(&inspected.checksum, &metadata)?;
     inspected.checksum = encrypted.unwrap_or(inspected.checksum);
@@ -342,27 +361,31 @@ async fn download(
     Ok(manifest(args, time, metadata, &inspected))
 }
 
-/// Passes the response through `inspector` to `target`. Returns the checksum of the stored file if it is encrypted.
+/// Passes the content through `inspector` to `target`. Returns the checksum of the stored file if it is encrypted.
 async fn transfer(
     args: &BackupCreate,
-    response: &mut Response,
+    content: &mut BackupContent,
     inspector: &mut Inspector,
     target: &mut BackupOutput,
     mut progress: Progress,
 ) -> Result<Option<Digest>, Failure> {
-    if let Some(bytes) =
-        response.headers().get("content-length").and_then(|it| it.to_str().ok()?.parse().ok())
-    {
-        target.expect(bytes);
-    }
+    content.length().into_iter().for_each(|bytes| target.expect(bytes));
     let mut encryptor = Encryptor::new(&recipients(&args.encrypt_to)?);
-    while let Some(chunk) = response.chunk().await? {
+    let mut limit = args.limit_rate.map(RateLimit::new);
+    while let Some(chunk) = content.chunk().await? {
         inspector.pass(&chunk)?;
-        for stored in encryptor.as_mut().map_or_else(|| vec![chunk.to_vec()], |it| it.pass(&chunk))
-        {
-            target.write(stored).await?;
+        let bytes = chunk.len() as u64;
+        if let Some(limit) = &mut limit {
+            limit.admit(bytes).await;
         }
-        progress.add(chunk.len() as u64);
+        let stored = match &mut encryptor {
+            Some(encryptor) => encryptor.pass(&chunk),
+            None => vec![chunk],
+        };
+        for chunk in stored {
+            target.write(chunk).await?;
+        }
+        progress.add(bytes);
     }
     let (rest, checksum) = encryptor.map(Encryptor::finish).unzip();
     for stored in rest.into_iter().flatten() {
@@ -549,8 +572,15 @@ fn manifest(
 ) -> Manifest {
     let checksum = &inspected.checksum;
     let compression = compression(args);
+    let excluded = Exclusions::of(args);
+    let version = if excluded.is_empty() {
+        Manifest::version_for(compression, !args.encrypt_to.is_empty())
+    } else {
+        Manifest::VERSION_WITH_EXCLUSIONS
+    };
     Manifest {
-        version: Manifest::version_for(compression, !args.encrypt_to.is_empty()),
+        version,
+        excluded,
         time,
         applied_index: metadata.index,
         node: args.node.clone().unwrap_or(metadata.node),
@@ -587,7 +617,13 @@ fn params(args: &BackupCreate) -> Result<Params, Failure> {
         let message = "--retries and --max-age cannot be used with standard output";
         return Err(Failure::new(Exit::Usage, message));
     }
-    Ok(Params {
+    if args.file_mode.is_some()
+        && (args.destination == Path::new("-")
+            || args.destination.to_string_lossy().contains("://"))
+    {
+        return Err(Failure::new(Exit::Usage, "--file-mode requires a local file or directory"));
+    }
+    let params = Params {
         backup_format: match args.format {
             BackupFileFormat::Sqlite => BackupFormat::Binary,
             BackupFileFormat::Delete => BackupFormat::Delete,
@@ -602,13 +638,17 @@ fn params(args: &BackupCreate) -> Result<Params, Failure> {
         tables: args.tables.clone(),
         noleader: args.node.is_some(),
         ..Params::default()
-    })
+    };
+    Ok(if Exclusions::of(args).is_empty() { params } else { exclude::whole_database(params) })
 }
 
 fn report(context: &Context, path: &Path, manifest: &Manifest) -> Result<(), Failure> {
     let Manifest { bytes, sha256, .. } = manifest;
     let name = path.display().to_string();
-    let text = format!("{name}: {}, SHA-256 {sha256}", friendly_bytes(*bytes));
+    let mut text = format!("{name}: {}, SHA-256 {sha256}", friendly_bytes(*bytes));
+    if !manifest.excluded.is_empty() {
+        text = format!("{text}; partial, {}", manifest.excluded);
+    }
     if path == Path::new("-") || context.is_in_shell() {
         // Standard output holds other data.
         context.say(&text);

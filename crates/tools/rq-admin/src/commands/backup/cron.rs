@@ -89,7 +89,9 @@ pub(super) async fn find_recent(
         // An empty backup must not keep the next run from noticing that the data is missing, or is back.
         (all_are_empty || !copy.is_empty)
             && copy.valid_manifest().is_ok_and(|manifest| {
-                manifest.tables == args.tables && manifest.recipients == args.encrypt_to
+                manifest.tables == args.tables
+                    && manifest.excluded == catalog::Exclusions::of(args)
+                    && manifest.recipients == args.encrypt_to
             })
             && of(copy).zip(cluster.as_ref()).is_none_or(|(its, ours)| its == *ours)
     };

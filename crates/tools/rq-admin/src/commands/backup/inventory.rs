@@ -30,6 +30,9 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
                 let index =
                     manifest.applied_index.map_or_else(|| "?".to_owned(), |it| it.to_string());
                 let state = match manifest.tables.len() {
+                    0 if manifest.is_partial() => {
+                        format!("checked, partial: {}", manifest.excluded)
+                    }
                     0 if copy.is_empty => "checked, EMPTY".to_owned(),
                     0 => "checked".to_owned(),
                     _ => format!("checked, only {}", manifest.tables.join(", ")),
@@ -47,7 +50,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
             form,
             index,
             ago(copy.verified_at()),
-            state,
+            if copy.is_pinned { format!("{state}, pinned") } else { state },
         ]
     };
     let header = ["BACKUP", "TIME", "AGE", "SIZE", "FORMAT", "INDEX", "VERIFIED", "STATE"];
@@ -91,6 +94,9 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
             if copy.is_empty {
                 rows.push(row("state", "EMPTY: the database has no tables".to_owned()));
             }
+            if !manifest.excluded.is_empty() {
+                rows.push(row("partial", manifest.excluded.to_string()));
+            }
             if !manifest.tables.is_empty() {
                 rows.push(row("only tables", manifest.tables.join(", ")));
             }
@@ -99,6 +105,7 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
             rows.push(row("state", format!("{reason}; check it with rqctl backup verify")));
         }
     }
+    rows.extend(copy.is_pinned.then(|| row("pinned", "yes".to_owned())));
     context.print(&Report {
         data: copy.data(),
         names: vec![copy.path.clone()],

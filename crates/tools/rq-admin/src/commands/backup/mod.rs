@@ -4,8 +4,10 @@ mod compare;
 mod create;
 mod cron;
 mod drill;
+mod exclude;
 mod inventory;
 mod keygen;
+mod pin;
 mod prune;
 pub mod store;
 mod verify;
@@ -38,6 +40,8 @@ pub async fn run(context: &Context, command: &Backup) -> Result<(), Failure> {
             )
             .await
         }
+        Backup::Pin { copy } => pin::set(context, &context.locate(copy), true).await,
+        Backup::Unpin { copy } => pin::set(context, &context.locate(copy), false).await,
         Backup::Drill(args) => {
             drill::drill(
                 context,

@@ -94,9 +94,11 @@ fn apply_rules(
 
     let rules = Keep {
         last: args.keep_last.unwrap_or_default(),
+        hourly: args.keep_hourly.unwrap_or_default(),
         daily: args.keep_daily.unwrap_or_default(),
         weekly: args.keep_weekly.unwrap_or_default(),
         monthly: args.keep_monthly.unwrap_or_default(),
+        yearly: args.keep_yearly.unwrap_or_default(),
         within: args.keep_within.as_ref().map(|within| within.period).unwrap_or_default(),
     };
     // Group by cluster, tables and emptiness, so that neither a partial backup nor one of a new, empty cluster
@@ -108,7 +110,12 @@ fn apply_rules(
         let manifest = copy.valid_manifest().ok()?;
         let mut tables = manifest.tables.clone();
         tables.sort();
-        let series = (manifest.cluster.clone().or_else(|| first.clone()), tables, copy.is_empty);
+        let series = (
+            manifest.cluster.clone().or_else(|| first.clone()),
+            tables,
+            manifest.excluded.clone(),
+            copy.is_empty,
+        );
         Some((
             RetentionCandidate { time: copy.time(), series, is_complete: copy.is_complete() },
             reasons,
@@ -117,6 +124,9 @@ fn apply_rules(
     let (candidates, slots): (Vec<_>, Vec<_>) = candidates.unzip();
     for (slot, reasons) in slots.into_iter().zip(rules.reasons(&candidates, now)) {
         *slot = reasons;
+    }
+    for pinned in decisions.iter_mut().filter(|decision| decision.copy.is_pinned) {
+        pinned.reasons.push("pinned".to_owned());
     }
     let all: Vec<_> = decisions.iter().map(|decisions| &decisions.copy).collect();
     let newest = all.iter().rfind(|copy| copy.is_complete());
@@ -175,6 +185,7 @@ mod tests {
             form: BackupFileFormat::Sqlite,
             compression: Compression::None,
             tables: tables.iter().map(|table| (*table).to_owned()).collect(),
+            excluded: catalog::Exclusions::default(),
             empty: None,
             successor: false,
             recipients: Vec::new(),
@@ -192,6 +203,7 @@ mod tests {
             modified: time,
             manifest,
             is_empty: false,
+            is_pinned: false,
             verified: None,
             estimated_time: None,
         }
@@ -205,6 +217,8 @@ mod tests {
             keep_last,
             keep_daily,
             keep_weekly,
+            keep_hourly: None,
+            keep_yearly: None,
             keep_monthly: None,
             keep_within: None,
         };

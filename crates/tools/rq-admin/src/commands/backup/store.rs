@@ -62,7 +62,12 @@ pub async fn run(context: &Context, Store::Check { url }: &Store) -> Result<(), 
     }
     let mut text = table(&[], rows);
     if failure.is_none() {
-        text.push_str(&format!("{store} is usable for backups and the archive\n"));
+        let archive = if store.cold_storage_class().is_some() {
+            ", but its storage class is not for"
+        } else {
+            " and"
+        };
+        text.push_str(&format!("{store} is usable for backups{archive} the archive\n"));
     }
     let url = store.to_string();
     let data = json!({ "url": url, "usable": failure.is_none(), "checks": data });

@@ -30,10 +30,7 @@ pub(crate) fn check_target(to: &Path) -> Result<(), Failure> {
     }
     // SQLite would apply a leftover WAL or journal to the restored file.
     let names = ["", "-wal", "-journal"].map(|ending| format!("{name}{ending}"));
-    match names
-        .iter()
-        .find(|name| Path::new(name).exists() && !(Path::new(name) == to && is_empty(to)))
-    {
+    match names.iter().find(|name| Path::new(name).exists() && !is_empty(Path::new(name))) {
         Some(taken) => Err(Failure::new(
             Exit::Refused,
             format!("{taken} exists: move it, or choose another file name"),

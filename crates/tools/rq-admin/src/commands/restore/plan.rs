@@ -32,6 +32,7 @@ use crate::{
     },
     cli::RestoreFrom,
     cluster::{Cluster, ClusterRequests as _},
+    commands::archive::tree_restore,
     counted,
     signals::unless_stopped,
 };
@@ -49,7 +50,9 @@ type Definitions = BTreeMap<(String, String), DefinitionPair>;
 /// `restore plan`.
 pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
-    if super::conditions::is_skipped(context, from).await? {
+    if Box::pin(tree_restore::run(context, from, true)).await?
+        || super::conditions::is_skipped(context, from).await?
+    {
         return Ok(());
     }
     if !from.tables.is_empty() {

@@ -34,7 +34,7 @@ use crate::{
     },
     cli::{Boot, RestoreFrom},
     cluster::{Cluster, ClusterRequests as _},
-    commands::rows,
+    commands::{archive::tree_restore, rows},
     signals::unless_stopped,
 };
 
@@ -50,7 +50,9 @@ struct ReplaceOptions {
 /// `restore run`: boots a single node, and loads into a larger cluster.
 pub async fn restore(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
     let from = &RestoreFrom { source: context.locate(&from.source), ..from.clone() };
-    if conditions::is_skipped(context, from).await? {
+    if Box::pin(tree_restore::run(context, from, false)).await?
+        || conditions::is_skipped(context, from).await?
+    {
         return Ok(());
     }
     if !from.tables.is_empty() {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rq_health::history::LogPosition;
-use rq_terminal::failure::Failure;
+use rq_terminal::failure::{Exit, Failure};
 
 use super::file;
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
     cli::{RecoveryTarget, RestoreFrom},
     commands::archive::{
         restore::{self, ChosenPoint},
-        target,
+        target, tree_restore,
     },
     signals::unless_stopped,
 };
@@ -68,12 +68,28 @@ impl RestoreSource {
             return Ok(Self::Point(Box::new(point)));
         }
         let path = catalog::resolve_at(location, at).await?;
+        if path != location
+            && let Ok(manifest) = BackupFile::find(&path).await?.manifest
+            && !manifest.excluded.is_empty()
+        {
+            let message = format!(
+                "{} has no full backup. To use the newest partial one, {}, name it: {}",
+                location.display(),
+                manifest.excluded,
+                path.display()
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
         Ok(Self::Backup(ChosenBackup { is_from_directory: path != location, path }))
     }
 
     /// [`Self::choose`] for `restore plan` and `restore run`, where `--to` prefers an archive.
     pub(crate) async fn choose_for(context: &Context, from: &RestoreFrom) -> Result<Self, Failure> {
-        Self::choose(context, &from.source, from.at.as_ref(), from.to.is_some()).await
+        let chosen = Self::choose(context, &from.source, from.at.as_ref(), from.to.is_some()).await;
+        match chosen {
+            Err(failure) => Err(tree_restore::advise(context, &from.source, failure).await),
+            chosen => chosen,
+        }
     }
 
     /// Asks whether to continue if the archive ends before the target.

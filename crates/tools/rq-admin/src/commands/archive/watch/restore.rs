@@ -1,0 +1,126 @@
+//! `archive watch --restore`: restores the databases that are archived but missing.
+//!
+//! Any doubt is an error, because an application that starts without its database creates an empty one.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use rq_archive::{Archive, Selection, WatchOptions};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+
+use crate::{
+    Context,
+    backup::catalog,
+    command_line,
+    commands::archive::{
+        store::blocking,
+        tree::ArchiveTree,
+        tree_restore::{RestoreAction, apply, is_missing},
+    },
+};
+
+/// Restores the missing databases, except those that were deleted on purpose.
+pub(super) async fn restore_missing(
+    context: &Context,
+    archive: &Archive,
+    options: &WatchOptions,
+) -> Result<(), Failure> {
+    let mut tree = ArchiveTree::list(archive.clone()).await?;
+    if matches!(options.selection, Selection::File) {
+        if !is_missing(&options.path) {
+            return Ok(());
+        }
+        tree.names.retain(String::is_empty);
+    }
+    if tree.names.is_empty()
+        && let Some(data) = blocking(archive, Archive::find_unknown_data).await?
+    {
+        return Err(Failure::new(Exit::Invalid, format!("{archive}: {data}")));
+    }
+    if let Selection::Directory(is_selected) = &options.selection {
+        tree.names.retain(|name| is_selected(name));
+    }
+    for path in tree.names.iter().map(|name| options.path_of(name)) {
+        path.try_exists().map_err(|error| catalog::unreadable(path.display(), &error))?;
+    }
+    let archived = tree.names.len();
+    tree.names.retain(|name| is_missing(&options.path_of(name)));
+    if tree.names.len() == archived {
+        revive_deleted(&tree).await?;
+    } else {
+        tree.names = without_deleted(&tree, options).await?;
+    }
+    for path in tree.names.iter().map(|name| options.path_of(name)) {
+        set_journals_aside(&path).map_err(|error| catalog::unreadable(path.display(), &error))?;
+    }
+    for (name, point) in
+        apply(&tree, None, RestoreAction::Write { to: options.path.clone(), checks: false }).await?
+    {
+        context.say(&format!("restored {} from {point}", options.path_of(&name).display()));
+    }
+    Ok(())
+}
+
+/// Forgets the deletions before anything is restored, so that the next start completes an interrupted restore.
+async fn revive_deleted(tree: &ArchiveTree) -> Result<(), Failure> {
+    let revive = |name: &str, archive: &Archive| {
+        let Some(time) = archive.deleted()? else { return Ok(()) };
+        warn(&format!(
+            "{name} was deleted at {}, but is restored because all databases are missing",
+            catalog::whole_seconds(time)
+        ));
+        archive.forget_deletion()
+    };
+    tree.map(revive).await.into_iter().collect()
+}
+
+/// Names the databases that were deleted, and returns the others.
+async fn without_deleted(
+    tree: &ArchiveTree,
+    options: &WatchOptions,
+) -> Result<Vec<String>, Failure> {
+    let deletions = tree.map(|_, archive| Ok((archive.deleted()?, archive.to_string()))).await;
+    let mut lost = Vec::new();
+    for (name, deletion) in tree.names.iter().zip(deletions) {
+        match deletion? {
+            (None, _) => lost.push(name.clone()),
+            (Some(time), url) => warn(&format!(
+                "{name} was deleted at {}, and is not restored. To bring it back: {}",
+                catalog::whole_seconds(time),
+                command_line(&[
+                    "rqctl",
+                    "restore",
+                    "run",
+                    &url,
+                    "--to",
+                    &options.path_of(name).to_string_lossy()
+                ])
+            )),
+        }
+    }
+    Ok(lost)
+}
+
+/// SQLite would apply the WAL or journal of a lost file to the restored one.
+fn set_journals_aside(database: &Path) -> io::Result<()> {
+    for suffix in ["-wal", "-journal"] {
+        let mut journal = PathBuf::from(database);
+        journal.as_mut_os_string().push(suffix);
+        if !is_missing(&journal) {
+            let aside =
+                journal.with_added_extension(format!("orphaned-{}", catalog::now().as_second()));
+            fs::rename(&journal, &aside)?;
+            warn(&format!(
+                "{} has no database, and was renamed to {}",
+                journal.display(),
+                aside.display()
+            ));
+        }
+    }
+    Ok(())
+}

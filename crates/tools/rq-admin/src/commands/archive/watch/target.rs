@@ -1,0 +1,103 @@
+//! Turns the arguments of `archive watch` into the watcher's options. Changes nothing.
+
+use std::{
+    io::{self, ErrorKind},
+    path::{self, Path, PathBuf},
+    sync::Arc,
+};
+
+use rq_archive::{Archive, PlainFile, Selection, Settings, WatchOptions};
+use rq_mount_protocol::patterns::Patterns;
+use rq_terminal::failure::{Exit, Failure};
+
+use crate::{
+    backup::catalog::{is_directory, unreadable},
+    cli::ArchiveWatch,
+    commands::archive::{
+        store::{blocking, find_catalog},
+        tree_restore::is_missing,
+    },
+};
+
+/// The most data to buffer on disk for a database while the store is unavailable.
+const SPOOL_BYTES: u64 = 1 << 30;
+
+/// Decides whether a file or a directory is watched, and checks that the location suits it.
+pub(super) async fn resolve(
+    args: &ArchiveWatch,
+    archive: &Archive,
+) -> Result<WatchOptions, Failure> {
+    let name = args.path.display();
+    let usage = |message: String| Err(Failure::new(Exit::Usage, message));
+    if name.to_string().contains("://") {
+        return usage(
+            "the first argument is the local file or directory, and the second the archive"
+                .to_owned(),
+        );
+    }
+    let path = if args.restores() { future_path(&args.path) } else { args.path.canonicalize() };
+    let path = path.map_err(|error| unreadable(&name, &error))?;
+    let (selection, scratch) = if names_directory(&args.path, archive).await? {
+        if find_catalog(archive).await?.is_some() {
+            return usage(format!(
+                "{archive} is the archive of a single database, but {name} is a directory; use another location"
+            ));
+        }
+        let patterns = Patterns::new(&args.pattern);
+        let is_selected =
+            move |name: &str| patterns.is_empty() || patterns.matches(name.as_bytes());
+        (Selection::Directory(Arc::new(is_selected)), path.join(".rq-archive"))
+    } else if args.pattern.is_empty() {
+        let scratch = path.with_added_extension("rq-archive");
+        if !(args.restores() && is_missing(&path)) {
+            check_file(args, &path, &scratch)?;
+        }
+        (Selection::File, scratch)
+    } else {
+        return usage(format!("--pattern requires a directory, and {name} is not one"));
+    };
+    let settings = Settings {
+        interval: args.interval,
+        levels: args.levels,
+        keep: (!args.once).then_some(args.keep.period),
+        proof_interval: (!args.once).then_some(args.proof_interval),
+        spool_bytes: SPOOL_BYTES,
+        scratch,
+    };
+    Ok(WatchOptions { path, selection, enables_wal: args.enable_wal, settings })
+}
+
+fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Failure> {
+    match PlainFile::open(path, scratch).map_err(|error| error.to_string()) {
+        Err(reason)
+            if !(args.enable_wal
+                && reason.contains(rq_sqlite::WatchedDatabase::NOT_IN_WAL_MODE)) =>
+        {
+            Err(Failure::new(Exit::Invalid, format!("{}: {reason}", args.path.display())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// For a missing path, the archive decides. If that is empty too, a name with an extension means a file.
+async fn names_directory(path: &Path, archive: &Archive) -> Result<bool, Failure> {
+    if is_directory(path) || path.exists() {
+        return Ok(is_directory(path));
+    }
+    let names = blocking(archive, Archive::databases).await?;
+    Ok(names.first().map_or(path.extension().is_none(), |name| !name.is_empty()))
+}
+
+/// The canonical path that a file will have once it exists. That path is the owner of its archive.
+fn future_path(path: &Path) -> io::Result<PathBuf> {
+    let path = path::absolute(path)?;
+    match (path.canonicalize(), path.parent().zip(path.file_name())) {
+        (Err(error), Some((parent, name))) if error.kind() == ErrorKind::NotFound => {
+            match path.read_link() {
+                Ok(target) => future_path(&parent.join(target)),
+                Err(_) => Ok(future_path(parent)?.join(name)),
+            }
+        }
+        (result, _) => result,
+    }
+}

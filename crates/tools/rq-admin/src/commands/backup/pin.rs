@@ -1,0 +1,40 @@
+//! `backup pin` and `unpin`. A pin is a small file next to the backup, so that it also serves one without a manifest.
+
+use std::path::Path;
+
+use rq_backup::PIN_SUFFIX;
+use rq_terminal::failure::Failure;
+use serde_json::json;
+
+use crate::{
+    Context,
+    backup::catalog::{self, BackupFile, File},
+    command_line,
+};
+
+/// Pins or unpins a backup.
+pub(super) async fn set(
+    context: &Context,
+    location: &Path,
+    is_pinned: bool,
+) -> Result<(), Failure> {
+    let path = catalog::resolve(location).await?;
+    let backup = BackupFile::find(&path).await?;
+    let (name, data) = (&backup.path, json!({ "path": backup.path, "pinned": is_pinned }));
+    let (verb, state, inverse) =
+        if is_pinned { ("pins", "pinned", "unpin") } else { ("unpins", "not pinned", "pin") };
+    if backup.is_pinned == is_pinned {
+        return context.done(&format!("nothing to do: {name} is {state}"), name, data);
+    }
+    if !context.agree(&format!("This {verb} {name}"), None, &[])? {
+        return Ok(());
+    }
+    let pin = File::of(&path)?.with_suffix(PIN_SUFFIX)?;
+    if is_pinned {
+        pin.write(format!("{}\n", catalog::whole_seconds(catalog::now())).into()).await?;
+    } else {
+        pin.remove().await?;
+    }
+    let undo = command_line(&["rqctl", "backup", inverse, name]);
+    context.changed(&format!("{name} is {state} now"), name, data, &undo)
+}

@@ -1,0 +1,77 @@
+//! Backups with exclusions, pins and permissions.
+
+use rq_tests::Node;
+
+use crate::desk::Desk;
+
+const PARTIAL: &str = "--exclude-table tokens --exclude-rows 'my users' --exclude-rows search";
+
+fn start() -> (Desk, Node) {
+    let (mut desk, node) = (Desk::new(), Node::start());
+    desk.connect(&node);
+    desk.ok(
+        "mkdir b; rqsh -c \"CREATE TABLE [my users] (id INTEGER PRIMARY KEY, name);
+         CREATE TABLE orders (user REFERENCES [my users] ON DELETE CASCADE);
+         CREATE TRIGGER cleanup AFTER DELETE ON [my users] BEGIN DELETE FROM orders; END;
+         CREATE TABLE tokens AS SELECT 'hunter2' AS token; CREATE VIRTUAL TABLE search USING fts5(text);
+         INSERT INTO [my users] VALUES (1, 'hunter2'); INSERT INTO orders VALUES (1);
+         INSERT INTO search VALUES ('hunter2'); CREATE INDEX names ON [my users] (name); ANALYZE\"",
+    );
+    (desk, node)
+}
+
+#[test]
+fn excluded_data_is_in_no_format_and_the_rest_is_untouched() {
+    let (desk, node) = start();
+    let counts = "SELECT count(*) FROM orders; SELECT count(*) FROM [my users]; SELECT count(*) FROM sqlite_schema WHERE name IN ('tokens', 'cleanup')";
+    for (name, format) in [("a.db", "sqlite"), ("b.db.gz", "delete"), ("c.sql.zst", "sql")] {
+        desk.ok(&format!(
+            "rqctl backup create {name} --format {format} {PARTIAL} --limit-rate 1MB"
+        ));
+        desk.expect(
+            &format!("rm -f out.db; rqctl restore run {name} --to out.db"),
+            0,
+            "is a partial backup, without table tokens",
+        );
+        assert_eq!(
+            desk.ok(&format!("sqlite3 out.db \"{counts}\"; grep -c hunter2 out.db || true")),
+            "1\n0\n1\n0"
+        );
+    }
+    desk.expect("rqctl backup create d.db --exclude-rows user", 9, "no table named user");
+    assert!(!desk.path("d.db").exists());
+    assert_eq!(node.value("SELECT count(*) FROM tokens"), 1);
+}
+
+#[test]
+fn a_partial_backup_never_counts_as_a_full_one() {
+    let (desk, _node) = start();
+    desk.ok(&format!("rqctl backup create b/ {PARTIAL}"));
+    desk.expect("rqctl restore run b/ --to out.db", 11, "has no full backup");
+    desk.expect("rqctl backup create b/ --max-age 1h", 0, "SHA-256");
+    desk.expect(&format!("rqctl backup create b/ --max-age 1h {PARTIAL}"), 0, "nothing to do");
+    desk.ok(&format!(
+        "rqctl backup create b/; rqctl backup create b/ {PARTIAL}; rqctl backup create b/ {PARTIAL}"
+    ));
+    desk.expect("rqctl backup prune b/ --keep-last 2 --yes", 0, "1 backup removed");
+    desk.expect("rqctl backup list b/", 0, "partial");
+    desk.expect(
+        "rqctl restore run b/ --to out.db; sqlite3 out.db 'SELECT * FROM tokens'",
+        0,
+        "hunter2",
+    );
+}
+
+#[test]
+fn a_pinned_backup_is_not_pruned() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create b/1.db --file-mode 640; rqctl backup pin b/; rqctl backup create b/2.db");
+    assert_eq!(desk.ok("stat -c %a b/1.db b/1.db.manifest.json b/2.db"), "640\n640\n600");
+    let prune = "rqctl backup prune b/ --keep-hourly 1 --keep-yearly 1 --yes";
+    desk.expect(&format!("{prune}; test -e b/1.db"), 0, "pinned");
+    desk.expect(&format!("rqctl backup unpin b/1.db; {prune}; test ! -e b/1.db"), 0, "yearly");
+    desk.expect("rqctl backup pin b/1.db", 9, "b/1.db");
+    for flags in ["- --file-mode 640", "b/ --file-mode 4755", "b/ --limit-rate 0"] {
+        desk.expect(&format!("rqctl backup create {flags}"), 2, "");
+    }
+}
