@@ -165,6 +165,8 @@ pub(crate) enum Benchmark {
     Data,
     /// The archive's effect on write latency, and a restore compared with cp and litestream.
     Archive,
+    /// `rqctl archive watch` beside litestream, with 1, 100 and 1,000 files; needs litestream and python3.
+    Watcher,
     /// Encrypted backups and restores, beside unencrypted ones.
     Encryption,
     /// The cost of recording writes, and the time to find and to undo one.

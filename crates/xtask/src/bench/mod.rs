@@ -34,6 +34,7 @@ mod steady;
 mod table;
 mod throughput;
 mod transactions;
+mod watcher;
 mod writes;
 
 use std::{
@@ -148,6 +149,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::SlowLink => slow_link::measure(&mut bench)?,
         Benchmark::Data => data::measure(&mut bench, arguments.megabytes)?,
         Benchmark::Archive => archive::measure(&mut bench, arguments.megabytes)?,
+        Benchmark::Watcher => watcher::measure(&bench, arguments.quick)?,
         Benchmark::Encryption => encryption::measure(&bench, arguments.megabytes)?,
         Benchmark::History => history::measure(&bench, arguments.quick)?,
         Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
@@ -201,6 +203,7 @@ impl Bench {
             | Benchmark::Postgres
             | Benchmark::Growth
             | Benchmark::History
+            | Benchmark::Watcher
             | Benchmark::Transactions => {
                 format!("each rate {rounds} × {seconds} s")
             }
