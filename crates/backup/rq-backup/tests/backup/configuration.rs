@@ -3,7 +3,7 @@
 use rq_backup::{BackupConfig, RestoreConfig};
 
 const UNSUPPORTED_TYPE: &str =
-    r#"unsupported storage type: "type" must be "s3", "gcs", "azure" or "file""#;
+    r#"unsupported storage type: "type" must be "s3", "gcs", "azure", "sftp", "webdav" or "file""#;
 const INVALID_INTERVAL: &str =
     r#"invalid interval: "interval" must be a positive duration such as "30s" or "1h""#;
 

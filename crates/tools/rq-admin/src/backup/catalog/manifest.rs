@@ -145,7 +145,7 @@ mod tests {
         assert_eq!((manifest.bytes, manifest.form), (9, BackupFileFormat::Sqlite));
         assert_eq!(Manifest::read(&manifest.text()).unwrap(), manifest);
         for (text, expected) in [
-            (r#"{"version": 4}"#, "a newer rqctl"),
+            (r#"{"version": 5}"#, "a newer rqctl"),
             (r#"{"version": 2}"#, "missing field"),
             ("{", "damaged"),
             ("[]", "damaged"),
