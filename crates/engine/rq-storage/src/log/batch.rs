@@ -6,10 +6,17 @@
 use std::{collections::VecDeque, path::PathBuf, sync::Arc};
 
 use super::{
+    prepare::ZEROS_BYTES,
     record::{self, Position, Record},
     shared::{Append, Operation, SegmentView, Shared},
 };
 use crate::{Error, files::File};
+
+/// After this many small batches in a row, more of them are expected.
+const SMALL_BATCHES_MIN: u32 = 8;
+
+/// How many chunks of zeros are written ahead at a time.
+const FILL_CHUNKS: usize = 4;
 
 /// The segment that records are currently written to.
 #[derive(Debug)]
@@ -25,6 +32,10 @@ pub(super) struct ActiveSegment {
     /// The offset of the next record.
     end: u64,
     pub(super) empty: bool,
+    /// The offset from which the file is only allocated.
+    pub(super) filled_end: u64,
+    /// The number of small batches since the last large one.
+    small_batches: u32,
 }
 
 impl ActiveSegment {
@@ -40,6 +51,8 @@ impl ActiveSegment {
             first_index: view.first_index,
             previous,
             end: view.end,
+            filled_end: view.length,
+            small_batches: 0,
             empty: view.next_index == view.first_index,
         }
     }
@@ -64,9 +77,32 @@ impl ActiveSegment {
         self.file
             .write_at(bytes, self.end)
             .map_err(|error| Error::io("write", &self.path, error))?;
+        self.fill_ahead(bytes.len())?;
         self.file.sync_data().map_err(|error| Error::sync(&self.path, error))?;
         self.end += bytes.len() as u64;
         self.empty = false;
+        Ok(())
+    }
+
+    /// Writes zeros after a small batch that has reached the allocated part of the file. Otherwise each of the following
+    /// syncs would also wait for the file system to record another written block.
+    fn fill_ahead(&mut self, batch_bytes: usize) -> Result<(), Error> {
+        self.small_batches =
+            if batch_bytes < ZEROS_BYTES { self.small_batches.saturating_add(1) } else { 0 };
+        let mut offset = self.end + batch_bytes as u64;
+        if offset <= self.filled_end || self.small_batches < SMALL_BATCHES_MIN {
+            return Ok(());
+        }
+        let zeros = vec![0; ZEROS_BYTES];
+        for _ in 0..FILL_CHUNKS {
+            let end = (offset + 1).next_multiple_of(ZEROS_BYTES as u64).min(self.length);
+            let length = usize::try_from(end - offset).expect("at most one chunk");
+            self.file
+                .write_at(&zeros[..length], offset)
+                .map_err(|error| Error::io("fill", &self.path, error))?;
+            offset = end;
+        }
+        self.filled_end = offset;
         Ok(())
     }
 }

@@ -303,7 +303,7 @@ impl Flusher {
     }
 
     fn write_header(&mut self, prepared: &PreparedSegment, first_index: u64) -> Result<(), Error> {
-        let PreparedSegment { number, path, file, length } = prepared;
+        let PreparedSegment { number, path, file, length, is_allocated } = prepared;
         let (number, length) = (*number, *length);
         assert!(number > self.newest_number, "segment numbers grow");
         let salt = self.options.salts.next();
@@ -329,7 +329,11 @@ impl Flusher {
             length,
             sparse_index: SparseIndex::default(),
         };
-        self.active = Some(ActiveSegment::new(&view, self.last));
+        let mut active = ActiveSegment::new(&view, self.last);
+        if *is_allocated {
+            active.filled_end = view.end;
+        }
+        self.active = Some(active);
         self.shared.lock().segments.push(view);
         Ok(())
     }

@@ -6,7 +6,8 @@
 //! flusher waits for it or creates it itself: slower, but equally correct.
 //!
 //! Written zeros make small appends faster, because their syncs change no metadata. For large appends they only double
-//! the bytes written, so the file is then allocated instead. Both kinds of file read as zeros.
+//! the bytes written, so the file is then allocated instead. Both kinds of file read as zeros. If small appends
+//! follow after all, the flusher writes zeros ahead of them (`batch`).
 //!
 //! A prepared file is complete and synced, and its name is durable, before it is handed to the flusher.
 
@@ -29,7 +30,7 @@ use crate::{
 
 /// Zeros are written in chunks of this many bytes. Linux caches the data of one write in chunks of the same size, and
 /// each later append has to process the whole chunk it falls into, so small ones make appends cheaper.
-const ZEROS_BYTES: usize = 64 << 10;
+pub(super) const ZEROS_BYTES: usize = 64 << 10;
 
 /// Zeros are synced each time this many bytes are written. With more at once, the flusher's own syncs would wait
 /// longer.
@@ -45,6 +46,8 @@ pub(super) struct PreparedSegment {
     pub(super) path: PathBuf,
     pub(super) file: Arc<dyn File>,
     pub(super) length: u64,
+    /// Whether the zeros were only allocated, and not written.
+    pub(super) is_allocated: bool,
 }
 
 /// Preallocates segment files on a helper thread, and passes them to the flusher.
@@ -251,11 +254,17 @@ impl Preparer {
             self.files.remove(path).map_err(|error| Error::io("remove", path, error))?;
         }
         let file = self.files.create(path).map_err(|error| Error::io("create", path, error))?;
-        let prepared =
-            PreparedSegment { number, path: path.to_owned(), file, length: self.segment_bytes };
+
         // If the allocation fails, writing the zeros either works or reports the cause.
         let is_allocated = self.expects_large_records.load(Ordering::Relaxed)
-            && prepared.file.allocate(self.segment_bytes).is_ok();
+            && file.allocate(self.segment_bytes).is_ok();
+        let prepared = PreparedSegment {
+            number,
+            path: path.to_owned(),
+            file,
+            length: self.segment_bytes,
+            is_allocated,
+        };
         let zeroed_bytes = if is_allocated { self.segment_bytes } else { 0 };
         // Report a failed sync as an ordinary error, not a fatal one: the file holds no records yet.
         zero(&*prepared.file, path, zeroed_bytes, self.segment_bytes).map_err(

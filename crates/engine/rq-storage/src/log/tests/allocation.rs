@@ -54,3 +54,26 @@ fn the_unwritten_end_of_a_real_segment_is_not_taken_for_damage() {
     assert_eq!((recovery.segments, recovery.torn_tail), (3, None));
     assert!(all(&log) == written);
 }
+
+#[test]
+fn zeros_are_written_once_ahead_of_small_records_in_an_allocated_segment() {
+    let fills = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&fills);
+    let files = Arc::new(FaultFiles::new(Arc::new(Hook(move |operation: &Operation<'_>| {
+        let is_fill = operation.kind == OperationKind::Write && operation.length == 64 << 10;
+        counted.fetch_add(is_fill.into(), Ordering::Relaxed);
+        Verdict::Proceed
+    }))));
+    let directory = tempfile::tempdir().unwrap();
+    let open = || open_with(&files, directory.path(), options()).unwrap().0;
+    let log = open();
+    let (large, small) = (records(1..120, 1, 5000), records(120..220, 1, 100));
+    log.append(large.clone(), ok()).unwrap();
+    fills.store(0, Ordering::Relaxed);
+    for record in &small {
+        log.append(vec![record.clone()], ok()).unwrap();
+    }
+    assert_eq!(fills.load(Ordering::Relaxed), 2, "the last two chunks of the third segment");
+    drop(log);
+    assert!(all(&open()) == [large, small].concat());
+}
