@@ -50,6 +50,11 @@ pub(crate) struct StepBudget {
     calls: AtomicU64,
     /// Interrupts a dry run. Never set while an entry is applied.
     cancel: Mutex<Option<CancelFlag>>,
+    /// Whether a client's statement is running, with or without a budget.
+    is_running: AtomicBool,
+    /// Whether a client's statement is interrupted at the first call of the handler. Never set while an entry is applied.
+    yields: AtomicBool,
+    has_yielded: AtomicBool,
 }
 
 impl StepBudget {
@@ -63,7 +68,7 @@ impl StepBudget {
         let quantum = i32::try_from(STEP_QUANTUM).expect("the quantum is small");
         writer.progress_handler(
             quantum,
-            Some(move || handler.is_cancelled() || !handler.count_call()),
+            Some(move || handler.is_cancelled() || handler.must_yield() || !handler.count_call()),
         )?;
         Ok(budget)
     }
@@ -71,6 +76,24 @@ impl StepBudget {
     /// Lets `cancel` interrupt all statements, until this is called with `None`.
     pub(crate) fn set_cancel(&self, cancel: Option<CancelFlag>) {
         *lock(&self.cancel) = cancel;
+    }
+
+    /// Sets whether clients' statements are interrupted after [`STEP_QUANTUM`] steps.
+    pub(crate) fn set_yields(&self, yields: bool) {
+        self.yields.store(yields, Ordering::Relaxed);
+        self.has_yielded.store(false, Ordering::Relaxed);
+    }
+
+    /// Whether a statement was interrupted because of [`Self::set_yields`].
+    pub(crate) fn has_yielded(&self) -> bool {
+        self.has_yielded.load(Ordering::Relaxed)
+    }
+
+    fn must_yield(&self) -> bool {
+        let must_yield =
+            self.yields.load(Ordering::Relaxed) && self.is_running.load(Ordering::Relaxed);
+        self.has_yielded.fetch_or(must_yield, Ordering::Relaxed);
+        must_yield
     }
 
     fn is_cancelled(&self) -> bool {
@@ -83,11 +106,13 @@ impl StepBudget {
         self.checks_left.store(steps.div_ceil(STEP_QUANTUM), Ordering::Relaxed);
         self.calls.store(0, Ordering::Relaxed);
         self.is_armed.store(steps > 0, Ordering::Relaxed);
+        self.is_running.store(true, Ordering::Relaxed);
     }
 
     /// Removes the limit, and returns whether it was exceeded.
     pub(crate) fn disarm(&self) -> bool {
         self.is_armed.store(false, Ordering::Relaxed);
+        self.is_running.store(false, Ordering::Relaxed);
         self.is_exceeded.load(Ordering::Relaxed)
     }
 

@@ -49,6 +49,8 @@ pub enum DryRunError {
     Aborted(Box<TimedOutcome>),
     /// The call was cancelled. The transaction may be continued later.
     Interrupted,
+    /// A statement was too long for [`Writer::with_short_statements`]. The transaction may be continued later.
+    Yielded,
     /// A local failure. The transaction may be continued later.
     Local(LocalError),
 }
@@ -132,6 +134,15 @@ impl Writer {
     /// The session's counters in the open dry run.
     pub fn counters(&self) -> Counters {
         self.session.counters()
+    }
+
+    /// Runs `calls` of a dry run on a thread that must not be occupied for long. A statement that needs more than a
+    /// thousand steps ends the dry run with [`DryRunError::Yielded`].
+    pub fn with_short_statements<T>(&mut self, calls: impl FnOnce(&mut Self) -> T) -> T {
+        self.session.steps.set_yields(true);
+        let result = calls(self);
+        self.session.steps.set_yields(false);
+        result
     }
 
     /// Replaces the open dry run by that of `transcript`. Its results are compared unless they are known to be
@@ -267,6 +278,11 @@ impl Writer {
             self.session.steps.set_cancel(Some(cancel.clone()));
             let attempt = run.attempt(&mut self.session, &mut collector, compares, &mut action);
             self.session.steps.set_cancel(None);
+            // A virtual table may have turned the interruption into an ordinary result.
+            if self.session.steps.has_yielded() {
+                self.session.abandon().map_err(|error| DryRunError::Local(local(error)))?;
+                return Err(DryRunError::Yielded);
+            }
             let halt = match attempt {
                 Ok(value) => {
                     self.dry_run = Some(run);
@@ -313,6 +329,7 @@ impl DryRun {
     ) -> Result<T, DryRunStop> {
         let Self { transcript, writes, settings, plan, suspended, has_moved_rows } = self;
         let request = request(transcript.session);
+        session.enter_thread();
         if suspended.is_none() {
             session.changes.listen(false);
             session.begin_for_sql()?;

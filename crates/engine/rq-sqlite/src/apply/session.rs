@@ -97,7 +97,9 @@ struct InternalStatements {
     savepoint_unit: PreparedStatement,
     release_unit: PreparedStatement,
     rollback_to_unit: PreparedStatement,
-    page_count: PreparedStatement,
+    /// The savepoint of a client's outermost transaction.
+    savepoint_client: PreparedStatement,
+    release_client: PreparedStatement,
 }
 
 impl InternalStatements {
@@ -112,7 +114,8 @@ impl InternalStatements {
             savepoint_unit: prepare("SAVEPOINT rq_unit")?,
             release_unit: prepare("RELEASE rq_unit")?,
             rollback_to_unit: prepare("ROLLBACK TO rq_unit")?,
-            page_count: prepare("PRAGMA page_count")?,
+            savepoint_client: prepare("SAVEPOINT rq_client_0")?,
+            release_client: prepare("RELEASE rq_client_0")?,
         })
     }
 }
@@ -288,6 +291,11 @@ impl WriterConnection {
                 .cast_signed()
                 .saturating_sub(self.entry_context.total_changes_before()),
         }
+    }
+
+    /// Continues the open transaction on this thread, which has its own count of refused writes.
+    pub(crate) fn enter_thread(&mut self) {
+        self.refused_writes = disk_full::refused_writes();
     }
 
     /// Whether a write has found the disk full since the transaction began.

@@ -35,7 +35,7 @@ impl<'a> RawPages<'a> {
         Self { database: unsafe { connection.handle() }, connection: PhantomData }
     }
 
-    /// The number of pages when the transaction began, or after [`Self::finish`].
+    /// The number of pages. Pages that were written here count only after [`Self::finish`].
     pub(crate) fn count(self) -> u32 {
         // SAFETY: the connection is alive.
         unsafe { rq_page_count(self.database) }

@@ -30,14 +30,22 @@ impl WriterConnection {
 
     /// Opens a client's savepoint at this depth of the client's stack.
     pub(crate) fn open_savepoint(&mut self, depth: usize) -> Result<(), SqliteError> {
-        self.connection.execute_batch(&format!("SAVEPOINT rq_client_{depth}"))?;
+        if depth == 0 {
+            run(&mut self.internal.savepoint_client)?;
+        } else {
+            self.connection.execute_batch(&format!("SAVEPOINT rq_client_{depth}"))?;
+        }
         self.changes.open(Savepoint::Client(depth));
         Ok(())
     }
 
     /// Ends the savepoint at `depth` and those above it, and keeps their effect.
     pub(crate) fn release_savepoint(&mut self, depth: usize) -> Result<(), SqliteError> {
-        self.connection.execute_batch(&format!("RELEASE rq_client_{depth}"))?;
+        if depth == 0 {
+            run(&mut self.internal.release_client)?;
+        } else {
+            self.connection.execute_batch(&format!("RELEASE rq_client_{depth}"))?;
+        }
         self.changes.release(Savepoint::Client(depth));
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Measures the size of the database, and limits its growth during a request.
 
 use super::WriterConnection;
-use crate::{entry::Budget, error::SqliteError};
+use crate::{entry::Budget, error::SqliteError, file::raw::RawPages};
 
 impl WriterConnection {
     /// Sets the exact page limit for the client's statements in the request that is starting. Internal statements are
@@ -9,14 +9,14 @@ impl WriterConnection {
     pub(crate) fn limit_pages(&mut self, budget: Budget) -> Result<(), SqliteError> {
         self.pages.lift(&self.connection)?;
         if budget.pages > 0 {
-            self.request_page_limit = Some(self.page_count()?.saturating_add(budget.pages));
+            self.request_page_limit = Some(self.page_count().saturating_add(budget.pages));
         }
         Ok(())
     }
 
     /// Makes sure that the page limit is not above what any request of the entry may reach.
     pub(crate) fn guard_pages(&mut self, budget: Budget) -> Result<(), SqliteError> {
-        let pages = if budget.pages == 0 { 0 } else { self.page_count()? };
+        let pages = if budget.pages == 0 { 0 } else { self.page_count() };
         self.pages.guard(&self.connection, pages, budget.pages)
     }
 
@@ -25,19 +25,10 @@ impl WriterConnection {
         self.pages.lift(&self.connection)
     }
 
-    /// The size of the database in pages, as the running transaction sees it.
-    pub(crate) fn page_count(&mut self) -> Result<u64, SqliteError> {
-        let statement = &mut self.internal.page_count;
-        let count = match statement.step() {
-            Ok(true) => match statement.value(0) {
-                rq_sql::ValueRef::Integer(count) => Ok(u64::try_from(count).unwrap_or_default()),
-                _ => Ok(0),
-            },
-            Ok(false) => Ok(0),
-            Err(error) => Err(error),
-        };
-        statement.reset();
-        count
+    /// The size of the database in pages, as the running transaction sees it. The PRAGMA would be compiled for each use.
+    fn page_count(&self) -> u64 {
+        debug_assert!(self.is_in_transaction(), "the size is known only in a transaction");
+        RawPages::of(&self.connection).count().into()
     }
 
     /// Whether the database has `auto_vacuum`, which `PRAGMA incremental_vacuum` needs.
