@@ -2,6 +2,7 @@
 //!
 //! Most reads take SQLite microseconds, less than waking a thread. So they start on the async worker that
 //! received them, with an allowance of [`PERMIT_STEPS`]. If they need more, they start over on a thread that may block.
+//! The short statements of interactive transactions take the same permits (`serving/transaction/short_calls.rs`).
 //!
 //! The allowance cannot interrupt a single VM step that takes long, or a file system that hangs. So there are fewer
 //! permits than workers, and one worker is always left for everything else.
@@ -27,7 +28,7 @@ impl WorkerPermits {
     }
 
     /// Takes a permit if one is free.
-    fn try_take(&self) -> Option<SemaphorePermit<'_>> {
+    pub(crate) fn try_take(&self) -> Option<SemaphorePermit<'_>> {
         self.0.try_acquire().ok()
     }
 

@@ -4,7 +4,7 @@ use std::{
     collections::HashMap,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -53,6 +53,8 @@ pub(crate) struct Shape {
     scanned_rows: AtomicU64,
     total_ns: AtomicU64,
     longest_ns: AtomicU64,
+    /// Whether such a statement was once too long for an async worker, in an interactive transaction.
+    pub(crate) is_long: AtomicBool,
 }
 
 /// The statistics of one statement shape.

@@ -11,18 +11,21 @@ use rq_sqlite::{
     CancelFlag, DryRunError, EntryTransaction, LocalKind, StepResult, Writer, versioned_extensions,
 };
 
+use rq_storage::Execution;
+
 use super::{
     Transactions,
     error::{self, SessionError, StatementError},
     lock::{AbortReason, Claimant, LockUseGuard},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
+    short_calls,
     writer_use::{InterruptOnDrop, WriterUse},
 };
 use crate::{
     Error, Level, Request,
     base::{
         command::{Stamper, Work},
-        observe::metrics::Metrics,
+        observe::{metrics::Metrics, shapes::Shape},
     },
     serving::read::ROUND_TIMEOUT,
 };
@@ -40,7 +43,7 @@ enum WriterOutcome {
     Unprepared,
 }
 
-/// The inputs that [`advance`] needs on the applier's thread.
+/// The inputs that [`advance`] needs.
 struct WriterContext {
     cancel: CancelFlag,
     /// The rules of the next entry.
@@ -74,7 +77,7 @@ impl Transactions {
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
         };
         let interrupter = self.writer_use.begin(id, user, shapes.first().cloned());
-        let reply = self.run(call, interrupter).await;
+        let reply = self.run(call, shapes.first().map(Arc::as_ref), interrupter).await;
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
             self.writes.count(&shapes, std::slice::from_ref(result));
         }
@@ -121,12 +124,7 @@ impl Transactions {
         }
         let mut in_use = None;
         if self.lock.abort_reason(id).is_none() {
-            // The transaction must see every write that was acknowledged before this call, also by a newer leader.
-            let barrier = Request::query(Vec::new(), Level::Linearizable);
-            let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
-            self.reads.establish(&barrier, ROUND_TIMEOUT).await?;
-            self.lock.admit_waiter()?;
-            in_use = self.lock.acquire(claimant).await;
+            in_use = self.wait_for_lock(claimant).await?;
         }
         let Some(abort) = self.lock.abort_reason(id) else {
             return in_use.ok_or_else(|| error::lock_timeout(limits.lock_wait));
@@ -138,10 +136,57 @@ impl Transactions {
         })
     }
 
+    /// Acquires the write lock, and confirms that this node has every write that was acknowledged before this call.
+    async fn wait_for_lock(&self, claimant: Claimant) -> Result<Option<LockUseGuard<'_>>, Error> {
+        let arrival = self.freshness.now();
+        // In a queue, the commits of the earlier transactions are usually the confirmation.
+        if !self.lock.has_waiting_transaction() {
+            self.confirm_leadership().await?;
+        }
+        self.lock.admit_waiter()?;
+        let confirmation = async {
+            if self.freshness.covers(arrival) {
+                Ok(())
+            } else {
+                Box::pin(self.confirm_leadership()).await
+            }
+        };
+        self.lock.acquire_if(claimant, confirmation).await
+    }
+
+    async fn confirm_leadership(&self) -> Result<(), Error> {
+        let barrier = Request::query(Vec::new(), Level::Linearizable);
+        let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
+        self.freshness.confirm_by(self.reads.establish(&barrier, ROUND_TIMEOUT)).await.map(drop)
+    }
+
+    /// Executes a call on this async worker; `None` if the call must go to the applier's thread.
+    fn advance_here(
+        &self,
+        call: &LeaderCall,
+        shape: Option<&Shape>,
+        context: &WriterContext,
+    ) -> Option<Result<WriterOutcome, DryRunError>> {
+        let engine = &self.state.engine;
+        if !self.short_calls.admit(call, shape) {
+            return None;
+        }
+        let _permit = match self.base.environment.execution {
+            Execution::Threads => Some(engine.permits.try_take()?),
+            Execution::Inline => None,
+        };
+        engine.applier.try_with_writer(|writer| {
+            short_calls::is_ready(writer, call).then(|| {
+                writer.with_short_statements(|writer| advance(writer, call.clone(), context))
+            })
+        })?
+    }
+
     /// Executes the action of a call that holds the write lock.
     async fn run(
         &self,
         call: LeaderCall,
+        shape: Option<&Shape>,
         interrupter: InterruptOnDrop,
     ) -> Result<Reply, SessionError> {
         let context = WriterContext {
@@ -152,14 +197,19 @@ impl Transactions {
             stamper: Arc::clone(&self.stamper),
             metrics: Arc::clone(&self.base.metrics),
         };
-        let work = move |writer: &mut Writer| advance(writer, call, &context);
-        let advance = tokio::select! {
-            biased;
-            advance = self.state.engine.applier.borrow_writer(work) => advance.ok_or(Error::ShuttingDown)?,
-            index = self.blocked_entry() => {
-                drop(interrupter);
-                self.state.progress.wait_applied(index, ROUND_TIMEOUT).await?;
-                return Ok(Reply::SendTranscript);
+        let id = call.id;
+        let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {
+            advance
+        } else {
+            let work = move |writer: &mut Writer| advance(writer, call, &context);
+            tokio::select! {
+                biased;
+                advance = self.state.engine.applier.borrow_writer(work) => advance.ok_or(Error::ShuttingDown)?,
+                index = self.blocked_entry() => {
+                    drop(interrupter);
+                    self.state.progress.wait_applied(index, ROUND_TIMEOUT).await?;
+                    return Ok(Reply::SendTranscript);
+                }
             }
         };
         // A proposed commit cannot be interrupted, and is reported as an entry if it is slow.
@@ -175,6 +225,10 @@ impl Transactions {
                     statements: Vec::new(),
                 };
                 self.writes.batcher.propose_locked(Work::Batch(vec![empty]), 0).await?;
+                Ok(Reply::SendTranscript)
+            }
+            Err(DryRunError::Yielded) => {
+                self.short_calls.record_long(id, shape);
                 Ok(Reply::SendTranscript)
             }
             Err(DryRunError::Conflict) => Err(error::conflict()),
@@ -215,8 +269,8 @@ impl Transactions {
         let bytes = sizes.sum();
         let base = transaction.base;
         let id = transaction.id;
-        let entry =
-            self.writes.batcher.propose_locked(Work::Transaction(transaction), bytes).await?;
+        let proposal = self.writes.batcher.propose_locked(Work::Transaction(transaction), bytes);
+        let entry = self.freshness.confirm_by(proposal).await?;
         let follows_base = entry.index == base + 1;
         debug_assert!(
             follows_base || entry.outcome.error.is_some(),
@@ -236,7 +290,7 @@ impl Transactions {
     }
 }
 
-/// Opens the dry run of a call if necessary, and executes the call's action. Runs on the applier's thread.
+/// Opens the dry run of a call if necessary, and executes the call's action.
 fn advance(
     writer: &mut Writer,
     call: LeaderCall,

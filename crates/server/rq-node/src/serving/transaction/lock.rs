@@ -136,12 +136,25 @@ impl WriteLock {
 
     /// Acquires the write lock; `None` if the lock timeout expires first.
     pub(crate) async fn acquire(&self, claimant: Claimant) -> Option<LockUseGuard<'_>> {
+        self.acquire_if(claimant, async { Ok(()) }).await.ok()?
+    }
+
+    /// Like [`Self::acquire`], but awaits `condition` when it is the claimant's turn, before the claimant holds the lock.
+    ///
+    /// # Errors
+    /// The error of `condition`.
+    pub(crate) async fn acquire_if(
+        &self,
+        claimant: Claimant,
+        condition: impl Future<Output = Result<(), Error>>,
+    ) -> Result<Option<LockUseGuard<'_>>, Error> {
         let exclusive = async {
             let turn = Arc::clone(&self.turn).lock_owned().await;
-            (Arc::clone(&self.gate).write_owned().await, turn)
+            condition.await?;
+            Ok::<_, Error>((Arc::clone(&self.gate).write_owned().await, turn))
         };
-        let (_gate, _turn) =
-            self.wait(Some(claimant.clone()), self.limits.lock_wait, exclusive).await?;
+        let grant = self.wait(Some(claimant.clone()), self.limits.lock_wait, exclusive).await;
+        let Some((_gate, _turn)) = grant.transpose()? else { return Ok(None) };
         let id = claimant.id;
         let since = Instant::now();
         let mut state = lock(&self.state);
@@ -156,7 +169,7 @@ impl WriteLock {
             _gate,
             _turn,
         });
-        Some(LockUseGuard { lock: self, id })
+        Ok(Some(LockUseGuard { lock: self, id }))
     }
 
     /// Releases the lock, if this transaction holds it.
@@ -170,6 +183,11 @@ impl WriteLock {
         if lock(&self.state).waiting.is_empty() {
             new_waiter.await;
         }
+    }
+
+    /// Whether a transaction waits for the lock.
+    pub(crate) fn has_waiting_transaction(&self) -> bool {
+        lock(&self.state).waiting.values().any(|(claimant, _)| claimant.is_some())
     }
 
     /// Whether a transaction holds the lock.

@@ -4,7 +4,8 @@
 //! 1. The [`Session`](crate::Session) creates a `coordinator` on the client's node, which keeps the transcript.
 //!    Until the first write, statements run there on a snapshot (`read/snapshot.rs`).
 //! 2. From the first write on, each statement is a call to the leader (`protocol`). The leader takes the
-//!    write lock (`lock`), and runs the statement in a dry run (`leader`).
+//!    write lock (`lock`), confirms that it has all acknowledged writes (`freshness`), and runs the statement in a dry
+//!    run (`leader`), usually without leaving the async worker (`short_calls`).
 //! 3. If the leader has no dry run of this transcript (it is new, or the lock was lost), it revalidates the transcript.
 //! 4. At COMMIT the leader rolls the dry run back and proposes one entry, which takes effect only directly after the
 //!    base of the dry run.
@@ -14,12 +15,14 @@
 
 pub(crate) mod coordinator;
 pub(crate) mod error;
+pub(crate) mod freshness;
 mod leader;
 pub(crate) mod listing;
 pub(crate) mod lock;
 pub(crate) mod outcome;
 pub(crate) mod protocol;
 pub(crate) mod result;
+pub(crate) mod short_calls;
 pub(crate) mod writer_use;
 
 use std::{sync::Arc, time::Duration};
@@ -40,10 +43,12 @@ use crate::{
         read::Reads,
         transaction::{
             error::SessionError,
+            freshness::Freshness,
             listing::Listings,
             lock::WriteLock,
             outcome::TransactionOutcome,
             protocol::{Action, LeaderCall, Reply},
+            short_calls::ShortCalls,
             writer_use::WriterUse,
         },
         write::Writes,
@@ -62,6 +67,8 @@ pub(crate) struct Transactions {
     pub(crate) listings: Listings,
     pub(crate) lock: Arc<WriteLock>,
     pub(crate) writer_use: Arc<WriterUse>,
+    pub(crate) short_calls: ShortCalls,
+    pub(crate) freshness: Freshness,
     pub(crate) stamper: Arc<Stamper>,
 
     pub(crate) writes: Arc<Writes>,

@@ -21,7 +21,9 @@
 //!
 //! # Invariants
 //! - Entries are applied in the order of the log, each exactly once.
-//! - Only the thread uses the writer connection. The checkpointer borrows the connection between two jobs, through
+//! - Only the thread applies entries. While the thread is idle, a transaction may use the writer connection on its own
+//!   async worker ([`Applier::try_with_writer`]).
+//! - The checkpointer borrows the connection between two jobs, through
 //!   [`Applier::with_writer`]. It waits for one job only, not for the rest of a run: the WAL would grow meanwhile.
 
 pub(crate) mod attempts;
@@ -39,7 +41,7 @@ mod worker;
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, Weak,
         atomic::{AtomicBool, Ordering},
         mpsc,
     },
@@ -87,6 +89,8 @@ enum Driver {
 
 /// A worker driven by the applier's thread.
 struct ThreadedWorker {
+    /// Owned by the thread, which holds the lock while it handles a message.
+    worker: Weak<Mutex<Worker>>,
     queue: Mutex<Option<mpsc::Sender<Message>>>,
     /// A separate queue, so that borrowers do not wait for queued entries.
     borrowers: mpsc::Sender<Borrower>,
@@ -279,6 +283,16 @@ impl Applier {
         }
     }
 
+    /// Runs `work` on the calling thread if the writer connection is free; `None` otherwise.
+    pub(crate) fn try_with_writer<R>(&self, work: impl FnOnce(&mut Writer) -> R) -> Option<R> {
+        match &self.driver {
+            Driver::Inline(worker) => lock(worker).as_mut()?.writer.as_mut().map(work),
+            Driver::Thread(threaded) => {
+                threaded.worker.upgrade()?.try_lock().ok()?.writer.as_mut().map(work)
+            }
+        }
+    }
+
     /// Like [`Self::with_writer`], for async workers. The work is done even if the future is dropped.
     pub(crate) async fn borrow_writer<R: Send + 'static>(
         &self,
@@ -310,13 +324,25 @@ impl Applier {
 }
 
 impl ThreadedWorker {
-    fn start(mut worker: Worker, borrowers: mpsc::Sender<Borrower>) -> std::io::Result<Self> {
+    fn start(worker: Worker, borrowers: mpsc::Sender<Borrower>) -> std::io::Result<Self> {
         let (queue, messages) = mpsc::channel();
+        let owned = Arc::new(Mutex::new(worker));
+        let worker = Arc::downgrade(&owned);
+        let run = move || {
+            for message in messages {
+                let completion = lock(&owned).handle(message);
+                // The lock is released first, because the next transaction wants the writer as soon as this one is committed.
+                if let Some(completion) = completion {
+                    completion.deliver();
+                }
+            }
+        };
         let thread = thread::Builder::new()
             .name("rq-applier".to_owned())
             .stack_size(STACK_BYTES)
-            .spawn(move || messages.iter().for_each(|message| worker.handle(message)))?;
+            .spawn(run)?;
         Ok(Self {
+            worker,
             queue: Mutex::new(Some(queue)),
             borrowers,
             thread: Mutex::new(Some(thread)),

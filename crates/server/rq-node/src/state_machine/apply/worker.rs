@@ -4,6 +4,7 @@ use std::sync::{Arc, mpsc};
 
 use rq_sqlite::{Applied, ApplyError, Entry, Operation, Replacer, RequestOutcome, Writer};
 use rq_transport::handoff;
+use tokio::sync::mpsc::UnboundedSender;
 
 use super::{
     ApplierParts, ApplyEvent, Borrower, Message,
@@ -68,6 +69,21 @@ enum JobOutcome {
     Parked(Obstacle),
 }
 
+/// The last events of a run of jobs.
+pub(super) struct Completion {
+    reports: UnboundedSender<ApplyEvent>,
+    last_outcome: Option<ApplyEvent>,
+    result: Result<(), String>,
+}
+
+impl Completion {
+    /// Sends the events, and runs the tasks of Raft that wait for them.
+    pub(super) fn deliver(self) {
+        let events = self.last_outcome.into_iter().chain([ApplyEvent::Finished(self.result)]);
+        handoff::scope(|| events.for_each(|event| drop(self.reports.send(event))));
+    }
+}
+
 impl Worker {
     pub(super) fn new(core: ApplierParts, borrowers: mpsc::Receiver<Borrower>) -> Self {
         let ApplierParts {
@@ -116,7 +132,7 @@ impl Worker {
         }
     }
 
-    pub(super) fn handle(&mut self, message: Message) {
+    pub(super) fn handle(&mut self, message: Message) -> Option<Completion> {
         match message {
             Message::Apply(jobs, reports) => {
                 // Sending fails if the runtime was shut down; then nobody waits any more.
@@ -133,10 +149,7 @@ impl Worker {
                 if let Err(reason) = &self.health {
                     self.progress.set_stopped(reason.clone());
                 }
-                handoff::scope(|| {
-                    last_outcome.into_iter().for_each(send);
-                    send(ApplyEvent::Finished(self.health.clone()));
-                });
+                return Some(Completion { reports, last_outcome, result: self.health.clone() });
             }
             Message::DeferredEntries(entries) => {
                 self.run_unless_failed(|worker| worker.apply_later(entries, FaultPolicy::Retry));
@@ -159,6 +172,7 @@ impl Worker {
                 drop(done.send(result));
             }
         }
+        None
     }
 
     /// Applies entries for which openraft does not wait, and stops the node if that fails.

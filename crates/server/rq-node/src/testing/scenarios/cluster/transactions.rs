@@ -434,3 +434,59 @@ async fn overlapping_snapshots_do_not_keep_the_wal_from_restarting() {
     }
     cluster.close().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_long_statement_leaves_the_async_worker_and_takes_effect_once() {
+    let (cluster, [leader, follower, _]) = three_nodes(|_| {}).await;
+    done(&leader, &["CREATE VIRTUAL TABLE words USING fts5(x)"]).await;
+    let numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500)";
+    let is_long = |sql: &str| {
+        let shapes = leader.inner().serving.writes.shapes.of(&[Statement::new(sql)]);
+        shapes[0].is_long.load(std::sync::atomic::Ordering::Relaxed)
+    };
+    for (node, table) in [(&leader, "other"), (&follower, "words")] {
+        let short = format!("INSERT INTO {table} VALUES (random())");
+        let long = format!("{numbers} INSERT INTO {table} SELECT i FROM n");
+        let first = format!("SELECT x FROM {table} WHERE rowid = 1");
+        let mut client = Client::new(node);
+        client.run(&["BEGIN", &short, "SAVEPOINT s", &short]).await;
+        let random = client.value(&first).await;
+        client.run(&[&long, "ROLLBACK TO s", &long, "COMMIT"]).await;
+        assert!(is_long(&long) && !is_long(&first));
+        assert_eq!(client.value(&first).await, random);
+        assert_eq!(
+            client.value(&format!("SELECT count(*) FROM {table}")).await,
+            Value::Integer(501)
+        );
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_in_the_queue_of_a_deposed_leader_sees_the_writes_of_the_new_one() {
+    let (cluster, [old, other, _]) = three_nodes(|_| {}).await;
+    let [mut holder, mut next, mut last] = [(); 3].map(|()| Client::new(&old));
+    holder.run(&["BEGIN IMMEDIATE"]).await;
+    let late = async {
+        sleep(Duration::from_millis(10)).await;
+        cluster.board.isolate(&address("a"), &cluster.addresses(), true);
+        let consensus = &other.inner().replication.consensus;
+        consensus.elect_early(consensus.term()).await;
+        sleep(Duration::from_millis(50)).await;
+        insert(&other, 1).await.unwrap();
+        assert!(old.inner().replication.consensus.leads(), "the old lease has not expired");
+        let release = async {
+            sleep(Duration::from_millis(10)).await;
+            holder.run(&["ROLLBACK"]).await;
+            sleep(Duration::from_secs(2)).await;
+            cluster.board.isolate(&address("a"), &cluster.addresses(), false);
+        };
+        let read = async {
+            last.run(&["BEGIN IMMEDIATE"]).await;
+            assert_eq!(last.value(COUNT).await, Value::Integer(1));
+        };
+        tokio::join!(read, release);
+    };
+    tokio::join!(next.run(&["BEGIN IMMEDIATE", "ROLLBACK"]), late);
+    cluster.close().await;
+}
