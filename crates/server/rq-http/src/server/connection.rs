@@ -25,6 +25,7 @@ use crate::{
     server::{
         activity::{Phase, ShutdownStage, TrackedConnection, Verdict},
         exchange::{self, ConnectionContext},
+        self_wakes,
         service::Service,
         stream::ClientSocket,
         target::QueryStash,
@@ -132,7 +133,7 @@ where
     let respond = service_fn(move |request| exchange::run(Arc::clone(&link), request));
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), respond));
     let mut is_closing = false;
-    poll_fn(|context: &mut Context<'_>| {
+    let serving = poll_fn(|context: &mut Context<'_>| {
         activity.register(context.waker());
         if activity.verdict() == Verdict::Close {
             return Poll::Ready(Ok(()));
@@ -148,8 +149,8 @@ where
             connection.as_mut().graceful_shutdown();
         }
         connection.as_mut().poll(context)
-    })
-    .await
+    });
+    self_wakes::absorb(pin!(serving)).await
 }
 
 /// Configures HTTP/1 and HTTP/2. The connection monitor enforces the timeouts.

@@ -12,6 +12,7 @@ pub(crate) mod outgoing;
 mod relay;
 pub(crate) mod respond;
 pub(crate) mod routes;
+mod self_wakes;
 pub(crate) mod service;
 pub(crate) mod stream;
 pub(crate) mod target;
