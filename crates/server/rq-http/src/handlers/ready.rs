@@ -33,17 +33,17 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
     if let Some(at_ms) = node.removed_at_ms() {
         return Readiness::StoreUnfit { reason: crate::observe::status::removal_warning(at_ms) };
     }
-    if node.leader().is_none() {
-        return Readiness::NoLeader;
-    }
-    match node.contact_leader(call.timeout(), call.retries()).await {
-        Ok(contact) => {
-            if let Err(error) = contact.reached {
-                return Readiness::LeaderNotContactable { error };
+    let Some(leader) = node.leader() else { return Readiness::NoLeader };
+    if leader.id != node.id() {
+        match node.contact_leader(call.timeout(), call.retries()).await {
+            Ok(contact) => {
+                if let Err(error) = contact.reached {
+                    return Readiness::LeaderNotContactable { error };
+                }
             }
+            Err(Error::LeaderNotFound) => return Readiness::NoLeader,
+            Err(error) => return Readiness::LeaderNotContactable { error: error.to_string() },
         }
-        Err(Error::LeaderNotFound) => return Readiness::NoLeader,
-        Err(error) => return Readiness::LeaderNotContactable { error: error.to_string() },
     }
     if !node.is_ready() {
         return Readiness::StoreNotReady;
