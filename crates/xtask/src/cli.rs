@@ -120,7 +120,7 @@ pub(crate) struct BenchArguments {
     /// The size of the database for `data`, `pauses`, `mount`, `app` and `archive`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
-    /// For `writes` and `postgres`, puts the results into man/performance.md.
+    /// For `writes`, `postgres` and `transactions`, puts the results into man/performance.md.
     #[arg(long)]
     pub(crate) update_page: bool,
     /// Skips the startup measurement with a large database.

@@ -38,10 +38,7 @@ pub(crate) enum Figure {
     Native(&'static str),
     /// The throughput of the same workload over Hrana.
     Hrana(&'static str),
-    /// The throughput of TPC-B-like transactions in Postgres, at scale 1 with 16 clients.
-    PostgresTpcb,
-    /// The throughput of the same transactions in rq.
-    Tpcb,
+
     /// The duration of an interactive transaction, by number of statements.
     LongTransaction(u32),
     /// The resident memory that 10,000 idle sessions add.
@@ -220,10 +217,6 @@ const LINES: &[Line] = &[
     line(Figure::Hrana("batch"), "Hrana: atomic batches of 5, 64 connections", Unit::PerSecond)
         .to(Figure::Native("batch"), "/db/*")
         .threshold(Threshold::AtLeastShare(0.8)),
-    line(Figure::PostgresTpcb, "PostgreSQL: TPC-B, scale 1, 16 clients", Unit::PerSecond),
-    line(Figure::Tpcb, "TPC-B, scale 1, 16 clients", Unit::PerSecond)
-        .to(Figure::PostgresTpcb, "PostgreSQL")
-        .threshold(Threshold::AtLeastShare(0.5)),
     line(Figure::LongTransaction(1000), "transaction of 1,000 statements", Unit::Microseconds),
     line(Figure::LongTransaction(10_000), "transaction of 10,000 statements", Unit::Microseconds)
         .to(Figure::LongTransaction(1000), "1,000")

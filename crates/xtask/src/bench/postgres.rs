@@ -29,6 +29,8 @@ pub(super) struct Postgres {
     programs: PathBuf,
     address: String,
     process: Process,
+    /// The delayed link from a standby to its primary.
+    link: Option<DelayProxy>,
 }
 
 impl Postgres {
@@ -42,11 +44,19 @@ impl Postgres {
         Ok(Some(this))
     }
 
-    /// Starts a standby in a new directory. From then on, each commit waits until any one standby has synced it.
-    pub(super) fn add_standby(&self, directory: &Path) -> Result<Self, Failure> {
-        let source = format!("--dbname=postgresql://postgres@{}", self.address);
+    /// Starts a standby in a new directory, at this round-trip time. From then on, each commit waits until
+    /// any one standby has synced it.
+    pub(super) fn add_standby(
+        &self,
+        directory: &Path,
+        round_trip: Duration,
+    ) -> Result<Self, Failure> {
+        let link = (!round_trip.is_zero()).then(|| DelayProxy::start(&self.address, round_trip));
+        let address = link.as_ref().map_or(self.address.as_str(), DelayProxy::address);
+        let source = format!("--dbname=postgresql://postgres@{address}");
         let flags = [&source, "--write-recovery-conf", "--checkpoint=fast"];
-        let standby = Self::create(self.programs.clone(), directory, "pg_basebackup", &flags)?;
+        let mut standby = Self::create(self.programs.clone(), directory, "pg_basebackup", &flags)?;
+        standby.link = link;
         self.execute("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")?;
         self.execute("SELECT pg_reload_conf()")?;
         Ok(standby)
@@ -78,7 +88,8 @@ impl Postgres {
         let (host, port) = address.rsplit_once(':').unwrap_or_default();
         let mut server = server_command("postgres");
         server.args(["-h", host, "-p", port, "-k", ""]);
-        let mut this = Self { programs, address, process: Process::start_command(server) };
+        let mut this =
+            Self { programs, address, process: Process::start_command(server), link: None };
         let began = Instant::now();
         while run(&mut this.client("pg_isready")).is_err() {
             if this.process.try_wait().is_some() || began.elapsed() > TIMEOUT {

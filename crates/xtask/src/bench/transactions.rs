@@ -1,13 +1,13 @@
 //! Sessions and interactive transactions: their throughput, how their time grows with their length, and their memory.
 //!
-//! `rqctl bench` generates the load, so both sides of each comparison have the same client, except for Postgres.
+//! `rqctl bench` generates the load, so both sides of each comparison have the same client.
 
 use std::{path::Path, process::Command};
 
 use rq_tests::{Node, Request};
 use serde_json::{Value, json};
 
-use super::{Bench, figures::Figure, postgres::Postgres, programs::run, throughput::create_table};
+use super::{Bench, figures::Figure, programs::run, throughput::create_table};
 use crate::{failure::Failure, output};
 
 /// The workloads that run over both protocols: the name of their figures, and the flags of `rqctl bench`.
@@ -17,19 +17,13 @@ const WORKLOADS: [(&str, &[&str]); 3] = [
     ("batch", &["--transaction", "--batch", "5"]),
 ];
 
-/// The number of clients in TPC-B.
-const TPCB_CLIENTS: &str = "16";
-
 /// The number of idle sessions.
 const SESSIONS: u32 = 10_000;
 
 /// Measures all figures. A smoke test (`is_quick`) has a tenth of the statements and sessions.
 pub(super) fn measure(bench: &mut Bench, is_quick: bool) -> Result<(), Failure> {
     let (rqctl, divisor) = (bench.programs.rqctl()?, if is_quick { 10 } else { 1 });
-    let postgres = Postgres::start(&bench.directory.join("postgres"))?;
-    if postgres.is_none() {
-        bench.warnings.push("PostgreSQL is not installed, so TPC-B has no baseline".to_owned());
-    }
+
     let (node, peer, seconds) = (bench.node("transactions"), bench.peer(), bench.scale.seconds);
     let rate = |node: &Node, flags: &[&str]| {
         load(&rqctl, node, &[flags, &["--warmup", "1s"]].concat(), seconds, "/per_second")
@@ -45,10 +39,7 @@ pub(super) fn measure(bench: &mut Bench, is_quick: bool) -> Result<(), Failure> 
                 bench.figures.note_peer(Figure::Native(name), rate(peer, &flags)?);
             }
         }
-        bench.figures.note(Figure::Tpcb, rate(&node, &["--workload", "tpcb", "-c", TPCB_CLIENTS])?);
-        if let Some(postgres) = &postgres {
-            bench.figures.note(Figure::PostgresTpcb, postgres.tpcb(TPCB_CLIENTS, seconds)?);
-        }
+
         for statements in [1000, 10_000] {
             let batch = (statements / divisor).to_string();
             let flags = ["--interactive", "--batch", &batch, "-c", "1", "--warmup", "0"];

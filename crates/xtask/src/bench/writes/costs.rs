@@ -1,6 +1,6 @@
 //! Inserts beside Postgres, and what each costs the nodes. CPU time and wake-ups vary far less than rates.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, time::Duration};
 
 use rq_tests::cluster::Cluster;
 
@@ -38,8 +38,9 @@ pub(super) fn measure(bench: &mut Bench, programs: &[PathBuf]) -> Result<String,
     ]);
     for setup in [Setup::ONE_NODE, Setup::THREE_NODES] {
         output::note(&format!("beside PostgreSQL: {setup:?}"));
-        let standby =
-            |number| postgres.add_standby(&bench.directory.join(format!("standby{number}")));
+        let standby = |number| {
+            postgres.add_standby(&bench.directory.join(format!("standby{number}")), Duration::ZERO)
+        };
         let _standbys = (1..setup.nodes).map(standby).collect::<Result<Vec<_>, _>>()?;
         let start = |(number, program): (usize, &PathBuf)| {
             setup.start(bench, program.clone(), &format!("costs{number}"))

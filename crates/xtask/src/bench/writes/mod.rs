@@ -7,6 +7,7 @@ mod costs;
 mod failovers;
 mod plot;
 mod report;
+mod tpcb;
 
 use std::{
     fs,
@@ -118,6 +119,17 @@ pub(super) fn measure_beside_postgres(
     let table = costs::measure(bench, &programs)?;
     output::line(&table);
     if updates_page { report::update_section("postgres", &table) } else { Ok(()) }
+}
+
+/// Compares interactive transactions with those of Postgres, and prints the table. With `updates_page`, also writes it
+/// into the manual.
+pub(super) fn measure_tpcb(bench: &mut Bench, updates_page: bool) -> Result<(), Failure> {
+    let Some(table) = tpcb::measure(bench)? else {
+        bench.warnings.push("PostgreSQL is not installed, so TPC-B was not measured".to_owned());
+        return Ok(());
+    };
+    output::line(&format!("{table}\n"));
+    if updates_page { report::update_section("transactions", &table) } else { Ok(()) }
 }
 
 /// `rqd`, and the peer if there is one.
