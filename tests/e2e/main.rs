@@ -77,6 +77,7 @@ mod hrana;
 
 /// Change data capture.
 mod changes;
+mod deep_statements;
 
 /// The history of writes, and undoing writes.
 mod history;

@@ -118,6 +118,7 @@ pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, Trans
 pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};
 pub use serving::transaction::result::StatementOutput;
 pub use serving::write::holds::WriteHold;
+pub use state_machine::apply::STACK_BYTES;
 pub use state_machine::backup::{
     Backup, Content, CopyError, CopyForm, DatabaseCopy, ScratchFile, Sha256,
 };

@@ -71,8 +71,9 @@ use crate::{
     },
 };
 
-/// Stack of the applier's thread: SQLite's recursion (expression depth 1,000, triggers) needs far less.
-const STACK_BYTES: usize = 8 * 1024 * 1024;
+/// The stack of each thread that uses the writer: the applier's, and the workers of the node's runtime. The deepest
+/// nesting of triggers and views needs more than the default of 2 MiB.
+pub const STACK_BYTES: usize = 8 * 1024 * 1024;
 
 /// Applies committed entries; see the module documentation.
 pub(crate) struct Applier {
