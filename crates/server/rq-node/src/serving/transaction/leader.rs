@@ -197,7 +197,7 @@ impl Transactions {
             stamper: Arc::clone(&self.stamper),
             metrics: Arc::clone(&self.base.metrics),
         };
-        let id = call.id;
+        let (id, start) = (call.id, tokio::time::Instant::now());
         let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {
             advance
         } else {
@@ -212,6 +212,7 @@ impl Transactions {
                 }
             }
         };
+        self.short_calls.add_time(id, start.elapsed());
         // A proposed commit cannot be interrupted, and is reported as an entry if it is slow.
         drop(interrupter);
         match advance {

@@ -4,7 +4,10 @@
 //! be long is interrupted, which costs its transaction the dry run. So the rest of that transaction, and all later
 //! statements of that shape, go to the thread.
 
-use std::sync::{Mutex, atomic::Ordering};
+use std::{
+    sync::{Mutex, atomic::Ordering},
+    time::Duration,
+};
 
 use rq_sql::{Statement, classify::begins_with};
 use rq_sqlite::Writer;
@@ -23,10 +26,15 @@ const STATEMENT_BYTES_MAX: usize = 16 * 1024;
 /// A dry run with more statements may take long to roll back.
 const ROLLBACK_STATEMENTS_MAX: usize = 100;
 
-/// Remembers the last transaction that had a long statement. Only one transaction uses the writer at a time.
+/// A transaction stays on the applier's thread after its calls have taken this long. This bounds the work that an
+/// interruption can make the transaction repeat.
+const TIME_MAX: Duration = Duration::from_millis(10);
+
+/// Tracks the transaction that uses the writer.
 #[derive(Debug, Default)]
 pub(crate) struct ShortCalls {
-    long_transaction: Mutex<Option<u64>>,
+    /// The ID of the transaction, and the time of its calls so far.
+    current: Mutex<(u64, Duration)>,
 }
 
 impl ShortCalls {
@@ -40,16 +48,20 @@ impl ShortCalls {
             Action::Describe(_) => return false,
             Action::Lock | Action::Commit => false,
         };
-        let mut long_transaction = lock(&self.long_transaction);
-        if is_long {
-            *long_transaction = Some(call.id);
-        }
-        *long_transaction != Some(call.id)
+        self.add_time(call.id, if is_long { TIME_MAX } else { Duration::ZERO }) < TIME_MAX
+    }
+
+    /// Adds to the time of transaction `id`, and returns the total.
+    pub(super) fn add_time(&self, id: u64, time: Duration) -> Duration {
+        let mut current = lock(&self.current);
+        let total = if current.0 == id { current.1 + time } else { time };
+        *current = (id, total);
+        total
     }
 
     /// Records that a statement of transaction `id` was interrupted because of its length.
     pub(super) fn record_long(&self, id: u64, shape: Option<&Shape>) {
-        *lock(&self.long_transaction) = Some(id);
+        self.add_time(id, TIME_MAX);
         if let Some(shape) = shape {
             shape.is_long.store(true, Ordering::Relaxed);
         }
@@ -69,4 +81,29 @@ pub(super) fn is_ready(writer: &Writer, call: &LeaderCall) -> bool {
 
 fn looks_short(statement: &Statement) -> bool {
     size(statement) <= STATEMENT_BYTES_MAX && begins_with(&statement.sql, &KEYWORDS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_transaction_that_has_taken_long_stays_on_the_thread() {
+        let commit = |id| LeaderCall {
+            id,
+            node: String::new(),
+            fingerprint: id,
+            transcript: None,
+            valid_at: None,
+            releases_lock: false,
+            accepts_stamp: true,
+            action: Action::Commit,
+        };
+        let calls = ShortCalls::default();
+        calls.add_time(1, TIME_MAX / 2);
+        assert!(calls.admit(&commit(1), None));
+        calls.add_time(1, TIME_MAX / 2);
+        assert!(!calls.admit(&commit(1), None));
+        assert!(calls.admit(&commit(2), None));
+    }
 }
