@@ -90,11 +90,15 @@ fn start(cli: Cli) -> Result<u8, Failure> {
     runtime.shutdown_background();
     ended.map_err(|failure| {
         let is_named = context.settings().map_or(true, |settings| !settings.hosts.is_empty());
-        if failure.exit != Exit::Unreachable || is_named {
-            return failure;
-        }
-        let message =
-            format!("{}; choose the cluster with --host, RQ_HOST or a profile", failure.message);
+        let advice = match (failure.exit, rq_terminal::profile::sudo_advice()) {
+            _ if is_named => return failure,
+            (Exit::Unreachable | Exit::Unauthorized, Some(advice)) => advice,
+            (Exit::Unreachable, None) => {
+                "choose the cluster with --host, RQ_HOST or a profile".to_owned()
+            }
+            _ => return failure,
+        };
+        let message = format!("{}; {advice}", failure.message);
         Failure { message, ..failure }
     })
 }

@@ -68,6 +68,7 @@ fn init_keeps_secrets_private_and_off_the_nodes() {
         said.contains("scp -rp prod/c 10.0.0.3:") && said.contains("doctor --profile prod"),
         "{said}"
     );
+    assert!(said.contains("/etc/default/rqd on each host: AWS_ACCESS_KEY_ID"), "{said}");
     let config = read(&home, "prod/c/rqd.toml");
     for line in [
         &format!("archive = \"{url}\""),

@@ -23,6 +23,11 @@ pub fn list(cluster: &Cluster) -> Vec<ApplicationStatus> {
         .unwrap_or_default()
 }
 
+/// The subcommand of `rqctl app` that makes a machine like this one a host: `enable` under systemd, and otherwise `run`.
+pub fn host_subcommand() -> &'static str {
+    if std::path::Path::new("/run/systemd/system").exists() { "enable" } else { "run" }
+}
+
 fn from_leader<'a>(cluster: &'a Cluster, key: &str) -> Option<&'a Value> {
     cluster.leader()?.state.as_ref().ok()?.document.get(key)
 }
@@ -61,7 +66,7 @@ fn host_command(application: &ApplicationStatus) -> String {
     if application.name.is_empty() {
         "rqctl mount --exclusive".to_owned()
     } else {
-        command(application, "run")
+        command(application, host_subcommand())
     }
 }
 

@@ -107,7 +107,11 @@ impl Profiles {
         self.profiles.get(name).ok_or_else(|| {
             let known: Vec<_> = self.profiles.keys().map(String::as_str).collect();
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
-            Failure::new(Exit::NotFound, format!("unknown profile {name:?}; available: {known}"))
+            let advice = sudo_advice().map(|advice| format!("; {advice}")).unwrap_or_default();
+            Failure::new(
+                Exit::NotFound,
+                format!("unknown profile {name:?}; available: {known}{advice}"),
+            )
         })
     }
 }
@@ -155,6 +159,16 @@ pub fn from_environment(flags: &Settings) -> Result<Option<String>, Failure> {
     Ok(flags.hosts.iter().all(is_known).then_some(name))
 }
 
+/// The advice for a user without a profile, if this machine has a system-wide profile that the user cannot read.
+pub fn sudo_advice() -> Option<String> {
+    let is_denied = |file: &PathBuf| {
+        fs::File::open(file)
+            .is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied)
+    };
+    let file = shared_folders().iter().flat_map(|folder| service_files(folder)).find(is_denied)?;
+    Some(format!("root has a profile in {}, so use sudo", file.display()))
+}
+
 fn path() -> Option<PathBuf> {
     Some(folder()?.join(FILE))
 }
@@ -166,12 +180,18 @@ fn shared_folders() -> Vec<PathBuf> {
     env::split_paths(&folders).map(|folder| folder.join("rq")).collect()
 }
 
-/// The file of a system-wide directory, followed by the readable files of its subdirectories.
-fn shared_files(folder: &Path) -> Vec<PathBuf> {
+/// The profile files that the subdirectories of a system-wide directory may have.
+fn service_files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut files: Vec<_> = entries.map(|entry| entry.path().join(FILE)).collect();
-    files.retain(|file| fs::File::open(file).is_ok());
     files.sort();
+    files
+}
+
+/// The file of a system-wide directory, followed by the readable files of its subdirectories.
+fn shared_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files = service_files(folder);
+    files.retain(|file| fs::File::open(file).is_ok());
     files.insert(0, folder.join(FILE));
     files
 }

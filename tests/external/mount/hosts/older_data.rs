@@ -201,7 +201,7 @@ fn the_host_is_lost_too(kind: Kind) {
     site.replace_files("rm -r node");
     site.node.restart();
     let verdict =
-        site.wait_for(["start rqctl mount --exclusive", "start rqctl app run"][kind as usize]);
+        site.wait_for(["start rqctl mount --exclusive", "start rqctl app "][kind as usize]);
     assert!(verdict.contains("runs nowhere"), "{verdict}");
     let host = site.host("web2", &[], IDLE);
     host.wait_for("Mounted");

@@ -383,6 +383,16 @@ fn profile(nodes: &[NewHost], directory: &Path, user: &str) -> Settings {
     }
 }
 
+/// The variables with the usual credentials of the store at a URL.
+fn bucket_keys(url: &str) -> Option<&'static str> {
+    match url.split_once("://")?.0 {
+        "s3" => Some("AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION"),
+        "gs" => Some("GOOGLE_APPLICATION_CREDENTIALS"),
+        "az" => Some("AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY"),
+        _ => None,
+    }
+}
+
 /// Prints `text`, followed by the next steps.
 fn print(
     context: &Context,
@@ -393,6 +403,14 @@ fn print(
 ) -> Result<(), Failure> {
     let Init { nodes, name, .. } = args;
     let quoted = |path: PathBuf| command_line(&[path.display().to_string()]);
+    if let Some(keys) = args.archive.as_deref().and_then(bucket_keys) {
+        let place = if runs_in_place(args, service) {
+            "the environment of each node".to_owned()
+        } else {
+            format!("{} on each host", service.environment_file())
+        };
+        text.push_str(&format!("Before the nodes start, put the bucket's keys into {place}: {keys}. For other credentials, see rqctl manual stores\n"));
+    }
     if runs_in_place(args, service) {
         text.push_str("\n1. Start each node in a terminal of its own:\n");
         for host in nodes {

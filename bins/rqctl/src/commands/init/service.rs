@@ -39,6 +39,11 @@ impl<'a> Service<'a> {
         self.instance.map_or("/etc/rq".to_owned(), |name| format!("/etc/rq/{name}"))
     }
 
+    /// The file with the service's environment variables.
+    pub(crate) fn environment_file(&self) -> String {
+        format!("/etc/default/{}", self.unit().replace('@', "-"))
+    }
+
     /// The directory of root's profile. The node's user must not be able to change that profile.
     pub(crate) fn profile_directory(&self) -> String {
         format!("/etc/xdg/rq/{}", self.unit())

@@ -116,7 +116,7 @@ impl Mounts {
                     "this cluster stores directories; give rqctl app a name from rqctl app list"
                 }
                 _ => {
-                    "this cluster stores the directories of applications, so its database cannot be mounted; use rqctl app run"
+                    "this cluster stores the directories of applications, so its database cannot be mounted; use rqctl app run, or app enable under systemd"
                 }
             };
             return Ok(MountReply { outcome: Some(rejected(reason)) });
