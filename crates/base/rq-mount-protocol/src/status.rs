@@ -27,6 +27,9 @@ pub struct ApplicationStatus {
     pub last_takeover_ms: Option<i64>,
     /// The floating IP addresses.
     pub addresses: Vec<String>,
+    /// The Compose projects that must run on the same host, because shared networks connect them with this application.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub companions: Vec<String>,
     /// Problems that do not stop the application, each with its remedy.
     pub warnings: Vec<(String, String)>,
     /// The time of the last takeover that no operator had requested, in milliseconds since 1970.

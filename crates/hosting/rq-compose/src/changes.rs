@@ -1,13 +1,25 @@
 //! Compares deployments. The descriptions name attributes, but never their values.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
-use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{images::Pins, model::members, project::Project};
+use crate::{
+    images::{self, Pins},
+    model::members,
+    project::Project,
+};
 
-pub(crate) fn of_project(old: &Project, new: &Project) -> Vec<String> {
+/// Compares a deployed project with the one that this host's Compose has just resolved in `directory`.
+pub(crate) fn of_project(deployed: &Project, resolved: &Project, directory: &Path) -> Vec<String> {
+    let lines = compare(deployed, resolved);
+    if lines.is_empty() {
+        return lines;
+    }
+    deployed.reprinted(directory).map_or(lines, |reprinted| compare(&reprinted, resolved))
+}
+
+fn compare(old: &Project, new: &Project) -> Vec<String> {
     let mut lines = Vec::new();
     for kind in ["service", "network", "volume", "secret", "config"] {
         let [before, after] = [old, new].map(|project| &project.model[format!("{kind}s")]);
@@ -39,8 +51,12 @@ pub(crate) fn of_project(old: &Project, new: &Project) -> Vec<String> {
 }
 
 pub(crate) fn of_images<'a>(old: &'a Pins, new: &'a Pins) -> impl Iterator<Item = String> {
-    new.iter().filter_map(|(service, after)| {
-        let before = old.get(service).filter(|before| before.id != after.id)?;
+    new.iter().filter_map(|(key, after)| {
+        let service = images::service_of(key);
+        if service != key && old.values().all(|before| before.tag != after.tag) {
+            return Some(format!("service {service}: pinned {} ({})", after.tag, after.short_id()));
+        }
+        let before = old.get(key).filter(|before| before.id != after.id)?;
         Some(format!(
             "service {service}: image {} ({}) instead of {} ({})",
             after.tag,
@@ -58,8 +74,8 @@ fn changed_keys<'a>(before: &'a Value, after: &'a Value) -> Vec<&'a str> {
 }
 
 /// Ignores the defaults that only some versions of Compose print, because hosts may have different versions.
-pub(crate) fn differ<T: Serialize>(before: &T, after: &T) -> bool {
-    without_defaults(json!(before)) != without_defaults(json!(after))
+fn differ(before: &Value, after: &Value) -> bool {
+    without_defaults(before.clone()) != without_defaults(after.clone())
 }
 
 fn without_defaults(value: Value) -> Value {
@@ -72,6 +88,7 @@ fn without_defaults(value: Value) -> Value {
             .map(|(key, member)| (key, without_defaults(member)))
             .filter(|(key, member)| {
                 key != "create_host_path"
+                    && !(key == "count" && *member == -1)
                     && !(OPTIONAL.contains(&key.as_str()) && *member == json!({}))
             })
             .collect(),

@@ -7,10 +7,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    changes,
+    attributes, changes,
     docker::{Docker, refusal},
-    images::{Image, Pins},
+    images::{self, Image, Pins},
+    layout::{DataLayout, within_data},
     plan::{self, PlanHistory, StoragePlan},
+    portable,
     project::Project,
 };
 
@@ -30,13 +32,18 @@ pub struct Deployment {
     pub(crate) previous_images: Vec<Image>,
     /// Where the data lives.
     pub plan: StoragePlan,
+    /// Where hosts mount the replicated volumes and paths.
+    #[serde(default)]
+    pub layout: DataLayout,
 }
 
 impl Deployment {
-    /// Plans a project whose folder is in `directory`. `keep` are the values of `--keep-on-host`.
+    /// Plans a project whose folder is in `directory`, and whose replicated volumes and paths are in `data`. `keep` are
+    /// the values of `--keep-on-host`.
     pub fn new(
         application: &str,
         directory: &Path,
+        data: &Path,
         project: Project,
         pins: Pins,
         history: &PlanHistory,
@@ -55,7 +62,11 @@ impl Deployment {
             })
             .collect();
         let plan = plan::plan(&project, &pins, history, &keep, &|path| {
-            plan::examine(path, origin, directory)
+            let mut facts = plan::examine(path, origin, directory);
+            if let Some(place) = path.strip_prefix(origin).ok().and_then(within_data) {
+                facts.kind = plan::examine(&data.join(place), data, data).kind;
+            }
+            facts
         })
         .map_err(refusal)?;
         if project.active_services().next().is_none() {
@@ -70,6 +81,7 @@ impl Deployment {
             pins,
             previous_images: Vec::new(),
             plan,
+            layout: DataLayout::Separate,
         })
     }
 
@@ -88,10 +100,10 @@ impl Deployment {
     }
 
     /// Describes the differences, one per line, without any value that could be a secret.
-    pub fn changes_since(&self, previous: &Self) -> Vec<String> {
-        let mut lines = changes::of_project(&previous.project, &self.project);
+    pub fn changes_since(&self, previous: &Self, directory: &Path) -> Vec<String> {
+        let mut lines = changes::of_project(&previous.project, &self.project, directory);
         lines.extend(changes::of_images(&previous.pins, &self.pins));
-        if lines.is_empty() && changes::differ(&previous.plan.mounts, &self.plan.mounts) {
+        if lines.is_empty() && previous.plan.sources() != self.plan.sources() {
             lines.push("a bound path leads to another place".to_owned());
         }
         lines
@@ -102,7 +114,26 @@ impl Deployment {
         let downgraded = self.pins.iter().filter(|(name, new)| {
             previous.pins.get(*name).is_some_and(|old| new.created < old.created)
         });
-        downgraded.map(|(name, _)| name.as_str()).collect()
+        downgraded.map(|(key, _)| images::service_of(key)).collect()
+    }
+
+    /// An image of a hook or a mount that 0.5.0 has left unpinned.
+    pub(crate) fn unpinned_image(&self) -> Option<&str> {
+        let mut named = self
+            .project
+            .active_services()
+            .flat_map(|(_, service)| attributes::further_images(service));
+        named.find(|name| images::find(&self.project, &self.pins, name).is_none())
+    }
+
+    /// The risks of a deployment that 0.5.0 has made. A semicolon precedes each remedy.
+    pub(crate) fn risks(&self, name: &str) -> Vec<String> {
+        let is_exposed =
+            self.layout == DataLayout::InFolder && self.plan.replicated().next().is_some();
+        let exposed = is_exposed.then(|| format!("the volumes are inside the project's folder, where git clean, rsync --delete or a bind of the folder can destroy them; upgrade all hosts, run rqctl app deploy {name} --move-volumes, and adjust your backup jobs"));
+        let unpinned = self.unpinned_image().map(|image| format!("the image {image} is not pinned, so a standby may lack it or run another version; run rqctl app deploy {name}"));
+        let unhandled = attributes::unhandled(&self.project.model).map(|attribute| format!("{attribute} uses images or containers that do not fail over; remove it, and run rqctl app deploy {name}"));
+        [exposed, unpinned, unhandled].into_iter().flatten().collect()
     }
 
     /// The stored form.
@@ -117,11 +148,16 @@ impl Deployment {
             .ok()
             .filter(|document| document["format"] == FORMAT);
         // The parser's message could quote a secret.
-        document.and_then(|document| serde_json::from_value(document).ok()).ok_or_else(|| {
-            Failure::new(
-                Exit::Incompatible,
-                "the deployment has a format that this rqctl does not know; upgrade rqctl",
-            )
-        })
+        let mut deployment: Self = document
+            .and_then(|document| serde_json::from_value(document).ok())
+            .ok_or_else(|| {
+                Failure::new(
+                    Exit::Incompatible,
+                    "the deployment has a format that this rqctl does not know; upgrade rqctl",
+                )
+            })?;
+        // 0.5.0 has stored the model as Compose printed it.
+        portable::rewrite(&mut deployment.project.model);
+        Ok(deployment)
     }
 }

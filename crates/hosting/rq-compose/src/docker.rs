@@ -2,14 +2,20 @@
 
 use std::{
     env,
+    os::unix::process::CommandExt as _,
     path::Path,
-    process::{Command, Stdio},
+    process::{Command, Output, Stdio},
+    sync::mpsc,
+    thread,
+    time::Duration,
 };
 
 use rq_terminal::failure::{Exit, Failure};
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 
 use crate::{
+    activation,
     engine::Engine,
     model::{items, text},
 };
@@ -27,6 +33,8 @@ const INHERITED: [&str; 8] = [
     "BUILDX_",
     "SSH_AUTH_SOCK",
 ];
+
+const SNAP: &str = "Docker is installed as a snap, whose confinement hides rq's files; install it from a deb or rpm package";
 
 /// The Docker installation of this machine.
 #[derive(Clone, Debug)]
@@ -55,9 +63,20 @@ impl Docker {
         }
         let client =
             output(program().arg("--version")).map_err(|failure| unsupported(&failure.message))?;
+        if is_snap_program() {
+            return Err(unsupported(SNAP));
+        }
+        // A plugin may connect to the engine, so Compose must not run while the engine is stopped.
+        let docker = Self::locate();
+        if docker.as_ref().is_ok_and(|docker| activation::would_restart_engine(&docker.engine.0)) {
+            return Err(Failure::new(
+                Exit::NotReady,
+                "docker.service is stopped; run systemctl start docker",
+            ));
+        }
         let compose = output(program().args(["compose", "version", "--short"])).unwrap_or_default();
         check_programs(&client, &compose).map_err(unsupported)?;
-        let docker = Self::locate()?;
+        let docker = docker?;
         let version = docker.engine.get("/version")?.unwrap_or_default();
         let information = docker.engine.get("/info")?.unwrap_or_default();
         check_engine(&version, &information, &rustix::system::uname().nodename().to_string_lossy())
@@ -78,6 +97,13 @@ impl Docker {
         })?;
         Ok(Self { engine: Engine(socket.into()) })
     }
+}
+
+/// The programs of a snap are links to the program `snap`.
+fn is_snap_program() -> bool {
+    let program = env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .find_map(|directory| directory.join("docker").canonicalize().ok());
+    program.is_some_and(|path| path.ends_with("snap") || path.starts_with("/snap"))
 }
 
 fn check_programs(client: &str, compose: &str) -> Result<(), &'static str> {
@@ -102,6 +128,10 @@ fn check_engine(version: &Value, information: &Value, host: &str) -> Result<(), 
         |name| items(&information["SecurityOptions"]).any(|option| text(option).starts_with(name));
     if items(&version["Components"]).any(|component| text(&component["Name"]).contains("Podman")) {
         Err("the engine is Podman, which is not supported")
+    } else if text(&information["DockerRootDir"]).starts_with("/var/snap/")
+        || text(&information["OperatingSystem"]).starts_with("Ubuntu Core")
+    {
+        Err(SNAP)
     } else if has_option("name=rootless") {
         Err("the Docker engine is rootless, which is not supported")
     } else if has_option("name=userns") {
@@ -141,8 +171,31 @@ pub(crate) fn compose(directory: &Path, variables: &Path) -> Command {
 
 /// Runs a program, and returns its standard output and error.
 pub(crate) fn outputs(command: &mut Command) -> Result<[String; 2], Failure> {
-    let output = command
-        .output()
+    evaluate(command.output())
+}
+
+/// Like [`output`], but kills the program and its plugin after a timeout.
+pub(crate) fn output_within(command: &mut Command, timeout: Duration) -> Result<String, Failure> {
+    let child = command
+        .process_group(0)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .map_err(failed_at("docker".as_ref()))?;
+    let (group, (sender, finished)) = (Pid::from_child(&child), mpsc::channel());
+    thread::spawn(move || sender.send(child.wait_with_output()));
+    let Ok(output) = finished.recv_timeout(timeout) else {
+        kill_process_group(group, Signal::KILL).ok();
+        return Err(Failure::new(
+            Exit::TimedOut,
+            format!("docker has not finished within {timeout:?}"),
+        ));
+    };
+    evaluate(output).map(|[result, _]| result)
+}
+
+fn evaluate(output: std::io::Result<Output>) -> Result<[String; 2], Failure> {
+    let output = output
         .map_err(|error| Failure::new(Exit::Failed, format!("cannot run docker: {error}")))?;
     let [result, log] = [output.stdout, output.stderr]
         .map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
@@ -200,6 +253,9 @@ mod tests {
             assert!(check_programs("Docker version 28", version).unwrap_err().contains("2.24"));
         }
         assert!(check_programs("podman version 5", "5.0.0").unwrap_err().contains("Podman"));
+        let snap =
+            json!({ "Name": "web1", "DockerRootDir": "/var/snap/docker/common/var-lib-docker" });
+        assert_eq!(check_engine(&Value::Null, &snap, "web1"), Err(SNAP));
         for (component, option, host, expected) in [
             ("Engine", "name=seccomp,profile=builtin", "web1", "supported engine"),
             ("Podman Engine", "", "web1", "Podman"),

@@ -14,7 +14,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::{Value, json};
 
-use crate::model::{items, text};
+use crate::{
+    activation,
+    model::{items, text},
+};
 
 /// An engine that takes longer counts as hung.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -61,6 +64,9 @@ impl Engine {
         path: &str,
         body: Option<&Value>,
     ) -> io::Result<(u16, BufReader<UnixStream>)> {
+        if activation::would_restart_engine(&self.0) {
+            return Err(io::Error::other("docker.service is stopped"));
+        }
         let (mut socket, body) =
             (UnixStream::connect(&self.0)?, body.map(Value::to_string).unwrap_or_default());
         socket.set_read_timeout(Some(TIMEOUT))?;
@@ -101,6 +107,13 @@ impl Engine {
 
     pub(crate) fn volume(&self, name: &str) -> Result<Option<Value>, Failure> {
         self.get(&format!("/volumes/{}", encode(name)))
+    }
+
+    pub(crate) fn network(&self, name: &str) -> Result<Option<Value>, Failure> {
+        // The engine would also accept the beginning of an ID.
+        Ok(self
+            .get(&format!("/networks/{}", encode(name)))?
+            .filter(|network| network["Name"] == name || network["Id"] == name))
     }
 
     /// Lists the containers in all states, the newest first.

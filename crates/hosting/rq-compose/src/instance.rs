@@ -9,8 +9,9 @@ use crate::{
     deployment::Deployment,
     docker::{output, while_trying},
     engine::Container,
-    images::{Pins, short_hash, slug},
-    model::{items, literal, members, text},
+    images::{self, Pins, short_hash, slug},
+    layout::{DATA_SUBDIRECTORY, DataLayout, data_directory, within_data},
+    model::{items, items_mut, literal, members, path, text},
     project::{MARKER, OWN_VARIABLES, UserFolder, profile_flags, without_own_lines},
 };
 
@@ -20,6 +21,13 @@ pub const OVERRIDE_FILE: &str = ".rq/override.yaml";
 const LABEL: &str = "rq.instance";
 /// Removes an attribute of an earlier Compose file.
 const RESET: &str = "!reset null";
+/// A service without containers. Its name or image is the only text that the override can make `docker compose pull` print.
+const PULL_NOTICE: &str = "  nothing-is-upgraded.use-rqctl-app-deploy:
+    image: rq.invalid/nothing-is-upgraded/use-rqctl-app-deploy
+    pull_policy: never
+    network_mode: none
+    deploy: {replicas: 0}
+";
 
 /// The attributes of one definition in the override, with their values as YAML.
 type Attributes = Vec<(&'static str, String)>;
@@ -86,6 +94,49 @@ impl Instance {
         }
     }
 
+    fn has_separate_data(&self) -> bool {
+        self.deployment.layout == DataLayout::Separate && self.purpose != Purpose::Export
+    }
+
+    /// The directory with the replicated volumes and outside paths.
+    pub fn data_directory(&self) -> PathBuf {
+        if self.has_separate_data() {
+            data_directory(&self.name)
+        } else {
+            self.directory.join(DATA_SUBDIRECTORY)
+        }
+    }
+
+    /// A path of the plan as Compose must get it: absolute, or relative to the folder.
+    pub(crate) fn source(&self, place: &Path) -> PathBuf {
+        within_data(place)
+            .filter(|_| self.has_separate_data())
+            .map_or_else(|| place.to_owned(), |rest| self.data_directory().join(rest))
+    }
+
+    /// The absolute path on a host for a path of the plan.
+    pub fn locate(&self, place: &Path) -> PathBuf {
+        self.directory.join(self.source(place)).components().collect()
+    }
+
+    /// The sentence that names the paths which a backup job must read.
+    pub fn backup_advice(&self) -> String {
+        format!(
+            "Backup jobs must read both {} (the folder) and {} (the volumes and outside paths) on the active host",
+            self.directory.display(),
+            self.data_directory().display()
+        )
+    }
+
+    /// Whether a container runs a `pre_start` hook of this project. Compose gives it neither our label nor the folder's.
+    fn runs_hook(&self, container: &Container) -> bool {
+        let service = self.deployment.project.service(container.service());
+        container.label("project") == self.project
+            && container.label("project.working_dir").is_empty()
+            && (service["pre_start"].is_array()
+                || service.is_object() && !container.label("hook").is_empty())
+    }
+
     /// Whether a container was created with this instance's override, and so uses its volumes, even from a copied folder.
     pub(crate) fn has_override(&self, container: &Container) -> bool {
         container.labels()[LABEL] == self.prefix
@@ -93,7 +144,7 @@ impl Instance {
 
     /// Whether a container belongs to this instance. With `--env-file`, Compose chooses the project's name itself.
     pub(crate) fn owns(&self, container: &Container) -> bool {
-        if self.has_override(container) {
+        if self.has_override(container) || self.runs_hook(container) {
             return true;
         }
         let folder =
@@ -139,9 +190,25 @@ impl Instance {
         contents
     }
 
-    /// The contents of [`OVERRIDE_FILE`], for the images as this host knows them.
+    /// The contents of [`OVERRIDE_FILE`] on a host, for the commands that users type in the folder.
+    pub(crate) fn interactive_override_file(&self, pins: &Pins) -> String {
+        self.override_file(pins).replacen(
+            "\nservices:\n",
+            &format!("\nservices:\n{PULL_NOTICE}"),
+            1,
+        )
+    }
+
+    /// The file that adapts the user's files or the model, for the images as this host knows them.
     pub fn override_file(&self, pins: &Pins) -> String {
-        let mut file = "# Written by rq. It connects the project to the data in this folder; see rqctl manual compose.\n".to_owned();
+        let place = if self.has_separate_data() {
+            self.data_directory().display().to_string()
+        } else {
+            "this folder".to_owned()
+        };
+        let mut file = format!(
+            "# Written by rq. It connects the project to the data in {place}; see rqctl manual compose.\n"
+        );
         let Deployment { project, plan, .. } = &self.deployment;
         for section in ["services", "volumes", "networks", "secrets", "configs"] {
             let paths = plan.definitions.get(section);
@@ -154,8 +221,8 @@ impl Instance {
             );
             let mut heading = Some(format!("{section}:\n"));
             for key in keys {
-                let (definition, path) =
-                    (&project.model[section][key], paths.and_then(|paths| paths.get(key)));
+                let definition = &project.model[section][key];
+                let path = paths.and_then(|paths| paths.get(key)).map(|place| self.source(place));
                 let attributes = match section {
                     "services" => self.service_attributes(key, definition, pins),
                     "volumes" => self.volume_attributes(key, definition, path),
@@ -190,6 +257,12 @@ impl Instance {
             if service["deploy"]["restart_policy"].is_object() {
                 attributes.push(("deploy", format!("{{restart_policy: {RESET}}}")));
             }
+            if service["pre_start"].is_array() {
+                attributes.push((
+                    "pre_start",
+                    format!("!override {}", literal(self.pinned_hooks(service, pins))),
+                ));
+            }
             if let Some(image) = pins.get(name) {
                 attributes.extend([
                     ("image", literal(json!(image.reference()))),
@@ -213,12 +286,45 @@ impl Instance {
             attributes
                 .extend(service.get("networks").map(|_| ("networks", literal(aliases.collect()))));
         }
-        // Compose merges mounts by their target.
+        let mounts = self.changed_mounts(name, service, pins);
+        attributes.extend((!mounts.is_empty()).then_some(("volumes", mounts)));
+        attributes
+    }
+
+    fn pinned_hooks(&self, service: &Value, pins: &Pins) -> Value {
+        let mut hooks = service["pre_start"].clone();
+        for name in items_mut(&mut hooks).filter_map(|hook| hook.get_mut("image")) {
+            if let Some(image) = images::find(&self.deployment.project, pins, text(name)) {
+                *name = json!(image.reference());
+            }
+        }
+        hooks
+    }
+
+    /// A mount of the plan, with its source on this host.
+    fn host_mount(&self, planned: &Value, pins: &Pins) -> Value {
+        let mut mount = planned.clone();
+        if planned["type"] == "bind" {
+            mount["source"] = json!(self.source(path(&planned["source"])));
+        } else if planned["type"] == "image"
+            && self.purpose != Purpose::Export
+            && let Some(image) =
+                images::find(&self.deployment.project, pins, text(&planned["source"]))
+        {
+            // The engine puts the reference into a file name, for which a digest can be too long.
+            mount["source"] = json!(image.keeping_tag(&self.name));
+        }
+        mount
+    }
+
+    /// The mounts that differ from the user's, as a YAML list. Compose merges mounts by their target.
+    fn changed_mounts(&self, name: &str, service: &Value, pins: &Pins) -> String {
         let changed = self
             .deployment
             .plan
             .mounts_of(name)
-            .filter(|mount| !items(&service["volumes"]).any(|original| original == *mount));
+            .map(|mount| self.host_mount(mount, pins))
+            .filter(|mount| !items(&service["volumes"]).any(|original| original == mount));
         // In the original folder, the user's own binds are right, and remain editable after an export.
         let origin = &self.deployment.project.invocation.origin;
         let is_own_bind = |mount: &Value| {
@@ -230,12 +336,10 @@ impl Instance {
                             == origin.join(text(&mount["source"]))
                 })
         };
-        let list: String = changed
+        changed
             .filter(|mount| !is_own_bind(mount))
-            .map(|mount| format!("\n      - {}", literal(mount.clone())))
-            .collect();
-        attributes.extend((!list.is_empty()).then_some(("volumes", list)));
-        attributes
+            .map(|mount| format!("\n      - {}", literal(mount)))
+            .collect()
     }
 
     /// A volume, unlike a bind, is filled from the image while it is empty.
@@ -243,7 +347,7 @@ impl Instance {
         &self,
         key: &str,
         definition: &Value,
-        device: Option<&PathBuf>,
+        device: Option<PathBuf>,
     ) -> Attributes {
         let mut attributes = vec![("name", literal(json!(self.volume_name(key))))];
         if let Some(device) = device {

@@ -1,6 +1,7 @@
 //! Plans and runs Docker Compose projects. This is the only crate that knows Docker, and it knows no cluster.
 //!
-//! The project's folder is the replicated directory. Compose itself resolves the user's files, which are never edited.
+//! A project's folder and its volumes are one replicated directory, whose [`DataLayout`] says where hosts mount the
+//! volumes. Compose itself resolves the user's files, which are never edited.
 //!
 //! 1. [`Project::resolve`] asks Compose for the *model*: the merged and interpolated files.
 //! 2. [`images::pin`] chooses the exact image of each service.
@@ -11,6 +12,8 @@
 //! [`inventory`] and [`OriginalContainers`] deal with the data and containers that exist before rq takes over. `host` runs
 //! a deployment.
 
+mod activation;
+mod attributes;
 mod changes;
 mod deployment;
 mod docker;
@@ -20,9 +23,11 @@ pub mod host;
 pub mod images;
 mod instance;
 pub mod inventory;
+mod layout;
 mod model;
 mod original;
 pub mod plan;
+mod portable;
 mod project;
 mod runtime_directory;
 
@@ -30,6 +35,7 @@ pub use self::{
     deployment::Deployment,
     docker::Docker,
     instance::{Instance, OVERRIDE_FILE},
+    layout::{DATA_PLACES, DATA_SUBDIRECTORY, DataLayout, data_directory},
     original::OriginalContainers,
     project::{ENVIRONMENT_FILE, Invocation, Project, default_files},
     runtime_directory::mounted_directory,

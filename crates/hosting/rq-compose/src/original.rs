@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::{
     docker::{Docker, failed_at, output, program, refusal, while_trying},
-    engine::Container,
+    engine::{Container, encode},
     images::{Image, Pins},
     instance::OVERRIDE_FILE,
     model::{RestartPolicy, items, members, path, text},
@@ -205,15 +205,30 @@ impl OriginalContainers {
             self.regular().filter(|container| project.service(container.service()).is_object())
         {
             let (service, name) = (container.service(), container.name());
-            let Some(details) = self.docker.engine.image(text(&container.0["Image"]))? else {
+            let Some(details) = self.image_of(container)? else {
                 return Err(refusal(format!(
-                    "the image of the container {name} has been deleted; run docker compose up -d first"
+                    "the image of the container {name} has been deleted; run docker compose up -d --force-recreate first"
                 )));
             };
             pins.entry(service.to_owned())
                 .or_insert_with(|| Image::new(project, service, &details));
         }
         Ok(pins)
+    }
+
+    /// In containerd's store, a build deletes the former image, although the new one may have the container's manifest.
+    fn image_of(&self, container: &Container) -> Result<Option<serde_json::Value>, Failure> {
+        let engine = &self.docker.engine;
+        if let Some(details) = engine.image(text(&container.0["Image"]))? {
+            return Ok(Some(details));
+        }
+        let (tag, used) = (
+            text(&container.0["Config"]["Image"]),
+            text(&container.0["ImageManifestDescriptor"]["digest"]),
+        );
+        let tagged = engine.get(&format!("/images/{}/json?manifests=1", encode(tag)))?;
+        Ok(tagged
+            .filter(|details| items(&details["Manifests"]).any(|manifest| manifest["ID"] == used)))
     }
 
     /// Stops the containers, in the order of their dependencies.

@@ -1,8 +1,9 @@
 //! Lets Compose resolve the user's files, without the override.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     env, fs, io,
+    net::IpAddr,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -14,7 +15,8 @@ use tempfile::TempDir;
 
 use crate::{
     docker::{compose, failed_at, output, outputs, refusal},
-    model::{edit_strings, items, members, remove, section_mut, text},
+    model::{edit_strings, items, literal, members, remove, section_mut, text},
+    portable,
 };
 
 /// The file from which Compose reads its variables.
@@ -77,7 +79,8 @@ impl Project {
     /// Resolves the files in the folder with this canonical path.
     pub fn resolve(directory: &Path, mut invocation: Invocation) -> Result<Self, Failure> {
         let folder = UserFolder::open(directory, &invocation)?;
-        let settings = folder.variables(OWN_VARIABLES.into_iter())?;
+        let Probe { variables: settings, creates_host_path } =
+            folder.probe(OWN_VARIABLES.into_iter())?;
         let setting = |name: &str, separator: char| {
             let values = settings
                 .get(name)?
@@ -89,23 +92,12 @@ impl Project {
         let profiles = setting("COMPOSE_PROFILES", ',').unwrap_or(invocation.profiles.clone());
         let files =
             folder.files(setting("COMPOSE_FILE", ':').unwrap_or(invocation.files.clone()))?;
-        let resolve = |profiles: &[String]| {
-            outputs(
-                folder
-                    .compose(&files)
-                    .args(profile_flags(profiles))
-                    .args(["config", "--format=json"]),
-            )
-        };
-        // Profiles may exclude each other, and an unused one may lack its files.
-        let [printed, log] = resolve(&["*".to_owned()])
-            .or_else(|_| resolve(&profiles))
-            .map_err(invalid(directory))?;
-        let mut model = parse(&printed)?;
-        normalize(&mut model, directory, &invocation.origin);
+        let (mut model, log) = folder.model(&files, &profiles)?;
+        portable::state_bind_defaults(&mut model, creates_host_path);
         let sources = members(&model["secrets"]).chain(members(&model["configs"]));
-        let variables =
-            folder.variables(sources.filter_map(|(_, source)| source["environment"].as_str()))?;
+        let variables = folder
+            .probe(sources.filter_map(|(_, source)| source["environment"].as_str()))?
+            .variables;
         let unset = log
             .lines()
             .filter(|line| line.contains("variable is not set"))
@@ -115,6 +107,52 @@ impl Project {
         warnings.dedup();
         invocation.name = Some(text(&model["name"]).to_owned());
         Ok(Self { invocation, files, profiles, model, variables, warnings })
+    }
+
+    /// This project as the Compose of this host prints it. Another version may have spelled the same model differently.
+    pub(crate) fn reprinted(&self, directory: &Path) -> Result<Self, Failure> {
+        let folder = UserFolder::open(directory, &self.invocation)?;
+        let file = folder.write("model.json", literal(self.model.clone()).as_bytes())?;
+        Ok(Self { model: folder.model(&[file], &self.profiles)?.0, ..self.clone() })
+    }
+
+    /// The keys and definitions of the networks that active services use.
+    pub(crate) fn networks(&self) -> impl Iterator<Item = (&String, &Value)> {
+        members(&self.model["networks"]).filter(|(key, _)| {
+            self.active_services().any(|(_, service)| service["networks"].get(key).is_some())
+        })
+    }
+
+    /// The names of the networks that each host must have.
+    pub fn external_networks(&self) -> BTreeSet<&str> {
+        let declared = self
+            .networks()
+            .filter(|(_, network)| network["external"] == true)
+            .map(|(_, network)| text(&network["name"]));
+        let modes = self
+            .active_services()
+            .map(|(_, service)| text(&service["network_mode"]))
+            .filter(|mode| !mode.contains(':'));
+        declared
+            .chain(modes)
+            .filter(|name| !["", "bridge", "default", "host", "none"].contains(name))
+            .collect()
+    }
+
+    /// The addresses on which ports are published, apart from those that every host has.
+    pub fn published_addresses(&self) -> BTreeSet<IpAddr> {
+        let ports = self.active_services().flat_map(|(_, service)| items(&service["ports"]));
+        ports
+            .filter_map(|port| text(&port["host_ip"]).parse::<IpAddr>().ok())
+            .filter(|address| !address.is_loopback() && !address.is_unspecified())
+            .collect()
+    }
+
+    /// The image and the words of the command of each active service.
+    pub fn commands(&self) -> impl Iterator<Item = (&str, Vec<&str>)> {
+        self.active_services().map(|(_, service)| {
+            (text(&service["image"]), items(&service["command"]).map(text).collect())
+        })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -151,6 +189,15 @@ pub(crate) struct UserFolder {
     scratch: TempDir,
 }
 
+/// What Compose reveals by resolving a minimal project.
+#[derive(Default)]
+struct Probe {
+    /// The requested variables of `.env` that are set.
+    variables: BTreeMap<String, String>,
+    /// What the absence of `create_host_path` means in the output of this version.
+    creates_host_path: bool,
+}
+
 impl UserFolder {
     pub(crate) fn open(directory: &Path, invocation: &Invocation) -> Result<Self, Failure> {
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
@@ -185,16 +232,30 @@ impl UserFolder {
         command
     }
 
-    /// Lets Compose evaluate variables of `.env`. The result lacks those that are not set.
-    fn variables<'a>(
-        &self,
-        names: impl Iterator<Item = &'a str>,
-    ) -> Result<BTreeMap<String, String>, Failure> {
+    /// Returns the normalized model of some files, and Compose's warnings.
+    fn model(&self, files: &[String], profiles: &[String]) -> Result<(Value, String), Failure> {
+        let resolve = |profiles: &[String]| {
+            outputs(
+                self.compose(files).args(profile_flags(profiles)).args(["config", "--format=json"]),
+            )
+        };
+        // Profiles may exclude each other, and an unused one may lack its files.
+        let [printed, log] = resolve(&["*".to_owned()])
+            .or_else(|_| resolve(profiles))
+            .map_err(invalid(&self.directory))?;
+        let mut model = parse(&printed)?;
+        normalize(&mut model, &self.directory, &self.invocation.origin);
+        portable::rewrite(&mut model);
+        Ok((model, log))
+    }
+
+    /// Lets Compose evaluate variables of `.env`. Without any name, Compose does not run.
+    fn probe<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<Probe, Failure> {
         let wanted: Map<_, _> = names.map(|name| (name.to_owned(), Value::Null)).collect();
         if wanted.is_empty() {
-            return Ok(BTreeMap::new());
+            return Ok(Probe::default());
         }
-        let probe = json!({ "name": "probe", "services": { "probe": { "image": "probe", "environment": wanted } } });
+        let probe = json!({ "name": "probe", "services": { "probe": { "image": "probe", "environment": wanted, "volumes": ["/probe:/probe"] } } });
         let file = self.write("probe.json", probe.to_string().as_bytes())?;
         let printed =
             output(self.compose(&[file]).args(["config", "--format=json"])).map_err(|failure| {
@@ -205,10 +266,13 @@ impl UserFolder {
                 invalid(&self.directory)(Failure::new(failure.exit, message))
             })?;
         let model = parse(&printed)?;
-        let values = members(&model["services"]["probe"]["environment"]);
-        Ok(values
-            .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
-            .collect())
+        let service = &model["services"]["probe"];
+        Ok(Probe {
+            variables: members(&service["environment"])
+                .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
+                .collect(),
+            creates_host_path: service["volumes"][0]["bind"]["create_host_path"].is_null(),
+        })
     }
 
     /// Checks the named files, or finds the default ones.

@@ -5,7 +5,7 @@
 
 use std::{
     fs::File,
-    path::PathBuf,
+    path::{Path, PathBuf},
     pin::Pin,
     sync::{Arc, mpsc},
     time::Duration,
@@ -13,6 +13,7 @@ use std::{
 
 use nix::unistd::Uid;
 use rq_directory::{Config, Mounted};
+use rq_mount_protocol::directory::DeploymentRecord;
 use rq_supervisor::{
     Error, ErrorKind, Phase, Signals, Supervisor, TICK,
     cache::CacheDirectory,
@@ -29,7 +30,8 @@ use crate::{
     HostOptions,
     mount_point::MountPoint,
     preflight::check_options,
-    project::HostedProject,
+    project::{self, HostedProject},
+    separation,
     session::{Continuity, HostSession},
     syncer,
 };
@@ -43,7 +45,12 @@ const STALL_MAX: Duration = Duration::from_secs(20);
 enum Files {
     Closed,
     /// The host takes the directory over, and loads its metadata.
-    Opening(Pin<Box<dyn Future<Output = Result<Mounted, rq_directory::Error>>>>),
+    Opening(Pin<Box<dyn Future<Output = Result<Takeover, rq_directory::Error>>>>),
+    /// The file system is mounted on a project's data directory, and this process binds the folder.
+    Binding {
+        mounted: Mounted,
+        process: u32,
+    },
     Open {
         mounted: Mounted,
         /// The process ID of the syncer, while that runs.
@@ -51,16 +58,23 @@ enum Files {
     },
 }
 
+/// A directory that this host has taken over and mounted.
+struct Takeover {
+    mounted: Mounted,
+    /// The deployment of a Compose project, as of the takeover.
+    deployment: Option<DeploymentRecord>,
+}
+
 impl Files {
     fn mounted(&self) -> Option<&Mounted> {
         match self {
-            Self::Open { mounted, .. } => Some(mounted),
+            Self::Open { mounted, .. } | Self::Binding { mounted, .. } => Some(mounted),
             Self::Closed | Self::Opening(_) => None,
         }
     }
 
     /// Waits for the end of the takeover; `None` if there is none.
-    async fn opened(&mut self) -> Option<Result<Mounted, rq_directory::Error>> {
+    async fn opened(&mut self) -> Option<Result<Takeover, rq_directory::Error>> {
         let Self::Opening(takeover) = self else { return None };
         Some(takeover.await)
     }
@@ -102,8 +116,10 @@ pub async fn run_host(mut options: HostOptions) -> Result<u8, Error> {
         ..options.connection.clone()
     };
     let connections = Arc::new(Connections::new(connection, options.password_source.clone())?);
-    let project =
-        options.is_compose.then(|| HostedProject::start(&mut options, &directory)).transpose()?;
+    let project = options
+        .is_compose
+        .then(|| HostedProject::start(&mut options, &directory, &cache.0))
+        .transpose()?;
 
     let mut host = DirectoryHost {
         project,
@@ -196,7 +212,9 @@ impl DirectoryHost {
         let mut exited = Vec::new();
         self.supervisor.reap(|process| exited.push(process));
         syncer.take_if(|process| exited.contains(process));
-        let phase = self.supervisor.poll(*syncer);
+        let syncer = *syncer;
+        self.finish_binding(&exited)?;
+        let phase = self.supervisor.poll(syncer);
         if let Some(project) = self.project.as_mut().filter(|_| !self.supervisor.is_exiting()) {
             if exited.contains(&project.keeper()) {
                 return Err(Error::new(
@@ -217,11 +235,6 @@ impl DirectoryHost {
             (Phase::Standby, _) => self.stand_by()?,
             (Phase::Opening, Files::Closed) => self.begin_takeover()?,
             (Phase::Opening, Files::Open { .. }) => {
-                if let Some(project) = &mut self.project
-                    && !project.begin_run(&self.session)?
-                {
-                    return Ok(None);
-                }
                 self.supervisor.inform(&format!("Mounted {}", self.directory.display()));
                 self.supervisor.files_opened();
                 self.next_renewal = Instant::now();
@@ -323,9 +336,8 @@ impl DirectoryHost {
         mounting::uncover(&self.directory, StaleMounts::Remove)?;
         mount_point.prepare()?;
         let warnings = self.warnings.0.clone();
-        self.files = Files::Opening(Box::pin(Mounted::start(Config {
+        let config = Config {
             name: self.options.name.clone(),
-            path: self.directory.clone(),
             local: self.local_files(),
             cluster: self.session.renewed.leases.cluster.clone(),
             host: self.session.id,
@@ -333,15 +345,55 @@ impl DirectoryHost {
             allow_other: self.options.allow_other || Uid::effective().is_root(),
             nodes: nodes.subscribe(),
             warn: Box::new(move |message| drop(warnings.send(message))),
-        })));
+        };
+        let fetch = project::current_deployment(&self.session, &config);
+        let (name, folder) = (self.options.name.clone(), self.directory.clone());
+        self.files = Files::Opening(Box::pin(async move {
+            let mut deployment = None;
+            let target = async {
+                deployment = fetch.await;
+                let document = deployment.as_ref().map(|record| &record.document[..]);
+                separation::target(&name, folder, document)
+                    .map_err(|error| rq_directory::Error::Local(error.message))
+            };
+            let mounted = Mounted::start(config, target).await?;
+            Ok(Takeover { mounted, deployment })
+        }));
         Ok(())
     }
 
-    fn finish_takeover(&mut self, result: Result<Mounted, rq_directory::Error>) {
+    fn open(&mut self, Takeover { mounted, deployment }: Takeover) -> Result<(), Error> {
+        if let Some((project, record)) = self.project.as_mut().zip(deployment) {
+            project.begin_run(&record)?;
+        }
+        self.files = if mounted.path == self.directory {
+            Files::Open { mounted, syncer: None }
+        } else {
+            Files::Binding {
+                process: separation::start_binding(&mounted.path, &self.directory)?,
+                mounted,
+            }
+        };
+        Ok(())
+    }
+
+    fn finish_binding(&mut self, exited: &[u32]) -> Result<(), Error> {
+        if matches!(&self.files, Files::Binding { process, .. } if exited.contains(process))
+            && let Files::Binding { mounted, .. } = self.take_files()
+        {
+            self.files = Files::Open { mounted, syncer: None };
+            if !is_mounted(&self.directory) {
+                return Err(mounting::mount_failure(&self.directory, "the bind mount has failed"));
+            }
+        }
+        Ok(())
+    }
+
+    fn finish_takeover(&mut self, result: Result<Takeover, rq_directory::Error>) {
         use rq_directory::Error as E;
         self.take_files();
         match result {
-            Ok(mounted) => self.files = Files::Open { mounted, syncer: None },
+            Ok(takeover) => self.open(takeover).unwrap_or_else(|error| self.supervisor.fail(error)),
             Err(E::Fenced(reason)) => self.supervisor.abandon(&reason),
             Err(E::Rejected(reason)) => {
                 self.supervisor.fail(Error::new(ErrorKind::Refused, reason));
@@ -357,10 +409,9 @@ impl DirectoryHost {
         if !self.supervisor.has_lease() || !self.is_check_due() {
             return Ok(());
         }
-        // The table may skip a line while it changes.
-        if (0..3).all(|_| procfs::mount_at(&self.directory).is_none()) {
-            let message =
-                format!("{} was unmounted or moved by another program", self.directory.display());
+        let root = self.files.mounted().map_or(&self.directory, |mounted| &mounted.path);
+        if let Some(path) = [&self.directory, root].into_iter().find(|path| !is_mounted(path)) {
+            let message = format!("{} was unmounted or moved by another program", path.display());
             return Err(Error::new(ErrorKind::Local, message));
         }
         if self.local_files().try_exists().is_ok_and(|exists| !exists) {
@@ -390,13 +441,24 @@ impl DirectoryHost {
     }
 
     fn unmount(&mut self) {
-        let Files::Open { mounted, syncer } = self.take_files() else { return };
-        syncer.map(|process| send_signal(process, Signal::KILL));
+        let (mounted, helper) = match self.take_files() {
+            Files::Open { mounted, syncer } => (mounted, syncer),
+            Files::Binding { mounted, process } => (mounted, Some(process)),
+            Files::Closed | Files::Opening(_) => return,
+        };
+        helper.map(|process| send_signal(process, Signal::KILL));
+        let paths = [self.directory.clone(), mounted.path.clone()];
         drop(mounted);
-        // A connection that the watchdog has aborted stays mounted. After a failure, the next takeover cleans up.
-        if procfs::mount_at(&self.directory).is_some() {
-            drop(mounting::detach(&self.directory));
+        // A bind mount stays, and so does a connection that the watchdog has aborted. After a failure, the next takeover
+        // cleans up.
+        for path in paths.iter().filter(|path| is_mounted(path)) {
+            drop(mounting::detach(path));
         }
         self.keep_local_files(!self.supervisor.standing().departure().failure.is_empty());
     }
+}
+
+/// The mount table may skip a line while it changes.
+fn is_mounted(path: &Path) -> bool {
+    (0..3).any(|_| procfs::mount_at(path).is_some())
 }

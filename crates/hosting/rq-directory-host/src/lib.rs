@@ -7,6 +7,7 @@ mod mount_point;
 mod options;
 mod preflight;
 mod project;
+mod separation;
 mod session;
 mod syncer;
 
@@ -20,6 +21,9 @@ pub use preflight::check_host;
 pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
     match arguments {
         [_, role, path] if role == syncer::ROLE => Some(syncer::run(path.as_ref())),
+        [_, role, data, folder] if role == separation::ROLE => {
+            Some(separation::run(data.as_ref(), folder.as_ref()))
+        }
         _ => rq_compose::host::run_helper(arguments),
     }
 }

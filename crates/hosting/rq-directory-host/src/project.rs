@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use rq_client::{Client, Request};
-use rq_compose::host::{ProjectHost, Revisions};
+use rq_compose::host::{HostSettings, ProjectHost, Revisions};
 use rq_mount_protocol::{
     Message as _,
     directory::{DeploymentRecord, DirectoryCall, DirectoryOutcome, Operation, ProjectReport},
@@ -11,6 +11,7 @@ use rq_mount_protocol::{
 use rq_supervisor::{
     Error, ErrorKind, Standing, Supervisor,
     cluster::operations::{directory_outcome, directory_path},
+    mounting::{self, StaleMounts},
 };
 use rq_terminal::failure::{Exit, Failure};
 use tokio::{
@@ -35,8 +36,7 @@ pub(crate) struct HostedProject {
     host: ProjectHost,
     /// Fetches a deployment for the keeper.
     preparation: Fetch,
-    /// Fetches the deployment that the current epoch runs.
-    start: Fetch,
+
     is_running: bool,
     /// The last fault or problem that was logged.
     logged: Option<String>,
@@ -55,14 +55,22 @@ pub(crate) fn error(failure: Failure) -> Error {
 
 impl HostedProject {
     /// Starts the project's keeper, and makes the project the command of `options`.
-    pub(crate) fn start(options: &mut HostOptions, directory: &Path) -> Result<Self, Error> {
-        let host = ProjectHost::start(&options.name, directory).map_err(error)?;
+    pub(crate) fn start(
+        options: &mut HostOptions,
+        directory: &Path,
+        cache: &Path,
+    ) -> Result<Self, Error> {
+        let settings =
+            HostSettings { addresses: options.command.addresses.clone(), cache: cache.into() };
+        let host = ProjectHost::start(&options.name, directory, &settings).map_err(error)?;
+        // The mount is in use during `app exec`, and the next takeover reports any other failure.
+        drop(mounting::uncover(&rq_compose::data_directory(&options.name), StaleMounts::Remove));
         (options.command.words, options.command.fence) = (host.command(), Some(host.fence()));
         Ok(Self {
             name: options.name.clone(),
             host,
             preparation: Fetch::new(),
-            start: Fetch::new(),
+
             is_running: false,
             logged: None,
         })
@@ -93,18 +101,15 @@ impl HostedProject {
         Ok(())
     }
 
-    /// Returns true once the command may start. Call this only after the takeover, which fixes the deployment.
-    pub(crate) fn begin_run(&mut self, session: &HostSession) -> Result<bool, Error> {
-        if let Some(record) = poll(&mut self.start, session, &self.name, 0) {
-            self.host.begin_run(&record.document).map_err(error)?;
-            self.is_running = true;
-        }
-        Ok(self.is_running)
+    /// Sets the deployment that was read after the takeover, which fixes the deployment.
+    pub(crate) fn begin_run(&mut self, record: &DeploymentRecord) -> Result<(), Error> {
+        self.host.begin_run(&record.document).map_err(error)?;
+        self.is_running = true;
+        Ok(())
     }
 
-    /// Discards a fetch in progress, whose result may be outdated in the next epoch.
     pub(crate) fn end_run(&mut self) {
-        (self.start, self.is_running) = (Fetch::new(), false);
+        self.is_running = false;
     }
 
     /// Acts on the project's reports, and adds them to the next renewal.
@@ -134,7 +139,18 @@ impl HostedProject {
         let (candidate, fault) = condition.candidate.unwrap_or_default();
         let [candidate_fault, warnings] = [fault.unwrap_or_default(), run.warnings.join("\n")]
             .map(|text| text.chars().take(TEXT_CHARACTERS_MAX).collect());
-        ProjectReport { candidate, candidate_fault, warnings }
+        let summary = condition.summary;
+        let [shared_networks, own_networks] = [summary.shared_networks, summary.own_networks]
+            .map(|names| names.join("\n").chars().take(TEXT_CHARACTERS_MAX).collect());
+        ProjectReport {
+            candidate,
+            candidate_fault,
+            warnings,
+            can_separate_data: true,
+            has_separate_data: summary.has_separate_data,
+            shared_networks,
+            own_networks,
+        }
     }
 }
 
@@ -147,23 +163,45 @@ fn poll(
 ) -> Option<DeploymentRecord> {
     if fetch.is_empty() {
         let (client, path) = (session.nodes.as_ref()?.borrow().clone(), directory_path(name).ok()?);
-        let call = DirectoryCall {
-            cluster: session.renewed.leases.cluster.clone(),
-            host: session.id,
-            operation: Some(Operation::ReadDeployment(revision)),
-        };
-        fetch.spawn(async move {
-            // The renewals report whatever is wrong with the cluster.
-            if let Ok(Ok(DirectoryOutcome::Deployment(record))) =
-                timeout(FETCH_TIMEOUT, Box::pin(send(&client, path, &call))).await
-            {
-                return Some(record);
-            }
-            sleep(RETRY_PAUSE).await;
-            None
-        });
+        fetch.spawn(attempt(client, path, reading(session, revision)));
     }
     fetch.try_join_next()?.ok()?
+}
+
+/// Reads the deployment that is current when the future is awaited; `None` unless the directory is a Compose project.
+pub(crate) fn current_deployment(
+    session: &HostSession,
+    config: &rq_directory::Config,
+) -> impl Future<Output = Option<DeploymentRecord>> + use<> {
+    let path = directory_path(&config.name).ok().filter(|_| session.renewed.deployment != 0);
+    let (nodes, call) = (config.nodes.clone(), reading(session, 0));
+    async move {
+        loop {
+            let client = nodes.borrow().clone();
+            if let Some(record) = attempt(client, path.clone()?, call.clone()).await {
+                return Some(record);
+            }
+        }
+    }
+}
+
+fn reading(session: &HostSession, revision: u64) -> DirectoryCall {
+    DirectoryCall {
+        cluster: session.renewed.leases.cluster.clone(),
+        host: session.id,
+        operation: Some(Operation::ReadDeployment(revision)),
+    }
+}
+
+/// Returns `None` after a failure and a pause. The renewals report whatever is wrong with the cluster.
+async fn attempt(client: Client, path: String, call: DirectoryCall) -> Option<DeploymentRecord> {
+    if let Ok(Ok(DirectoryOutcome::Deployment(record))) =
+        timeout(FETCH_TIMEOUT, Box::pin(send(&client, path, &call))).await
+    {
+        return Some(record);
+    }
+    sleep(RETRY_PAUSE).await;
+    None
 }
 
 async fn send(

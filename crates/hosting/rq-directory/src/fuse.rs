@@ -16,11 +16,12 @@ use fuser::{
     ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs,
     ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
-use rq_mount_protocol::directory::NAME_BYTES_MAX;
+use rq_mount_protocol::directory::{NAME_BYTES_MAX, ROOT};
 
 use crate::{
     rules::{AttributeChange, NewFile, Node, RenameMode},
     server::{Access, Server, State, nanoseconds, now},
+    view::View,
 };
 
 /// How long the kernel may cache attributes and names, also absent ones.
@@ -45,11 +46,12 @@ macro_rules! respond {
 
 pub(crate) struct Dispatcher {
     server: Arc<Server>,
+    view: View,
 }
 
 impl Dispatcher {
-    pub(crate) fn new(server: Arc<Server>) -> Self {
-        Self { server }
+    pub(crate) fn new(server: Arc<Server>, view: View) -> Self {
+        Self { server, view }
     }
 
     fn serve_empty(
@@ -72,7 +74,9 @@ impl Dispatcher {
     }
 
     fn serve_new(&self, request: &Request, reply: ReplyEntry, at: (u32, &[u8]), file: NewFile<'_>) {
-        self.serve_entry(request, reply, |state| state.rules.create(at, file).map(entry));
+        self.serve_entry(request, reply, |state| {
+            state.rules.create(at, file).map(|node| entry(self.view, node))
+        });
     }
 }
 
@@ -86,17 +90,28 @@ impl Filesystem for Dispatcher {
 
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         self.serve_entry(request, reply, |state| {
+            if self.view.is_folder(parent, name.as_bytes()) {
+                return Ok(entry(self.view, state.rules.tree().get(ROOT)?));
+            }
             // Unlike an error, inode 0 lets the kernel cache the absence.
-            Ok(entry(state.rules.lookup(place(parent, name))?.unwrap_or(&Node::default())))
+            Ok(entry(
+                self.view,
+                state
+                    .rules
+                    .lookup(self.view.place(parent, name.as_bytes()))?
+                    .unwrap_or(&Node::default()),
+            ))
         });
     }
 
     fn forget(&self, _: &Request, ino: INodeNo, count: u64) {
-        self.server.serve(0, |state| state.forget(id(ino), count), drop);
+        self.server.serve(0, |state| state.forget(self.view.id(ino), count), drop);
     }
 
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        let get = |state: &mut State| state.rules.tree().get(id(ino)).map(attributes);
+        let get = |state: &mut State| {
+            state.rules.tree().get(self.view.id(ino)).map(|node| attributes(self.view, node))
+        };
         self.server.serve(0, get, respond!(reply, found => reply.attr(&TTL, &found)));
     }
 
@@ -125,12 +140,15 @@ impl Filesystem for Dispatcher {
             TimeOrNow::Now => Some(now),
         });
         let change = AttributeChange { mode, uid, gid, size, atime, mtime };
-        let set = |state: &mut State| state.set_attributes(id(ino), change).map(attributes);
+        let set = |state: &mut State| {
+            state.set_attributes(self.view.id(ino), change).map(|node| attributes(self.view, node))
+        };
         self.server.serve(request.pid(), set, respond!(reply, new => reply.attr(&TTL, &new)));
     }
 
     fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
-        let get = |state: &mut State| Ok(state.rules.tree().get(id(ino))?.inode.target.clone());
+        let get =
+            |state: &mut State| Ok(state.rules.tree().get(self.view.id(ino))?.inode.target.clone());
         self.server.serve(0, get, respond!(reply, target => reply.data(&target)));
     }
 
@@ -145,7 +163,12 @@ impl Filesystem for Dispatcher {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        self.serve_new(request, reply, place(parent, name), new_file(mode, owner));
+        self.serve_new(
+            request,
+            reply,
+            self.view.place(parent, name.as_bytes()),
+            new_file(mode, owner),
+        );
     }
 
     fn mkdir(
@@ -158,7 +181,12 @@ impl Filesystem for Dispatcher {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        self.serve_new(request, reply, place(parent, name), new_file(mode | libc::S_IFDIR, owner));
+        self.serve_new(
+            request,
+            reply,
+            self.view.place(parent, name.as_bytes()),
+            new_file(mode | libc::S_IFDIR, owner),
+        );
     }
 
     fn symlink(
@@ -172,7 +200,7 @@ impl Filesystem for Dispatcher {
     ) {
         let target = target.as_os_str().as_bytes();
         let link = NewFile { target, ..new_file(libc::S_IFLNK | 0o777, owner) };
-        self.serve_new(request, reply, place(parent, name), link);
+        self.serve_new(request, reply, self.view.place(parent, name.as_bytes()), link);
     }
 
     fn create(
@@ -190,8 +218,11 @@ impl Filesystem for Dispatcher {
         let (handle, caching) = handle(flags);
         let create = |state: &mut State| {
             let file = new_file(mode | libc::S_IFREG, owner);
-            let (new, generation) = entry(state.rules.create(place(parent, name), file)?);
-            state.open(id(new.ino), access(handle)).map(|()| (new, generation))
+            let (new, generation) = entry(
+                self.view,
+                state.rules.create(self.view.place(parent, name.as_bytes()), file)?,
+            );
+            state.open(self.view.id(new.ino), access(handle)).map(|()| (new, generation))
         };
         let respond = respond!(reply, (new, generation) => {
             reply.created(&TTL, &new, generation, handle, caching);
@@ -200,12 +231,18 @@ impl Filesystem for Dispatcher {
     }
 
     fn link(&self, request: &Request, ino: INodeNo, to: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let link = |state: &mut State| state.link(id(ino), place(to, name)).map(entry);
+        let link = |state: &mut State| {
+            state
+                .link(self.view.id(ino), self.view.place(to, name.as_bytes()))
+                .map(|node| entry(self.view, node))
+        };
         self.serve_entry(request, reply, link);
     }
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        self.serve_empty(request, reply, |state| state.rules.unlink(place(parent, name)));
+        self.serve_empty(request, reply, |state| {
+            state.rules.unlink(self.view.place(parent, name.as_bytes()))
+        });
     }
 
     fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -229,13 +266,16 @@ impl Filesystem for Dispatcher {
             libc::RENAME_EXCHANGE => RenameMode::Exchange,
             _ => return reply.error(Errno::EINVAL),
         };
-        let (from, to) = (place(parent, name), place(new_parent, new_name));
+        let (from, to) = (
+            self.view.place(parent, name.as_bytes()),
+            self.view.place(new_parent, new_name.as_bytes()),
+        );
         self.serve_empty(request, reply, |state| state.rename(from, to, mode));
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let (handle, caching) = handle(flags.0);
-        let open = |state: &mut State| state.open(id(ino), access(handle));
+        let open = |state: &mut State| state.open(self.view.id(ino), access(handle));
         self.server.serve(0, open, respond!(reply, () => reply.opened(handle, caching)));
     }
 
@@ -251,7 +291,7 @@ impl Filesystem for Dispatcher {
         reply: ReplyData,
     ) {
         let range = offset..offset.saturating_add(size.into());
-        self.server.read(id(ino), range, respond!(reply, data => reply.data(&data)));
+        self.server.read(self.view.id(ino), range, respond!(reply, data => reply.data(&data)));
     }
 
     fn write(
@@ -269,15 +309,15 @@ impl Filesystem for Dispatcher {
         // The kernel sends a sync of its own after a synchronous write, but not after every direct one.
         let is_synced = flags.0 & libc::O_DSYNC != 0 && flags.0 & libc::O_DIRECT != 0;
         let write = |state: &mut State| {
-            state.write(id(ino), offset, data)?;
+            state.write(self.view.id(ino), offset, data)?;
             // SQLite has no such handle, so no commit point covers this write.
             if fh == WRITE_ONLY {
-                state.rules.require_sync(id(ino));
+                state.rules.require_sync(self.view.id(ino));
             }
             if origin.contains(WriteFlags::FUSE_WRITE_CACHE) {
-                state.rules.warn_of_mapping(id(ino));
+                state.rules.warn_of_mapping(self.view.id(ino));
             }
-            if is_synced { state.rules.sync(id(ino)) } else { Ok(()) }
+            if is_synced { state.rules.sync(self.view.id(ino)) } else { Ok(()) }
         };
         let length = u32::try_from(data.len()).unwrap_or(WRITE_BYTES_MAX);
         self.server.serve(request.pid(), write, respond!(reply, () => reply.written(length)));
@@ -292,7 +332,7 @@ impl Filesystem for Dispatcher {
         reply: ReplyEmpty,
     ) {
         let is_own = |writer| fh != READ_ONLY && may_share_process(request.pid(), writer);
-        self.serve_empty(request, reply, |state| state.rules.close(id(ino), is_own));
+        self.serve_empty(request, reply, |state| state.rules.close(self.view.id(ino), is_own));
     }
 
     fn release(
@@ -305,15 +345,15 @@ impl Filesystem for Dispatcher {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        self.serve_empty(request, reply, |state| state.release(id(ino), access(fh)));
+        self.serve_empty(request, reply, |state| state.release(self.view.id(ino), access(fh)));
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.serve_empty(request, reply, |state| state.rules.sync(id(ino)));
+        self.serve_empty(request, reply, |state| state.rules.sync(self.view.id(ino)));
     }
 
     fn fsyncdir(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.serve_empty(request, reply, |state| state.rules.sync(id(ino)));
+        self.serve_empty(request, reply, |state| state.rules.sync(self.view.id(ino)));
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -332,9 +372,16 @@ impl Filesystem for Dispatcher {
     ) {
         // After an error, dropping the reply responds with `EIO`.
         let list = |state: &mut State| {
-            for (position, name, node) in state.rules.tree().list(id(ino), offset)? {
-                let ino = INodeNo(node.inode.id.into());
-                if reply.add(ino, position, file_type(node), OsStr::from_bytes(name)) {
+            for (position, name, node) in state.rules.tree().list(self.view.id(ino), offset)? {
+                let Some(node) = self.view.listed(state.rules.tree(), ino, name, node) else {
+                    continue;
+                };
+                if reply.add(
+                    self.view.ino(node),
+                    position,
+                    file_type(node),
+                    OsStr::from_bytes(name),
+                ) {
                     break;
                 }
             }
@@ -357,15 +404,6 @@ impl Filesystem for Dispatcher {
         self.server.serve(0, count, respond);
         self.server.record_probe();
     }
-}
-
-/// The inode number; 0, which no inode has, if the kernel's number is out of range.
-fn id(ino: INodeNo) -> u32 {
-    u32::try_from(ino.0).unwrap_or(0)
-}
-
-fn place(parent: INodeNo, name: &OsStr) -> (u32, &[u8]) {
-    (id(parent), name.as_bytes())
 }
 
 fn new_file(mode: u32, Owner { uid, gid }: Owner) -> NewFile<'static> {
@@ -410,11 +448,11 @@ fn file_type(node: &Node) -> FileType {
     }
 }
 
-fn entry(node: &Node) -> (FileAttr, Generation) {
-    (attributes(node), Generation(node.generation.into()))
+fn entry(view: View, node: &Node) -> (FileAttr, Generation) {
+    (attributes(view, node), Generation(node.generation.into()))
 }
 
-fn attributes(node: &Node) -> FileAttr {
+fn attributes(view: View, node: &Node) -> FileAttr {
     let time = |nanoseconds: i64| {
         let (epoch, distance) =
             (SystemTime::UNIX_EPOCH, Duration::from_nanos(nanoseconds.unsigned_abs()));
@@ -422,7 +460,7 @@ fn attributes(node: &Node) -> FileAttr {
     };
     let inode = &node.inode;
     FileAttr {
-        ino: INodeNo(inode.id.into()),
+        ino: view.ino(node),
         size: inode.size,
         blocks: inode.size.div_ceil(512),
         atime: time(node.atime),

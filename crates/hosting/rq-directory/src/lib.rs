@@ -26,6 +26,7 @@ mod local_failure;
 mod mounted;
 mod rules;
 mod server;
+mod view;
 
 use std::path::PathBuf;
 
@@ -33,13 +34,21 @@ pub use local_failure::keep_local_files;
 pub use mounted::Mounted;
 use rq_client::Client;
 use tokio::sync::watch;
+pub use view::FOLDER;
 
-/// What to mount, and where.
+/// Where and how a directory is mounted.
+pub struct MountTarget {
+    /// The mount point, which must exist.
+    pub path: PathBuf,
+    /// The name of a subdirectory that becomes the root of the mount. All other files are then below [`FOLDER`].
+    pub separated: Option<&'static str>,
+}
+
+/// What to mount.
 pub struct Config {
     /// The directory's name in the cluster.
     pub name: String,
-    /// The mount point, which must exist.
-    pub path: PathBuf,
+
     /// Where the files that are not replicated are kept. Nothing else may use this directory.
     pub local: PathBuf,
     /// The cluster ID.

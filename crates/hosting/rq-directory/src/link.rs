@@ -237,11 +237,10 @@ mod tests {
         let hosts = vec![listener.local_addr().unwrap().to_string().parse().unwrap()];
         let client = Client::new(rq_client::Options { hosts, ..Default::default() }).unwrap();
         let (_sender, nodes) = tokio::sync::watch::channel(client);
-        let (path, local, cluster) = Default::default();
+        let (local, cluster) = Default::default();
         let (name, warn) = ("files".to_owned(), Box::new(drop));
         let link = Link::new(Config {
             name,
-            path,
             local,
             cluster,
             host: 1,

@@ -2,6 +2,7 @@
 
 use std::{
     io,
+    path::PathBuf,
     sync::{Arc, Once, OnceLock},
     thread,
     time::Duration,
@@ -17,10 +18,11 @@ use tokio::{
 };
 
 use crate::{
-    Config, Error,
+    Config, Error, MountTarget,
     fuse::Dispatcher,
     link::Link,
     server::{Server, State},
+    view::View,
 };
 
 /// The source and the subtype in the mount table.
@@ -35,6 +37,8 @@ const RELEASE_WARNING_DELAY: Duration = Duration::from_secs(2);
 /// A mounted directory. Dropping this aborts and lazily unmounts the file system. If the FUSE connection was aborted
 /// from outside, the caller must remove the stale mount.
 pub struct Mounted {
+    /// The mount point.
+    pub path: PathBuf,
     server: Arc<Server>,
     unmounter: SessionUnmounter,
     first_flush: OnceLock<Instant>,
@@ -45,10 +49,14 @@ pub struct Mounted {
 
 impl Mounted {
     /// Takes the directory over, loads its metadata and mounts it. Waits while the cluster is unavailable.
+    /// `target` is awaited after the takeover.
     ///
     /// # Errors
     /// The grant has ended, or the mount failed.
-    pub async fn start(config: Config) -> Result<Self, Error> {
+    pub async fn start(
+        config: Config,
+        target: impl Future<Output = Result<MountTarget, Error>>,
+    ) -> Result<Self, Error> {
         let thread_error = |error| Error::Local(format!("cannot start a thread: {error}"));
         let runtime = runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(thread_error)?;
@@ -58,12 +66,14 @@ impl Mounted {
             .map_err(thread_error)?;
         let server = started.await.map_err(|error| thread_error(error.into()))??;
 
-        let mut session = mount(&server).map_err(|error| {
+        let target = target.await.inspect_err(|_| server.abort())?;
+        let mut session = mount(&server, &target).await.map_err(|error| {
             server.abort();
             Error::Mount(error.to_string().trim().to_owned())
         })?;
         let unmounter = session.unmount_callable();
         let mounted = Self {
+            path: target.path.clone(),
             server: Arc::clone(&server),
             unmounter,
             first_flush: OnceLock::new(),
@@ -71,7 +81,7 @@ impl Mounted {
             _network: network,
         };
         let dispatch = move || {
-            let path = server.link.config.path.display();
+            let path = target.path.display();
             server.fail(Error::Local(match session.run() {
                 Ok(()) => format!("{path} was unmounted, or its FUSE connection was aborted"),
                 Err(error) => format!("the file system at {path} failed: {error}"),
@@ -178,10 +188,13 @@ impl Drop for Mounted {
     }
 }
 
-fn mount(server: &Arc<Server>) -> io::Result<Session<Dispatcher>> {
-    let Config { path, allow_other, .. } = &server.link.config;
+async fn mount(server: &Arc<Server>, target: &MountTarget) -> io::Result<Session<Dispatcher>> {
+    let view = match target.separated {
+        Some(name) => separate(server, name).await?,
+        None => View::Plain,
+    };
     let mut options = fuser::Config::default();
-    options.acl = if *allow_other { SessionACL::All } else { SessionACL::Owner };
+    options.acl = if server.link.config.allow_other { SessionACL::All } else { SessionACL::Owner };
     options.mount_options = vec![
         MountOption::FSName(SOURCE.to_owned()),
         MountOption::Subtype(SOURCE.to_owned()),
@@ -189,7 +202,19 @@ fn mount(server: &Arc<Server>) -> io::Result<Session<Dispatcher>> {
         MountOption::NoSuid,
         MountOption::NoDev,
     ];
-    Session::new(Dispatcher::new(Arc::clone(server)), path, &options)
+    Session::new(Dispatcher::new(Arc::clone(server), view), &target.path, &options)
+}
+
+async fn separate(server: &Arc<Server>, name: &'static str) -> io::Result<View> {
+    let (sender, view) = oneshot::channel();
+    server.serve(
+        0,
+        |state| View::separate(&mut state.rules, name.as_bytes()),
+        |result| sender.send(result).unwrap_or_default(),
+    );
+    view.await.unwrap_or(Err(libc::EIO)).map_err(|errno| {
+        io::Error::other(format!("{name}: {}", io::Error::from_raw_os_error(errno)))
+    })
 }
 
 fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {

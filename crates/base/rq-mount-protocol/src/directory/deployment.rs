@@ -42,6 +42,18 @@ pub struct ProjectReport {
     /// Problems that do not stop the project, one per line. A semicolon precedes each remedy.
     #[prost(string, tag = "3")]
     pub warnings: String,
+    /// Whether the host can keep volumes outside the project's folder, which 0.5.0 cannot.
+    #[prost(bool, tag = "4")]
+    pub can_separate_data: bool,
+    /// Whether the current deployment keeps them there.
+    #[prost(bool, tag = "5")]
+    pub has_separate_data: bool,
+    /// The project's external and explicitly named networks that do not extend beyond one host, one per line.
+    #[prost(string, tag = "6")]
+    pub shared_networks: String,
+    /// The networks that are named after the project, one per line. Other projects may use them as external networks.
+    #[prost(string, tag = "7")]
+    pub own_networks: String,
 }
 
 /// How far the hosts are in preparing for a candidate.
@@ -64,4 +76,7 @@ pub struct HostPreparation {
     /// [`ProjectReport::candidate_fault`]; `None` until the host has checked the candidate.
     #[prost(string, optional, tag = "3")]
     pub fault: Option<String>,
+    /// [`ProjectReport::can_separate_data`]; false from a leader of 0.5.0.
+    #[prost(bool, tag = "4")]
+    pub can_separate_data: bool,
 }

@@ -89,7 +89,7 @@ pub struct AppCreate {
     /// Copy this directory, verify the copy, and move the original to DIR.before-rq
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub from: Option<PathBuf>,
-    /// Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
+    /// Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more, plus space for a database server's WAL]
     #[arg(long, value_parser = size)]
     pub size: Option<u64>,
     /// Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
@@ -105,6 +105,7 @@ pub struct AppCreate {
 
 /// The arguments of `rqctl app deploy`.
 #[derive(Args, Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct AppDeploy {
     /// Name of the application
     #[arg(value_parser = parse_name)]
@@ -118,6 +119,9 @@ pub struct AppDeploy {
     /// Do not wait until a standby can run the new deployment
     #[arg(long)]
     pub without_standby: bool,
+    /// Move the volumes of a project that rq 0.5.0 created out of its folder, to /var/lib/rq-compose/NAME
+    #[arg(long)]
+    pub move_volumes: bool,
     /// Do not replicate this new bound path or volume. Each host must have it; may be repeated
     #[arg(long, value_name = "PATH|VOLUME")]
     pub keep_on_host: Vec<String>,

@@ -43,6 +43,11 @@ impl Adoption {
         let containers = OriginalContainers::find(&docker, folder)?;
         let project = containers.resolve()?;
         project.warnings.iter().for_each(|warning| warn(warning));
+        for address in project.published_addresses() {
+            warn(&format!(
+                "a port is published on {address}, so only a host with that address can take over; unless it is the floating address, omit it in the Compose files"
+            ));
+        }
         let refresh = if context.global.dry_run {
             Refresh::Nothing
         } else {
@@ -56,14 +61,29 @@ impl Adoption {
             refresh,
             &|text| context.say(text),
         )?;
-        let deployment =
-            Deployment::new(&args.name, folder, project, pins, &history, &args.keep_on_host)?;
+        let deployment = Deployment::new(
+            &args.name,
+            folder,
+            &folder.join(rq_compose::DATA_SUBDIRECTORY),
+            project,
+            pins,
+            &history,
+            &args.keep_on_host,
+        )?;
         let instance = Instance::hosted(deployment, &args.name, folder);
         instance.validate()?;
         let storage = inventory::locate(&docker, &instance, None)?;
         let deployment = instance.deployment;
-        let imports =
-            Imports { storage, omitted: deployment.plan.history.excluded_paths(&history) };
+        let imports = Imports {
+            storage,
+            omitted: deployment.plan.history.excluded_paths(&history),
+            networks: deployment
+                .project
+                .external_networks()
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+        };
         Ok((
             Self { docker, containers, record: rollout::record(&deployment)?, deployment },
             imports,

@@ -1,8 +1,11 @@
 //! `app create`: copies a local directory into the cluster, and moves the original aside.
 
-use rq_admin::{Context, backup::catalog, command_line, signals::unless_stopped};
+use rq_admin::{
+    Context, backup::catalog, cluster::applications::host_subcommand, command_line,
+    signals::unless_stopped,
+};
 use rq_api::status::friendly_bytes;
-use rq_compose::OriginalContainers;
+use rq_compose::{Instance, OriginalContainers, Project};
 use rq_mount_protocol::directory::{AdminAction, Description, Inode, Publication, ROOT};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -18,6 +21,7 @@ use super::{
     remote::{RETRY_INTERVAL, Remote},
     rollout,
     upload::StagedCopy,
+    wal_space,
 };
 use crate::cli::AppCreate;
 
@@ -32,6 +36,8 @@ struct Creation<'a> {
     remote: Remote<'a>,
     /// The directory that an interrupted run has published.
     existing: Option<Description>,
+    /// The Compose project, once it is resolved.
+    project: Option<Project>,
 }
 
 /// `app create`.
@@ -59,7 +65,7 @@ pub(super) async fn create(context: &Context, args: &AppCreate) -> Result<(), Fa
         }
         _ => return Err(remote.name_taken()),
     };
-    let creation = Creation { context, args, remote, existing };
+    let creation = Creation { context, args, remote, existing, project: None };
     match original {
         Some(original) if args.compose => Box::pin(creation.adopt_project(original)).await,
         original => creation.copy_directory(original.as_ref()).await,
@@ -83,16 +89,18 @@ impl Creation<'_> {
         self.publish(&files, original, None).await?;
         original.map_or(Ok(()), |original| original.retire(&self.args.name))?;
         let directory = original.map_or("DIR".into(), |original| original.path.to_string_lossy());
-        let command = self.context.command(&["app", "run", &self.args.name, &directory]);
+        let command =
+            self.context.command(&["app", host_subcommand(), &self.args.name, &directory]);
         self.report(&files, original, &format!("{command} -- COMMAND")).await
     }
 
-    async fn adopt_project(&self, mut original: Original) -> Result<(), Failure> {
-        let Self { context, args, remote, .. } = self;
+    async fn adopt_project(mut self, mut original: Original) -> Result<(), Failure> {
+        let (context, args, remote) = (self.context, self.args, &self.remote);
         // Discarding a copy that does not exist checks the permission, before the project is stopped.
         remote.administer(AdminAction::Discard(0)).await?;
         rollout::check_versions(remote).await?;
         let (adoption, imports) = Adoption::plan(context, args, &original.path)?;
+        self.project = Some(adoption.deployment.project.clone());
         let listing = format!("{}\n{}", imports.describe(Some(&original.path)), adoption.notes());
         let mut question = format!(
             "This {} {}, and moves the original folder to {}",
@@ -126,8 +134,9 @@ impl Creation<'_> {
         OriginalContainers::retire_files(&adoption.deployment.project, &original.aside)?;
         let directory = original.path.to_string_lossy();
         let advice = format!(
-            "{}\nThe originals of the replicated volumes and paths are kept, but no longer used. Once the project runs, enter its folder again: {}",
-            context.command(&["app", "enable", &args.name, &directory, "--compose"]),
+            "{}\n{}.\nThe originals of the replicated volumes and paths are kept, but no longer used. Once the project runs, enter its folder again: {}",
+            context.command(&["app", host_subcommand(), &args.name, &directory, "--compose"]),
+            Instance::hosted(adoption.deployment, &args.name, &original.path).backup_advice(),
             command_line(&["cd", &directory])
         );
         self.report(&files, Some(&original), &advice).await
@@ -140,8 +149,14 @@ impl Creation<'_> {
                 Exit::Refused,
                 format!("the files need {}; choose a larger --size", friendly_bytes(used)),
             )),
-            (None, size, used) => Ok(size.unwrap_or(DEFAULT_LIMIT.max(2 * used))),
+            (None, size, used) => {
+                Ok(size.unwrap_or_else(|| DEFAULT_LIMIT.max(2 * used) + self.wal_space(files)))
+            }
         }
+    }
+
+    fn wal_space(&self, files: &LocalFiles) -> u64 {
+        wal_space::needed(files, self.project.iter().flat_map(Project::commands))
     }
 
     /// Continues a sentence after "creates" or "created". `verb` is "moves" or "moved".
@@ -168,7 +183,7 @@ impl Creation<'_> {
         original: Option<&Original>,
         adoption: Option<&Adoption>,
     ) -> Result<(), Failure> {
-        let Self { context, args, remote, existing } = self;
+        let Self { context, args, remote, existing, .. } = self;
         let mut staged = StagedCopy::new(context, remote, &files.tree, files);
         let copying = async {
             if let Some(existing) = existing {
@@ -200,6 +215,18 @@ impl Creation<'_> {
         command: &str,
     ) -> Result<(), Failure> {
         self.remote.warn_about_space().await;
+        let wal_space = self.wal_space(files);
+        if self.limit(files)? < files.tree.used() + wal_space {
+            warn(&format!(
+                "the WAL of a database server can need {} beyond its data, and the server fails at the size limit; raise the limit with rqctl app resize",
+                friendly_bytes(wal_space)
+            ));
+        } else if wal_space > 0 {
+            self.context.say(&format!(
+                "the size limit includes {} for the WAL of a database server",
+                friendly_bytes(wal_space)
+            ));
+        }
         let (name, aside) =
             (&self.args.name, original.map(|original| original.aside.display().to_string()));
         let text = format!(

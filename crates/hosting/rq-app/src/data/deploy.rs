@@ -4,7 +4,10 @@
 //! that of the restore point. This command starts no container. Hosts start only the committed deployment, so old images
 //! never meet data that new ones have touched, wherever this command is killed.
 
-use std::path::{Path, PathBuf};
+use std::{
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
 use rq_admin::{
     Context,
@@ -13,7 +16,7 @@ use rq_admin::{
 };
 use rq_client::{Effect, Request, StatusCode};
 use rq_compose::{
-    Deployment, Docker, Instance, Project,
+    DataLayout, Deployment, Docker, Instance, Project,
     images::{self, Refresh},
     inventory,
 };
@@ -42,11 +45,23 @@ pub(super) async fn deploy(context: &Context, args: &AppDeploy) -> Result<(), Fa
     let (current_record, current) = rollout::current(&remote).await?;
     let folder = active_folder(name, active_host)?;
     let undo_plan = check_permissions(context, &remote, &current_record).await?;
-    let (deployment, imports) = plan(context, args, &folder, &current)?;
-    let changes = deployment.changes_since(&current);
+    let running = running_instance(current, name, &folder)?;
+    let (planned, imports) = plan(context, args, &folder, &running)?;
+    let (current, deployment) = (&running.deployment, &planned.deployment);
+    let mut changes = deployment.changes_since(current, &folder);
+    if deployment.layout != current.layout {
+        rollout::check_hosts_can_separate(&remote, &current_record).await?;
+        changes.push(format!(
+            "volumes and outside paths: in {} instead of {}",
+            planned.data_directory().display(),
+            running.data_directory().display()
+        ));
+    }
+    let backup_advice =
+        if args.move_volumes { format!("\n{}", planned.backup_advice()) } else { String::new() };
     if changes.is_empty() {
         let text = format!(
-            "{name} already runs these files and images. For newer images, add --pull or --build. To reload a bound configuration file, use rqctl app restart"
+            "{name} already runs these files and images. For newer images, add --pull or --build. To reload a bound configuration file, use rqctl app restart{backup_advice}"
         );
         return context.done(
             &text,
@@ -54,27 +69,18 @@ pub(super) async fn deploy(context: &Context, args: &AppDeploy) -> Result<(), Fa
             json!({ "name": name, "deployed": false, "changes": changes }),
         );
     }
-    rollout::warn_about_unreplicated(&deployment);
-    let record = rollout::record(&deployment)?;
-    let (mut lines, downgrades) = (changes.clone(), deployment.downgrades_since(&current));
-    lines.extend((!imports.storage.is_empty()).then(|| imports.describe(None)));
-    lines.extend(downgrades.iter().map(|service| format!("The new image of {service} is older than the current one, and may not understand the data")));
-    let danger =
-        (lines.len() > changes.len() || !undo_plan.is_possible()).then_some(&Danger::Moderate);
-    let mut question = format!("This restarts {name} with these changes. {}", undo_plan.describe());
-    if context.global.dry_run {
-        question = format!("{}\n{question}", lines.join("\n"));
-    } else {
-        context.say(&lines.join("\n"));
-    }
-    if !context.agree(&question, danger, &remote.requests())? {
+    rollout::warn_about_unreplicated(deployment);
+    let record = rollout::record(deployment)?;
+    let mut risks = Vec::from_iter((!imports.storage.is_empty()).then(|| imports.describe(None)));
+    risks.extend(deployment.downgrades_since(current).iter().map(|service| format!("The new image of {service} is older than the current one, and may not understand the data")));
+    if !confirm(context, &remote, &changes, &risks, &undo_plan)? {
         return Ok(());
     }
     rollout::await_host(context, &remote, &record, Hosts::Active).await?;
     if !args.without_standby {
         rollout::await_host(context, &remote, &record, Hosts::Standbys).await?;
     }
-    imports.copy_into(&folder)?;
+    imports.copy_into(&running, &folder)?;
     let shell_advice = rollout::shell_advice(name);
     let undo =
         Box::pin(commit(context, &remote, undo_plan, current_record.revision, record)).await?;
@@ -82,15 +88,35 @@ pub(super) async fn deploy(context: &Context, args: &AppDeploy) -> Result<(), Fa
     let health =
         unless_stopped(rollout::await_health(context, &remote), "the deployment is in effect")
             .await;
-    let host = health.map_err(|failure| with_undo(failure, undo.as_deref()))?;
+    let host = health.map_err(|failure| with_undo(failure, &backup_advice, undo.as_deref()))?;
     let (text, data) = (
-        format!("deployed {name}, which is healthy on {host}"),
+        format!("deployed {name}, which is healthy on {host}{backup_advice}"),
         json!({ "name": name, "deployed": true, "changes": changes, "active": host }),
     );
     match undo {
         Some(undo) => context.changed(&text, name, data, &undo),
         None => context.done(&text, name, data),
     }
+}
+
+/// Shows the changes, and asks if there are risks. Returns false in a dry run.
+fn confirm(
+    context: &Context,
+    remote: &Remote<'_>,
+    changes: &[String],
+    risks: &[String],
+    undo_plan: &UndoPlan,
+) -> Result<bool, Failure> {
+    let listing = [changes, risks].concat().join("\n");
+    let danger = (!risks.is_empty() || !undo_plan.is_possible()).then_some(&Danger::Moderate);
+    let mut question =
+        format!("This restarts {} with these changes. {}", remote.name, undo_plan.describe());
+    if context.global.dry_run {
+        question = format!("{listing}\n{question}");
+    } else {
+        context.say(&listing);
+    }
+    context.agree(&question, danger, &remote.requests())
 }
 
 fn active_folder(name: &str, active_host: Option<String>) -> Result<PathBuf, Failure> {
@@ -101,6 +127,22 @@ fn active_folder(name: &str, active_host: Option<String>) -> Result<PathBuf, Fai
         };
         Failure::new(Exit::Refused, message)
     })
+}
+
+/// A host of 0.5.0 does not mount the data directory, so imported data would not reach the cluster.
+fn running_instance(current: Deployment, name: &str, folder: &Path) -> Result<Instance, Failure> {
+    let running = Instance::hosted(current, name, folder);
+    let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    if running.deployment.layout == DataLayout::Separate
+        && device(&running.data_directory()) != device(folder)
+    {
+        let message = format!(
+            "{} is not mounted; if this host still runs rq 0.5.0, restart its service",
+            running.data_directory().display()
+        );
+        return Err(Failure::new(Exit::Incompatible, message));
+    }
+    Ok(running)
 }
 
 /// Checks that this user can both deploy and keep the current state.
@@ -130,8 +172,9 @@ fn plan(
     context: &Context,
     args: &AppDeploy,
     folder: &Path,
-    current: &Deployment,
-) -> Result<(Deployment, Imports), Failure> {
+    running: &Instance,
+) -> Result<(Instance, Imports), Failure> {
+    let current = &running.deployment;
     let (docker, history) = (Docker::connect()?, &current.plan.history);
     let project = Project::resolve(folder, current.project.invocation.clone())?;
     project.warnings.iter().for_each(|warning| warn(warning));
@@ -145,9 +188,18 @@ fn plan(
     }
     let pins =
         images::pin(&docker, folder, &project, &current.pins, refresh, &|text| context.say(text))?;
-    let mut deployment =
-        Deployment::new(&current.application, folder, project, pins, history, &args.keep_on_host)?;
+    let mut deployment = Deployment::new(
+        &current.application,
+        folder,
+        &running.data_directory(),
+        project,
+        pins,
+        history,
+        &args.keep_on_host,
+    )?;
     deployment.succeed(current);
+    // Backup jobs may expect the volumes in the folder.
+    deployment.layout = if args.move_volumes { DataLayout::Separate } else { current.layout };
     let instance = Instance::hosted(deployment, &args.name, folder);
     instance.validate()?;
     let mut storage = inventory::locate(&docker, &instance, Some(history))?;
@@ -159,7 +211,7 @@ fn plan(
             .any(|old| old.source == new.storage.source && old.place == new.storage.place)
     });
     let omitted = instance.deployment.plan.history.excluded_paths(history);
-    Ok((instance.deployment, Imports { storage, omitted }))
+    Ok((instance, Imports { storage, omitted, networks: Vec::new() }))
 }
 
 /// Replaces the deployment with the revision `replaced`. Returns the undo.
@@ -195,7 +247,8 @@ async fn commit(
     SavedData::conclude(saved, context, deployed).await
 }
 
-fn with_undo(mut failure: Failure, undo: Option<&str>) -> Failure {
+fn with_undo(mut failure: Failure, advice: &str, undo: Option<&str>) -> Failure {
+    failure.message.push_str(advice);
     failure.message.extend(undo.map(|undo| format!("\nTo undo: {undo}")));
     failure
 }

@@ -10,6 +10,7 @@ use std::{
 
 use rq_api::status::friendly_bytes;
 use rq_compose::{
+    DATA_PLACES, Instance,
     inventory::LocatedStorage,
     plan::{Place, Source, examine},
 };
@@ -24,8 +25,6 @@ use super::{
     tree::{Contents as _, failed_at},
 };
 
-/// Only root may enter these directories, as with Docker's own volumes.
-const PRIVATE_DIRECTORIES: [&str; 2] = [".rq/volumes", ".rq/paths"];
 /// How long the size of one path is measured. A media library could take minutes.
 const MEASURING_TIME: Duration = Duration::from_secs(5);
 
@@ -34,6 +33,8 @@ pub(super) struct Imports {
     pub(super) storage: Vec<LocatedStorage>,
     /// The paths whose contents are not copied.
     pub(super) omitted: Vec<PathBuf>,
+    /// The external networks, which are only listed.
+    pub(super) networks: Vec<String>,
 }
 
 impl Imports {
@@ -60,7 +61,10 @@ impl Imports {
                 place,
             ]
         });
-        table(&["KIND", "SOURCE", "SIZE", "PLACE"], first.into_iter().chain(rows))
+        let networks = self.networks.iter().map(|name| {
+            ["network", name, "-", "stays on each host (external)"].map(str::to_owned).to_vec()
+        });
+        table(&["KIND", "SOURCE", "SIZE", "PLACE"], first.into_iter().chain(rows).chain(networks))
             .trim_end()
             .to_owned()
     }
@@ -82,7 +86,7 @@ impl Imports {
         friendly_bytes(bytes)
     }
 
-    /// The place within the folder of each replicated item, and its existing data.
+    /// The stored place of each replicated item, and its existing data.
     fn copies(&self) -> impl Iterator<Item = (&Path, Option<&Path>)> {
         self.storage.iter().filter_map(|located| match &located.storage.place {
             Place::Replicated(place) => {
@@ -95,7 +99,8 @@ impl Imports {
     /// Adds the data to the files of the folder, for `create`.
     pub(super) fn graft(&self, files: &mut LocalFiles, local: &Patterns) -> Result<(), Failure> {
         files.tree.make_directories(".rq".as_ref(), 0o755)?;
-        for private in PRIVATE_DIRECTORIES {
+        // Only root may enter these directories, as with Docker's own volumes.
+        for private in DATA_PLACES {
             files.tree.make_directories(private.as_ref(), 0o700)?;
         }
         self.copies().try_for_each(|(place, data)| match data {
@@ -104,10 +109,10 @@ impl Imports {
         })
     }
 
-    /// Copies the data into the mounted folder, for `deploy`. No deployed container uses those places yet.
-    pub(super) fn copy_into(&self, folder: &Path) -> Result<(), Failure> {
+    /// Copies the data into the mounts of the running instance, for `deploy`. No deployed container uses those places yet.
+    pub(super) fn copy_into(&self, running: &Instance, folder: &Path) -> Result<(), Failure> {
         for (place, data) in self.copies() {
-            let target = folder.join(place);
+            let target = running.locate(place);
             if examine(&target, folder, folder).resolved != target {
                 return Err(refusal(
                     &target,

@@ -11,6 +11,9 @@ use super::{
     tree::{Contents as _, ranges},
 };
 
+/// The stored places of a host's override and its directory, if the volumes were outside the folder.
+const HOST_FILES: [&str; 2] = [".rq/folder/override.yaml", ".rq/folder"];
+
 /// Replaces the generated files of a Compose project. Returns the lines to print after the export.
 pub(super) fn prepare_export(stored: &mut StoredDirectory, to: &Path) -> Result<String, Failure> {
     let Some(deployment) = stored.deployment.take() else { return Ok(String::new()) };
@@ -18,10 +21,11 @@ pub(super) fn prepare_export(stored: &mut StoredDirectory, to: &Path) -> Result<
     let pins = &instance.deployment.pins;
     rewrite(stored, ENVIRONMENT_FILE.as_ref(), |current| instance.environment_file(current))?;
     rewrite(stored, OVERRIDE_FILE.as_ref(), |_| instance.override_file(pins).into_bytes())?;
+    HOST_FILES.iter().for_each(|path| stored.tree.remove_leaf(path.as_ref()));
     let images: BTreeSet<_> =
         pins.values().map(|image| format!("\n  {} was {}", image.tag, image.reference())).collect();
     Ok(format!(
-        "\nTo run the project, use docker compose up in that folder. Its tags must not name older images than these:{}",
+        "\nThe volumes are now in .rq in that folder; protect it from git clean and rsync --delete.\nTo run the project, use docker compose up in that folder. Its tags must not name older images than these:{}",
         String::from_iter(images)
     ))
 }

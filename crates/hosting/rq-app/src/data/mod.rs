@@ -21,6 +21,7 @@ mod suspension;
 mod tar_writer;
 mod tree;
 mod upload;
+mod wal_space;
 
 use std::{cmp::Reverse, collections::BTreeMap};
 

@@ -38,7 +38,7 @@ pub(super) async fn restore(
         None => None,
     };
     let (_scratch, stored) = StoredDirectory::fetch(context, source).await?;
-    stored.deployment.iter().for_each(rollout::warn_about_unreplicated);
+    rollout::warn_about_restore(&remote, &stored, current.as_ref()).await?;
     let shell_advice = rollout::shell_advice(name);
     let images = if stored.deployment.is_some() { " and the images" } else { "" };
     let what = format!("{}{images} of {}", stored.tree.summary(), stored.origin);

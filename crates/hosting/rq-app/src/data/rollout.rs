@@ -10,7 +10,7 @@ use rq_admin::{
     },
 };
 use rq_api::status::Release;
-use rq_compose::Deployment;
+use rq_compose::{DataLayout, Deployment};
 use rq_mount_protocol::directory::{
     AdminAction, DeploymentRecord, Description, DirectoryOutcome, HostPreparation, Operation,
 };
@@ -79,6 +79,51 @@ pub(super) async fn check_versions(remote: &Remote<'_>) -> Result<(), Failure> {
                 "a Compose project needs rq 0.5.0 or later on all nodes, but node {} {problem}",
                 member.node.id
             ),
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that no connected host would put the volumes back into the folder.
+pub(super) async fn check_hosts_can_separate(
+    remote: &Remote<'_>,
+    current: &DeploymentRecord,
+) -> Result<(), Failure> {
+    let DirectoryOutcome::Prepared(preparation) =
+        remote.administer(AdminAction::Prepare(current.clone())).await?
+    else {
+        return Err(unexpected());
+    };
+    let Some(HostPreparation { host, .. }) =
+        preparation.hosts.iter().find(|host| !host.can_separate_data)
+    else {
+        return Ok(());
+    };
+    Err(Failure::new(
+        Exit::Incompatible,
+        format!(
+            "nothing was moved, because the host {host} or the leader runs rq 0.5.0; upgrade and restart all hosts and nodes first"
+        ),
+    ))
+}
+
+/// Warns of the data that a restore leaves out, or moves.
+pub(super) async fn warn_about_restore(
+    remote: &Remote<'_>,
+    stored: &StoredDirectory,
+    existing: Option<&Description>,
+) -> Result<(), Failure> {
+    let Some(restored) = &stored.deployment else { return Ok(()) };
+    warn_about_unreplicated(restored);
+    if existing.is_some_and(|directory| directory.deployment != 0)
+        && current(remote).await?.1.layout != restored.layout
+    {
+        let place = match restored.layout {
+            DataLayout::InFolder => "the project's folder".to_owned(),
+            DataLayout::Separate => rq_compose::data_directory(remote.name).display().to_string(),
+        };
+        warn(&format!(
+            "this restore moves the volumes back to {place}, where they were at that time; adjust your backup jobs"
         ));
     }
     Ok(())

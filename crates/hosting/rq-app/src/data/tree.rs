@@ -118,6 +118,17 @@ impl Tree {
         id
     }
 
+    /// Removes a file with one name, or an empty directory, if a relative path leads to one.
+    pub(super) fn remove_leaf(&mut self, path: &Path) {
+        let found = path.iter().try_fold(ROOT, |parent, name| Some(self.child(parent, name)?.id));
+        if let Some(id) = found.filter(|id| {
+            self.inodes[id].links == 1 && self.entries.iter().all(|entry| entry.parent != *id)
+        }) {
+            self.entries.retain(|entry| entry.inode != id);
+            self.inodes.remove(&id);
+        }
+    }
+
     /// Finds or adds the directories of a relative path, and returns the last one. New directories belong to root.
     pub(super) fn make_directories(&mut self, path: &Path, mode: u32) -> Result<u32, Failure> {
         path.iter().filter(|name| *name != ".").try_fold(ROOT, |parent, name| {

@@ -71,8 +71,9 @@ pub(super) fn deviation(project: &ReadyProject, container: &Container) -> Option
 fn has_mount(project: &ReadyProject, container: &Container, planned: &Value) -> bool {
     let (instance, source) = (&project.instance, text(&planned["source"]));
     let actual = container.mount_at(path(&planned["target"])).unwrap_or(&Value::Null);
-    let resolve = |source| {
-        examine(&instance.directory.join(source), &instance.directory, &instance.directory).resolved
+    let resolve = |source: &str| {
+        examine(&instance.locate(Path::new(source)), &instance.directory, &instance.directory)
+            .resolved
     };
     match text(&planned["type"]) {
         "bind" => actual["Source"].as_str().map(resolve) == Some(resolve(source)),

@@ -1,4 +1,4 @@
-//! Notices edits of the Compose files that are not deployed.
+//! Notices edits of the Compose files that are not deployed, and the loss of rq's files in the folder.
 
 use std::{
     collections::BTreeMap,
@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use super::{folder, start::ReadyProject};
 use crate::{changes, instance::Instance, project::Project};
 
 /// How often the usual files are checked for a change.
@@ -17,17 +18,23 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const RESOLUTION_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Calls `report` with the current warning after each resolution, until `report` returns false.
-pub(super) fn watch(instance: &Instance, report: impl Fn(Option<String>) -> bool) {
+pub(super) fn watch(project: &ReadyProject, report: impl Fn(Option<String>) -> bool) {
+    let instance = &project.instance;
+    let pause = || {
+        thread::sleep(POLL_INTERVAL);
+        // The start has warned if the folder cannot be written.
+        drop(folder::restore_files(instance, &project.pins));
+    };
     loop {
         let (before, start) = (change_times(instance), Instant::now());
         if !report(warning(instance)) {
             return;
         }
         while start.elapsed() < RESOLUTION_INTERVAL && change_times(instance) == before {
-            thread::sleep(POLL_INTERVAL);
+            pause();
         }
         // An application may rewrite one of the files all the time.
-        thread::sleep(POLL_INTERVAL);
+        pause();
     }
 }
 
@@ -35,7 +42,9 @@ fn warning(instance: &Instance) -> Option<String> {
     let (deployed, name) = (&instance.deployment.project, &instance.name);
     // Compose's message could quote a secret.
     let detail = match Project::resolve(&instance.directory, deployed.invocation.clone()) {
-        Ok(edited) => changes::of_project(deployed, &edited).into_iter().next()?,
+        Ok(edited) => {
+            changes::of_project(deployed, &edited, &instance.directory).into_iter().next()?
+        }
         Err(_) => "or need a file that this host lacks: see docker compose config".to_owned(),
     };
     Some(format!(

@@ -1,4 +1,5 @@
-//! The process that keeps a host ready: it checks the engine, fetches and tags images, and removes a standby's containers.
+//! The process that keeps a host ready: it checks the engine, provides images and networks, rehearses deployments, and
+//! removes a standby's containers.
 
 use std::{
     collections::HashMap,
@@ -11,8 +12,14 @@ use rq_terminal::{failure::Failure, terminal::warn};
 use rustix::process::{Signal, set_parent_process_death_signal};
 
 use super::{
-    readiness,
-    reports::{READINESS, Readiness, Revisions, WANTED, deployment_file},
+    networks::KnownNetworks,
+    ports, readiness,
+    rehearsal::Rehearsal,
+    reports::{
+        DeploymentSummary, HostSettings, READINESS, Readiness, Revisions, SETTINGS, WANTED,
+        deployment_file,
+    },
+    start::ReadyProject,
 };
 use crate::{
     docker::{Docker, output, refusal},
@@ -32,6 +39,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The pause after a failed pull doubles within these limits, because registries limit the rate of requests.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// For this long after a run, no containers are created for a rehearsal, which would delay a restart or a deployment.
+const RESTART_TIME: Duration = Duration::from_secs(15);
 
 struct Keeper {
     name: String,
@@ -42,6 +51,13 @@ struct Keeper {
     pulls: HashMap<String, Pull>,
     /// The current revision at the last check; 0 before the first.
     revision: u64,
+    settings: HostSettings,
+    networks: KnownNetworks,
+    /// By revision.
+    rehearsals: HashMap<u64, Rehearsal>,
+    /// When a runner was last seen.
+    last_run: Option<Instant>,
+    summary: DeploymentSummary,
 }
 
 #[derive(Default)]
@@ -56,12 +72,20 @@ pub(super) fn run(name: &str) -> Result<(), Failure> {
     let supervisor = parent_id();
     set_parent_process_death_signal(Some(Signal::KILL)).ok();
     rustix::thread::set_name(c"rq-keeper").ok();
+    let runtime = RuntimeDirectory::of(name);
+    let settings: HostSettings =
+        runtime.read(SETTINGS).ok_or_else(|| refusal("the host has exited"))?;
     let mut keeper = Keeper {
         name: name.to_owned(),
-        runtime: RuntimeDirectory::of(name),
+        runtime,
         docker: None,
         pulls: HashMap::new(),
         revision: 0,
+        networks: KnownNetworks::load(settings.cache.as_ref()),
+        settings,
+        rehearsals: HashMap::new(),
+        last_run: None,
+        summary: DeploymentSummary::default(),
     };
     let (mut checked, mut next_check) = (Revisions::default(), Instant::now());
     while parent_id() == supervisor {
@@ -78,6 +102,7 @@ pub(super) fn run(name: &str) -> Result<(), Failure> {
                     .map(|revision| (revision, Some(failure.message.clone())))
                     .collect(),
                 engine_fault: Some(failure.message),
+                summary: keeper.summary.clone(),
             });
             keeper.runtime.write(READINESS, &readiness)?;
             (checked, next_check) = (wanted, Instant::now() + CHECK_INTERVAL);
@@ -90,32 +115,40 @@ pub(super) fn run(name: &str) -> Result<(), Failure> {
 impl Keeper {
     /// Fails only if the engine is unusable.
     fn check(&mut self, wanted: Revisions) -> Result<Readiness, Failure> {
+        // An engine that has been down may have another version or configuration.
+        self.rehearsals.retain(|revision, _| {
+            self.docker.is_some() && wanted.iter().any(|other| other == *revision)
+        });
         let docker = self.docker.take().map_or_else(Docker::connect, Ok)?;
         let (engine, fenced) = (&docker.engine, self.runtime.fence().containers());
         let containers = engine.containers()?;
         // A runner that starts after this moment has created none of the listed containers.
         let is_standby = !self.runtime.has_runner();
+        if !is_standby {
+            self.last_run = Some(Instant::now());
+        }
         let (mut readiness, mut instances) = (Readiness::default(), Vec::new());
         for revision in wanted.iter() {
             let result = self.runtime.instance(&self.name, &deployment_file(revision)).and_then(
                 |instance| {
-                    let images: Vec<_> = instance
-                        .deployment
-                        .pins
-                        .values()
-                        .map(|image| self.provide(engine, image))
-                        .collect();
-                    let result = readiness::check(engine, &instance, &containers)
-                        .and(images.into_iter().collect::<Result<(), _>>());
+                    let is_current = revision == wanted.current;
+                    if is_current && is_standby {
+                        self.remove_containers(engine, &instance, &containers, &fenced);
+                    }
+                    let mut result = self.prepare(engine, &instance, &containers);
+                    if is_standby || !is_current {
+                        result = result.and_then(|()| self.rehearse(engine, revision, &instance));
+                    }
+                    if is_current {
+                        self.summary = self.networks.summarize(&instance);
+                    }
                     instances.push(instance);
                     result
                 },
             );
             readiness.faults.insert(revision, result.err().map(|failure| failure.message));
         }
-        if let Some(instance) = instances.first().filter(|_| is_standby) {
-            self.remove_containers(engine, instance, &containers, &fenced);
-        }
+        readiness.summary = self.summary.clone();
         // At any other time, an unknown tag may belong to an image that the operator has loaded for the next deployment.
         if instances.len() == wanted.iter().count()
             && ![0, wanted.current].contains(&std::mem::replace(&mut self.revision, wanted.current))
@@ -128,6 +161,37 @@ impl Keeper {
         }
         self.docker = Some(docker);
         Ok(readiness)
+    }
+
+    /// Provides the images and the networks, and checks what only the operator can provide.
+    fn prepare(
+        &mut self,
+        engine: &Engine,
+        instance: &Instance,
+        containers: &[Container],
+    ) -> Result<(), Failure> {
+        let images: Vec<_> =
+            instance.deployment.pins.values().map(|image| self.provide(engine, image)).collect();
+        self.networks.provide(engine, &self.runtime, instance)?;
+        readiness::check(engine, instance, containers)?;
+        images.into_iter().collect()
+    }
+
+    fn rehearse(
+        &mut self,
+        engine: &Engine,
+        revision: u64,
+        instance: &Instance,
+    ) -> Result<(), Failure> {
+        let is_idle = self.last_run.is_none_or(|time| time.elapsed() >= RESTART_TIME)
+            && !self.runtime.has_runner();
+        let project = ReadyProject::check(engine.clone(), &self.runtime, instance)?;
+        self.rehearsals.entry(revision).or_default().check(project, is_idle)?;
+        ports::check_addresses(&instance.deployment.project, &self.settings.addresses)?;
+        if is_idle {
+            ports::check_unused(&instance.deployment.project, &engine.containers()?)?;
+        }
+        Ok(())
     }
 
     /// `fenced` was read before `containers`. A failed removal is repeated at the next check.

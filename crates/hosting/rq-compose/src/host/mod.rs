@@ -1,7 +1,7 @@
 //! Runs a deployment on a host.
 //!
 //! ```text
-//! supervisor ──▶ keeper               all the time: fetches images, and removes a standby's containers
+//! supervisor ──▶ keeper               all the time: fetches images, rehearses, and removes a standby's containers
 //!      └───────▶ watchdog ──▶ runner  under the lease: starts, restarts and stops the containers
 //! ```
 //!
@@ -11,8 +11,12 @@
 
 mod conformity;
 mod edits;
+mod folder;
 mod keeper;
+mod networks;
+mod ports;
 mod readiness;
+mod rehearsal;
 mod reports;
 mod restarts;
 mod runner;
@@ -35,10 +39,12 @@ use rq_supervisor::{
 };
 use rq_terminal::failure::{Exit, Failure};
 
-use self::reports::{READINESS, RUN_REPORT, Readiness, STARTED, WANTED, deployment_file};
+use self::reports::{
+    NO_VARIABLES, READINESS, RUN_REPORT, Readiness, SETTINGS, STARTED, WANTED, deployment_file,
+};
 pub use self::{
     keeper::PULLING,
-    reports::{Revisions, RunReport},
+    reports::{DeploymentSummary, HostSettings, Revisions, RunReport},
 };
 use crate::{
     docker::{Docker, failed_at},
@@ -84,11 +90,13 @@ pub struct ProjectCondition {
     pub run: RunReport,
     /// The revision of the checked candidate, and why this host could not run that candidate.
     pub candidate: Option<(u64, Option<String>)>,
+    /// The facts about the current deployment.
+    pub summary: DeploymentSummary,
 }
 
 impl ProjectHost {
     /// Starts the keeper. Call this on the main thread, before creating the supervisor.
-    pub fn start(name: &str, directory: &Path) -> Result<Self, Failure> {
+    pub fn start(name: &str, directory: &Path, settings: &HostSettings) -> Result<Self, Failure> {
         // An engine that is down is a fault of this standby, which may pass.
         if let Some(failure) =
             Docker::connect().err().filter(|failure| failure.exit != Exit::NotReady)
@@ -107,6 +115,8 @@ impl ProjectHost {
         })?;
         runtime.clear();
         runtime.write(MOUNT_POINT, &directory)?;
+        runtime.write(SETTINGS, settings)?;
+        runtime.write_bytes(NO_VARIABLES, b"")?;
         let keeper = this_program(keeper::ROLE)
             .arg(name)
             .current_dir("/")
@@ -192,7 +202,7 @@ impl ProjectHost {
             .faults
             .get(&self.wanted.candidate)
             .map(|fault| (self.wanted.candidate, fault.clone()));
-        ProjectCondition { is_checked: true, run, candidate }
+        ProjectCondition { is_checked: true, run, candidate, summary: readiness.summary }
     }
 }
 

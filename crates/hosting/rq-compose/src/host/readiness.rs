@@ -6,9 +6,9 @@ use rq_terminal::failure::Failure;
 
 use crate::{
     docker::refusal,
-    engine::{Container, Engine, encode},
+    engine::{Container, Engine},
     instance::Instance,
-    model::{items, members, text},
+    model::{items, text},
     plan::Source,
 };
 
@@ -36,19 +36,14 @@ pub(super) fn check(
             _ => {}
         }
     }
-    for (name, service) in project.active_services() {
-        let networks =
-            members(&service["networks"]).map(|(key, _)| &project.model["networks"][key]);
-        for network in networks
-            .filter(|network| network["external"] == true)
-            .map(|network| text(&network["name"]))
-        {
-            if engine.get(&format!("/networks/{}", encode(network)))?.is_none() {
-                return Err(refusal(format!(
-                    "the external network {network} is missing; run docker network create {network}"
-                )));
-            }
+    for network in project.external_networks() {
+        if engine.network(network)?.is_none() {
+            return Err(refusal(format!(
+                "the external network {network} is missing; run docker network create {network}, or enable the project that defines it"
+            )));
         }
+    }
+    for (name, service) in project.active_services() {
         let mut devices = items(&service["devices"])
             .filter_map(|device| text(device.get("source").unwrap_or(device)).split(':').next());
         if let Some(device) =

@@ -1,6 +1,6 @@
 //! The files that the supervisor, the keeper and the runner exchange.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use std::{collections::BTreeMap, fs, net::IpAddr, path::PathBuf};
 
 use rq_supervisor::command::ContainerFence;
 use rq_terminal::failure::Failure;
@@ -13,6 +13,10 @@ use crate::{
     runtime_directory::{MOUNT_POINT, RuntimeDirectory},
 };
 
+/// [`HostSettings`], from the supervisor to the keeper.
+pub(super) const SETTINGS: &str = "settings.json";
+/// An empty file, which Compose reads instead of `.env`.
+pub(super) const NO_VARIABLES: &str = "empty.env";
 /// [`Revisions`], from the supervisor to the keeper.
 pub(super) const WANTED: &str = "wanted.json";
 /// [`Readiness`], from the keeper to the supervisor.
@@ -25,6 +29,26 @@ pub(super) const RUN_REPORT: &str = "run.json";
 /// A deployment, from the supervisor to the keeper.
 pub(super) fn deployment_file(revision: u64) -> String {
     format!("deployment-{revision:016x}.json")
+}
+
+/// The options of a host that affect its readiness.
+#[derive(Serialize, Deserialize)]
+pub struct HostSettings {
+    /// The floating addresses, which the host has only while it is active.
+    pub addresses: Vec<IpAddr>,
+    /// The directory for state that survives a reboot. JSON cannot hold every path as a string.
+    pub cache: std::ffi::OsString,
+}
+
+/// What the leader must know about the current deployment, which it does not interpret.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct DeploymentSummary {
+    /// Whether the volumes are outside the folder.
+    pub has_separate_data: bool,
+    /// The external and explicitly named networks that do not extend beyond one host.
+    pub shared_networks: Vec<String>,
+    /// The networks that are named after the project.
+    pub own_networks: Vec<String>,
 }
 
 /// The deployments for which a host must be ready. 0 means none.
@@ -48,6 +72,7 @@ pub(super) struct Readiness {
     pub(super) engine_fault: Option<String>,
     /// The result for each checked revision.
     pub(super) faults: BTreeMap<u64, Option<String>>,
+    pub(super) summary: DeploymentSummary,
 }
 
 /// The state of a running project.
@@ -91,7 +116,9 @@ impl RuntimeDirectory {
     pub(super) fn clear(&self) {
         let paths = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|entry| entry.path());
         paths
-            .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
+            .filter(|path| {
+                path.extension().is_some_and(|extension| extension == "json" || extension == "yaml")
+            })
             .for_each(|path| drop(fs::remove_file(path)));
     }
 }

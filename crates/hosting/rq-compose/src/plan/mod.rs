@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 pub(crate) use self::paths::is_system_path;
 pub use self::paths::{PathFacts, PathKind, examine};
 use crate::{
+    attributes,
     images::Pins,
     model::{items, members, path, text},
     project::Project,
@@ -41,7 +42,7 @@ pub struct StoragePlan {
 /// The decisions of all plans of a project so far.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PlanHistory {
-    /// The values of `--keep-on-host`.
+    /// The values of `--keep-on-host`, and the paths that were bound with shared propagation.
     kept: BTreeSet<String>,
     /// The place of each replicated volume, by name.
     volumes: BTreeMap<String, PathBuf>,
@@ -78,7 +79,7 @@ pub enum Source {
 /// Where data lives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Place {
-    /// At this path, relative to the folder.
+    /// At this path, relative to the root of the replicated directory.
     Replicated(PathBuf),
     /// On each host, for this reason.
     Host(String),
@@ -134,6 +135,26 @@ impl StoragePlan {
             .reduce(|list, next| format!("{list}, {next}"))
     }
 
+    /// The replicated volumes and paths, each with its stored place.
+    pub(crate) fn replicated(&self) -> impl Iterator<Item = (&Source, &Path)> {
+        self.storage.iter().filter_map(|storage| match &storage.place {
+            Place::Replicated(place) => Some((&storage.source, place.as_path())),
+            Place::Host(_) => None,
+        })
+    }
+
+    /// The service, the source and the target of each mount.
+    pub(crate) fn sources(&self) -> BTreeSet<(&String, &Path, &Path)> {
+        self.mounts
+            .iter()
+            .flat_map(|(service, mounts)| {
+                mounts
+                    .iter()
+                    .map(move |mount| (service, path(&mount["source"]), path(&mount["target"])))
+            })
+            .collect()
+    }
+
     pub(crate) fn mounts_of(&self, service: &str) -> impl Iterator<Item = &Value> + use<'_> {
         self.mounts.get(service).into_iter().flatten()
     }
@@ -152,6 +173,8 @@ struct Planner<'a> {
     plan: StoragePlan,
     /// The new values of `--keep-on-host` that have matched nothing so far.
     unmatched: BTreeSet<String>,
+    /// The paths that are bound with shared propagation.
+    shared: Vec<PathBuf>,
 }
 
 /// How a service uses a volume or a path.
@@ -172,11 +195,18 @@ pub fn plan(
     keep: &[String],
     examine: &dyn Fn(&Path) -> PathFacts,
 ) -> Result<StoragePlan, String> {
+    if let Some(attribute) = attributes::unhandled(&project.model) {
+        return Err(format!(
+            "{attribute} uses images or containers that cannot fail over; remove it, or move it to a project that rq does not run"
+        ));
+    }
     let plan = StoragePlan { history: history.clone(), ..StoragePlan::default() };
-    let mut planner = Planner { project, pins, examine, plan, unmatched: BTreeSet::new() };
+    let mut planner =
+        Planner { project, pins, examine, plan, unmatched: BTreeSet::new(), shared: Vec::new() };
     for value in keep {
         planner.keep(value)?;
     }
+    planner.keep_shared_binds()?;
     planner.choose_replicated_paths()?;
     for (name, service) in project.services() {
         let mounts = planner
@@ -219,12 +249,6 @@ impl Planner<'_> {
     }
 
     fn plan_service(&mut self, name: &str, service: &Value) -> Result<Vec<Value>, String> {
-        if !service["provider"].is_null() {
-            return Err(
-                "has a provider, whose resources cannot fail over; move it to another project"
-                    .to_owned(),
-            );
-        }
         let mut declared: Vec<Value> = items(&service["volumes"]).cloned().collect();
         let mut covered = self.covered_targets(name);
         for target in self.image_volumes(name) {

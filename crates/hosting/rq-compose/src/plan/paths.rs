@@ -24,7 +24,7 @@ const SYSTEM_TREES: &str = "/proc /sys /dev /run /var/run /boot /bin /sbin /lib 
 /// These paths belong to the host, but an application may keep its data below them.
 const SYSTEM_PATHS: &str = "/ /etc /home /media /mnt /tmp /usr /usr/src /var /var/lib /var/log /var/tmp /var/lib/docker \
     /var/lib/docker/volumes /etc/group /etc/hostname /etc/hosts /etc/localtime /etc/machine-id /etc/os-release /etc/passwd \
-    /etc/resolv.conf /etc/shadow /etc/timezone";
+    /etc/resolv.conf /etc/shadow /etc/timezone /var/lib/rq-compose";
 
 /// What the planner must know about a path.
 pub struct PathFacts {
@@ -122,7 +122,8 @@ impl Planner<'_> {
     /// Why a path outside the folder stays on the host, even if a service writes to it.
     fn reason_for_host(&self, source: &Path, facts: &PathFacts) -> Option<&'static str> {
         if self.plan.history.keeps(&facts.resolved) {
-            Some("--keep-on-host")
+            let is_shared = self.shared.iter().any(|shared| facts.resolved.starts_with(shared));
+            Some(if is_shared { "shared propagation" } else { "--keep-on-host" })
         } else if facts.kind == PathKind::Special
             || is_system_path(source)
             || is_system_path(&facts.resolved)
@@ -131,6 +132,33 @@ impl Planner<'_> {
         } else {
             None
         }
+    }
+
+    /// Keeps the paths through which a container hands its own mounts to the host, as rclone and mergerfs do.
+    pub(super) fn keep_shared_binds(&mut self) -> Result<(), String> {
+        let project = self.project;
+        let mounts = project.services().flat_map(|(_, service)| items(&service["volumes"]));
+        for mount in mounts
+            .filter(|mount| ["shared", "rshared"].contains(&text(&mount["bind"]["propagation"])))
+        {
+            let source = path(&mount["source"]);
+            let resolved = self.resolve(source).resolved;
+            if resolved.starts_with(&project.invocation.origin) {
+                return Err(format!(
+                    "{} is bound with shared propagation, but a mount in the folder cannot be replicated; bind a path outside the folder",
+                    source.display()
+                ));
+            }
+            let history = &mut self.plan.history;
+            // The original of a path that is replicated already is outdated.
+            let is_replicated = history.paths.iter().any(|root| root.starts_with(&resolved))
+                || history.replicates(&Source::Path(resolved.clone()));
+            if !is_replicated && !is_system_path(source) && !is_system_path(&resolved) {
+                history.kept.insert(resolved.display().to_string());
+                self.shared.push(resolved);
+            }
+        }
+        Ok(())
     }
 
     /// Adds the writable paths outside the folder to the replicated ones.

@@ -165,7 +165,16 @@ fn deployment() -> Deployment {
         (json!({ "data": { "name": "p_data" } }), vec!["compose.yaml".to_owned()]);
     let pins =
         Pins::from([("web".to_owned(), Image { id: "sha256:1".to_owned(), ..Image::default() })]);
-    Deployment::new("wiki", "/opt/p".as_ref(), project, pins, &PlanHistory::default(), &[]).unwrap()
+    Deployment::new(
+        "wiki",
+        "/opt/p".as_ref(),
+        "/opt/p/.rq".as_ref(),
+        project,
+        pins,
+        &PlanHistory::default(),
+        &[],
+    )
+    .unwrap()
 }
 
 #[test]
@@ -181,12 +190,12 @@ fn the_override_pins_images_and_removes_restart_policies() {
     pull_policy: never
     build: !reset null
     volumes:
-      - {"type":"bind","source":"./.rq/paths/srv/$$a\"b","target":"/b","read_only":false}
+      - {"type":"bind","source":"/var/lib/rq-compose/wiki/paths/srv/$$a\"b","target":"/b","read_only":false}
 volumes:
   "data":
     name: "NAME"
     driver: local
-    driver_opts: {"type":"none","o":"bind","device":"./.rq/volumes/data"}
+    driver_opts: {"type":"none","o":"bind","device":"/var/lib/rq-compose/wiki/volumes/data"}
 "#;
     assert!(file.contains(expected), "{file}");
     let exported = Instance::exported(deployment.clone(), "/tmp/p".as_ref(), 1)
@@ -238,4 +247,39 @@ fn data_on_the_host_is_named_and_required_unless_docker_provides_it() {
         Vec::from_iter(required.map(|storage| storage.source.to_string())),
         ["shared", "/srv/a", "/run/a.sock"]
     );
+}
+
+#[test]
+fn a_deployment_of_the_previous_release_keeps_its_layout_and_reports_its_risks() {
+    assert!(deployment().risks("wiki").is_empty());
+    let mut stored = json!(deployment());
+    crate::model::remove(&mut stored, "layout");
+    stored["project"]["model"]["services"]["web"]["pre_start"] = json!([{ "image": "tool" }]);
+    stored["project"]["model"]["services"]["web"]["models"] = json!({ "chat": null });
+    let old = Deployment::decode(stored.to_string().as_bytes()).unwrap();
+    let risks = old.risks("wiki").join("\n");
+    for expected in ["deploy wiki --move-volumes", "tool is not pinned", "attribute models"] {
+        assert!(risks.contains(expected), "{risks}");
+    }
+    assert!(
+        plan_with(&old.project, &old.plan.history, "").unwrap_err().contains("attribute models")
+    );
+    let file = Instance::hosted(old, "wiki", "/opt/p".as_ref()).override_file(&Pins::new());
+    assert!(file.contains("./.rq/volumes/data") && file.contains("./.rq/paths/srv"), "{file}");
+}
+
+#[test]
+fn a_bind_with_shared_propagation_stays_on_the_host() {
+    let shared = |mounts: &str, history: &PlanHistory| {
+        let mut project = project(mounts);
+        project.model["services"]["web"]["volumes"][0]["bind"] =
+            json!({ "propagation": "rshared" });
+        plan_with(&project, history, "").map(|plan| summary(&plan, "web"))
+    };
+    let empty = PlanHistory::default();
+    assert_eq!(shared("/srv/a:/a /srv/a/part:/b", &empty).unwrap(), "/srv/a:/a /srv/a/part:/b");
+    assert_eq!(shared("/:/a /srv/b:/b", &empty).unwrap(), "/:/a ./.rq/paths/srv/b:/b");
+    assert!(shared("/opt/p/a:/a", &empty).unwrap_err().contains("outside the folder"));
+    let replicated = plan_with(&project("/srv/a:/a"), &empty, "").unwrap().history;
+    assert_eq!(shared("/srv/a:/a", &replicated).unwrap(), "./.rq/paths/srv/a:/a");
 }

@@ -39,7 +39,7 @@ impl LeaseTable {
         }
     }
 
-    fn competitors(&self, name: &str) -> impl Iterator<Item = &HostRecord> {
+    pub(super) fn competitors(&self, name: &str) -> impl Iterator<Item = &HostRecord> {
         self.hosts
             .get(name)
             .into_iter()
@@ -131,6 +131,10 @@ impl LeaseTable {
         let list = |addresses: &[String]| {
             if addresses.is_empty() { "no address".to_owned() } else { addresses.join(", ") }
         };
+        let has_separate_data = self
+            .competitors(name)
+            .filter_map(HostRecord::project)
+            .any(|report| report.has_separate_data);
         for (index, host) in self.competitors(name).enumerate() {
             let host_name = stored_text(&host.renewal.host);
             if host.addresses != application.addresses {
@@ -139,6 +143,12 @@ impl LeaseTable {
                     format!("the host {host_name} has {own} instead of {stored}"),
                     "restart the hosts with the same --address".to_owned(),
                 ));
+            }
+            if has_separate_data && host.project().is_some_and(|report| !report.can_separate_data) {
+                found.insert((
+format!("the host {host_name} runs rq 0.5.0, which puts the volumes into the project's folder"),
+format!("upgrade rqctl on {host_name}, and restart its service"),
+));
             }
             // Two hosts on one machine have different mount points.
             let is_namesake = |other: &HostRecord| {
@@ -166,6 +176,7 @@ impl LeaseTable {
                 host: stored_text(&host.renewal.host),
                 is_active: self.desired.grant_of(name, *id).is_some(),
                 fault: report.map(|report| stored_text(&report.candidate_fault)),
+                can_separate_data: host.project().is_some_and(|report| report.can_separate_data),
             }
         });
         Preparation { hosts: hosts.collect() }

@@ -1,12 +1,15 @@
 //! The hosts that compete for one application's exclusive lease, and the choice among them. Nothing here waits.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::Duration,
 };
 
-use rq_mount_protocol::{ADDRESSES_MAX, Condition, Departure, READ_LEASE, Renewal};
+use rq_mount_protocol::{
+    ADDRESSES_MAX, Condition, Departure, READ_LEASE, Renewal, directory::ProjectReport,
+};
 use tokio::time::Instant;
 
 use super::registry::{Application, Grant, Intent};
@@ -23,6 +26,18 @@ const LONG_RUN_MS: i64 = 300_000;
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Texts of hosts are cut to this length before they are stored.
 const STORED_CHARACTERS_MAX: usize = 400;
+
+/// How well each host, by name, suits the projects that share a network with an application.
+pub(super) type Affinities = BTreeMap<String, Affinity>;
+
+/// How well a host suits some projects. A greater value is better.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Affinity {
+    /// How many of the projects run on the host, or are moving to it.
+    pub(super) running: usize,
+    /// How many of the projects could run on the host.
+    pub(super) possible: usize,
+}
 
 /// The hosts of one application that the leader of one term knows.
 #[derive(Debug)]
@@ -80,6 +95,10 @@ impl HostRecord {
 
     fn is_ready(&self) -> bool {
         self.is_admitted() && self.last_contact.elapsed() < READ_LEASE
+    }
+
+    pub(super) fn project(&self) -> Option<&ProjectReport> {
+        self.condition.project.as_ref()
     }
 
     pub(super) fn is_healthy(&self) -> bool {
@@ -151,11 +170,12 @@ impl Hosts {
         measured.unwrap_or(now_ms.saturating_sub(application.granted_ms).max(0))
     }
 
-    /// The matching ready host that has waited longest. A host with a fault, or without all of `addresses`, is the last
-    /// resort.
+    /// The matching ready host with the greatest affinity, and then the longest wait. A host with a fault, or without all
+    /// of `addresses`, is the last resort.
     pub(super) fn standby(
         &self,
         addresses: &[String],
+        affinities: &Affinities,
         matches: impl Fn(u64, &HostRecord) -> bool,
     ) -> Option<u64> {
         let ready = self
@@ -164,7 +184,8 @@ impl Hosts {
             .filter(|(id, host)| host.competes() && host.is_ready() && matches(**id, host));
         let best = ready.min_by_key(|(_, host)| {
             let lacks_address = addresses.iter().any(|address| !host.addresses.contains(address));
-            (!host.is_healthy(), lacks_address, host.standby_since)
+            let affinity = affinities.get(&host.renewal.host).copied().unwrap_or_default();
+            (!host.is_healthy(), lacks_address, Reverse(affinity), host.standby_since)
         });
         best.map(|(id, _)| *id)
     }
@@ -196,7 +217,7 @@ impl Hosts {
             } else if let Some(holder) = holder.filter(|it| !it.is_healthy())
                 && application.recall.is_empty()
                 && !grant.is_maintenance
-                && self.standby(&[], |_, it| it.is_healthy()).is_some()
+                && self.standby(&[], &Affinities::new(), |_, host| host.is_healthy()).is_some()
             {
                 let fault = stored_text(&holder.condition.fault);
                 application.recall = format!("on {}, {fault}", application.host);
@@ -252,7 +273,13 @@ impl Hosts {
     }
 
     /// Grants the lease with this epoch, if the lease is free and a host may have it.
-    pub(super) fn grant(&mut self, application: &mut Application, epoch: u64, now_ms: i64) {
+    pub(super) fn grant(
+        &mut self,
+        application: &mut Application,
+        mut affinities: Affinities,
+        epoch: u64,
+        now_ms: i64,
+    ) {
         if application.grant.is_some()
             || application.is_suspended
             || application.is_removed
@@ -270,7 +297,11 @@ impl Hosts {
         });
         let maintainer =
             self.records.iter().find(|(_, host)| host.condition.is_maintenance && host.is_ready());
-        let standby = self.standby(&application.addresses, |id, _| {
+        // A project that keeps failing beside its companions may work elsewhere.
+        if application.restarts > 1 {
+            affinities.remove(&application.previous_host);
+        }
+        let standby = self.standby(&application.addresses, &affinities, |id, _| {
             application.intent() == Intent::Run && chosen.is_none_or(|successor| successor == id)
         });
         let Some(holder) = standby.or(maintainer.map(|(id, _)| *id)) else { return };

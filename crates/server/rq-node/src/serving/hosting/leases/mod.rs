@@ -21,6 +21,7 @@
 //! memory; a new leader counts a full lease from its start.
 
 mod admission;
+mod companions;
 mod history;
 mod hosts;
 mod lineage;

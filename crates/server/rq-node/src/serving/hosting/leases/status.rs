@@ -97,6 +97,8 @@ impl LeaseTable {
         let missing_writes = self.missing_writes(name);
         let (state, cause) = self.state_of(name, &application, hosts, has_run, now_ms);
         let mut warnings = Vec::from_iter(self.misconfigurations(name));
+        let companions = self.companions(name);
+        warnings.extend(self.split_warning(name, &companions));
         if let Some(host) = holder.and_then(|id| hosts.records.get(&id))
             && !host.condition.takeover_failure.is_empty()
         {
@@ -133,6 +135,7 @@ impl LeaseTable {
             standbys,
             faults: faults.collect(),
             addresses: application.addresses,
+            companions: companions.into_iter().map(str::to_owned).collect(),
             warnings,
             last_failover_ms: application.failover_ms,
             last_takeover_ms: Some(application.granted_ms).filter(|it| *it > 0),

@@ -245,7 +245,8 @@ impl LeaseTable {
     pub(crate) fn hand_over(&mut self, name: &str, host: &str) -> Result<(), String> {
         let grant = self.running_grant(name)?;
         let addresses = self.application(name).addresses.clone();
-        let successor = self.hosts_of(name).standby(&addresses, |id, it| {
+        let affinities = self.affinities(name);
+        let successor = self.hosts_of(name).standby(&addresses, &affinities, |id, it| {
             id != grant.holder && it.is_healthy() && ["", &it.renewal.host].contains(&host)
         });
         let place = if host.is_empty() { String::new() } else { format!(" on {host}") };
@@ -332,19 +333,28 @@ impl LeaseTable {
                 && !matches!(self.history.archive, ArchiveComparison::Pending)
                 && (name == MOUNTED || self.loads == 0);
             let application = self.desired.applications.get_mut(&name);
-            let hosts = self.hosts.entry(name).or_insert_with(|| Hosts::new(self.start));
+            let hosts = self.hosts.entry(name.clone()).or_insert_with(|| Hosts::new(self.start));
             let Some(application) = application else {
                 hosts.review(&mut Application::default(), now_ms);
                 continue;
             };
             hosts.review(application, now_ms);
-            if may_grant {
-                hosts.grant(application, self.version + 1, now_ms);
+            if may_grant && application.grant.is_none() {
+                self.grant(&name, now_ms);
             }
         }
         self.desired
             .applications
             .retain(|_, application| !application.is_removed || application.grant.is_some());
+    }
+
+    fn grant(&mut self, name: &str, now_ms: i64) {
+        let affinities = self.affinities(name);
+        if let Some((hosts, application)) =
+            self.hosts.get_mut(name).zip(self.desired.applications.get_mut(name))
+        {
+            hosts.grant(application, affinities, self.version + 1, now_ms);
+        }
     }
 
     fn next_readers(&self) -> Vec<u64> {

@@ -1,5 +1,7 @@
 //! `handover`, and `app handover`, `restart`, `stop`, `start` and `forget`. Without a name, they concern the exclusive mounts.
 
+mod companions;
+
 use std::time::Duration;
 
 use rq_admin::{
@@ -80,6 +82,10 @@ pub async fn hand_over(
         let text = format!("{} is already active on {to}", subject(name));
         return context.done(&text, to, json!({ "active": view.active }));
     }
+    let project = companions::warn_before(&client, name, to).await;
+    if let Some(name) = project.filter(|_| context.global.dry_run) {
+        companions::print_moves(context, &client, name, to).await;
+    }
     if !context.agree(
         "This stops the command on the active host, and starts it on a standby",
         None,
@@ -89,6 +95,10 @@ pub async fn hand_over(
     }
     let deadline = Instant::now() + context.timeout_or(None, MOVE_TIMEOUT);
     let run = request_run(&client, name, Destination::Standby(to), deadline).await?;
+    // The project may not become healthy without its companions.
+    if let Some(name) = project {
+        companions::print_moves(context, &client, name, run.host()).await;
+    }
     await_health(&client, name, &run, deadline).await?;
     report_handover(context, name, to, run.host().unwrap_or_default(), &run.active)
 }
@@ -100,7 +110,11 @@ pub(super) async fn move_to_standby(
     name: &str,
 ) -> Result<String, Failure> {
     let deadline = Instant::now() + context.timeout_or(None, MOVE_TIMEOUT);
+    let project = companions::warn_before(client, Some(name), None).await;
     let run = request_run(client, Some(name), Destination::Standby(None), deadline).await?;
+    if let Some(name) = project {
+        companions::print_moves(context, client, name, run.host()).await;
+    }
     await_health(client, Some(name), &run, deadline).await?;
     Ok(run.host().unwrap_or_default().to_owned())
 }

@@ -1,20 +1,23 @@
 //! Pins each service to an exact image, and keeps those images on a host.
 
-use std::{collections::BTreeMap, io, path::Path, process::Command};
+mod pinning;
+
+use std::{collections::BTreeMap, process::Command};
 
 use jiff::Timestamp;
 use rq_terminal::failure::Failure;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use self::pinning::{Refresh, pin};
 use crate::{
-    docker::{Docker, output, program, refusal, while_trying},
+    docker::program,
     engine::{Engine, encode},
     model::{items, members, text},
-    project::{Project, UserFolder},
+    project::Project,
 };
 
-/// The images of a project, by service.
+/// The images of a project, by service. A further image of a hook or a mount has the key `SERVICE TAG`.
 pub type Pins = BTreeMap<String, Image>;
 
 /// An exact image.
@@ -24,7 +27,7 @@ pub struct Image {
     pub tag: String,
     /// The ID on the host that pinned the image. Docker's two image stores compute different IDs.
     pub(crate) id: String,
-    /// `REPOSITORY@DIGEST`, if the image has come from a registry.
+    /// `REPOSITORY@DIGEST`, if the image may have come from a registry.
     pub(crate) digest: Option<String>,
     pub(crate) platform: Option<String>,
     pub(crate) created: Option<Timestamp>,
@@ -32,125 +35,29 @@ pub struct Image {
     pub(crate) volumes: Vec<String>,
 }
 
-/// Which images are fetched.
-#[derive(Clone, Copy)]
-pub enum Refresh {
-    /// None. A service whose image is missing gets no pin.
-    Nothing,
-    /// The missing images, and those that the flags select.
-    Images {
-        /// Whether all images of registries are pulled.
-        pull: bool,
-        /// Whether all images with a `build` section are built.
-        build: bool,
-    },
+/// The service to which a key of [`Pins`] belongs.
+pub(crate) fn service_of(key: &str) -> &str {
+    key.split(' ').next().unwrap_or(key)
 }
 
-/// Chooses the images. A service keeps its `current` image while its tag is unchanged, wherever that tag points now.
-pub fn pin(
-    docker: &Docker,
-    directory: &Path,
-    project: &Project,
-    current: &Pins,
-    refresh: Refresh,
-    say: &dyn Fn(&str),
-) -> Result<Pins, Failure> {
-    let (mut pins, mut fetched) = (Pins::new(), Vec::new());
-    for (name, service) in project.active_services() {
-        let (tag, builder) = (tag_of(project, name), builder_of(project, name));
-        let kept =
-            current.get(name).into_iter().chain(current.values()).find(|image| image.tag == tag);
-        let may_pull = service["pull_policy"] != "never"
-            && kept.map_or(builder.is_none(), |image| image.digest.is_some());
-        let (pull, build) = match refresh {
-            Refresh::Images { pull, build } => (pull, build),
-            Refresh::Nothing => (false, false),
-        };
-        let is_present = docker.engine.image(&tag)?.is_some();
-        let is_needed = kept.is_none() && !is_present && !matches!(refresh, Refresh::Nothing);
-        let is_fresh = if fetched.contains(&tag) {
-            true
-        } else if let Some(builder) = builder.filter(|_| build || is_needed) {
-            say(&format!("building {tag}"));
-            build_image(directory, project, builder, pull)
-                .map_err(while_trying(&format!("build {tag}")))?;
-            true
-        } else if may_pull && (pull || is_needed) {
-            say(&format!("pulling {tag}"));
-            let result = output(&mut pull_command(&tag, service["platform"].as_str()));
-            // As in Compose, an image that can be built need not be in a registry.
-            if builder.is_some() {
-                result.is_ok()
-            } else {
-                result.map(|_| true).map_err(while_trying(&format!("pull {tag}")))?
-            }
-        } else {
-            // The user replaces such an image with `docker build` or `docker load`.
-            (pull || build) && is_present && !may_pull && builder.is_none()
-        };
-        fetched.extend(is_fresh.then(|| tag.clone()));
-        if let Some(image) = kept.filter(|_| !is_fresh) {
-            pins.insert(name.clone(), image.clone());
-            continue;
-        }
-        match (docker.engine.image(&tag)?, refresh) {
-            (Some(details), _) => {
-                let image = Image::new(project, name, &details);
-                pins.insert(
-                    name.clone(),
-                    kept.filter(|kept| kept.reference() == image.reference())
-                        .cloned()
-                        .unwrap_or(image),
-                );
-            }
-            (None, Refresh::Nothing) => say(&format!(
-                "{tag} is not on this host yet, so the volumes that it declares are not listed"
-            )),
-            (None, _) => {
-                return Err(refusal(format!(
-                    "the image {tag} of the service {name} is missing; load it with docker load"
-                )));
-            }
-        }
-    }
-    pin_inactive_services(project, &mut pins);
-    Ok(pins)
+/// The tag of an image of a hook or a mount. A mount may name a service instead of that service's image.
+fn further_tag(project: &Project, name: &str) -> String {
+    let mut mounts = project.services().flat_map(|(_, service)| items(&service["volumes"]));
+    let is_service = project.service(name).is_object()
+        && mounts.any(|mount| mount["type"] == "image" && mount["source"] == name);
+    if is_service { tag_of(project, name) } else { name.to_owned() }
 }
 
-/// A tool in an inactive profile must not run another version of the application.
-fn pin_inactive_services(project: &Project, pins: &mut Pins) {
-    for (name, _) in project.services() {
-        if let Some(image) = pins.values().find(|image| image.tag == tag_of(project, name)).cloned()
-        {
-            pins.entry(name.clone()).or_insert(image);
-        }
-    }
-}
-
-fn build_image(
-    directory: &Path,
-    project: &Project,
-    service: &str,
-    pulls_base: bool,
-) -> Result<(), Failure> {
-    let folder = UserFolder::open(directory, &project.invocation)?;
-    let mut command = folder.compose(&project.files);
-    command.arg("build").args(pulls_base.then_some("--pull")).args(["--", service]);
-    output(command.stdout(io::stderr()).stderr(io::stderr())).map(drop)
+/// The pin of an image of a hook or a mount.
+pub(crate) fn find<'a>(project: &Project, pins: &'a Pins, name: &str) -> Option<&'a Image> {
+    let tag = further_tag(project, name);
+    pins.values().find(|image| image.tag == tag)
 }
 
 pub(crate) fn tag_of(project: &Project, service: &str) -> String {
     project.service(service)["image"]
         .as_str()
         .map_or_else(|| format!("{}-{service}", project.name()), str::to_owned)
-}
-
-/// The service that builds the image of a service.
-fn builder_of<'a>(project: &'a Project, service: &str) -> Option<&'a str> {
-    let mut builders = project.services().filter(|(_, definition)| definition["build"].is_object());
-    builders
-        .find(|(name, _)| tag_of(project, name) == tag_of(project, service))
-        .map(|(name, _)| name.as_str())
 }
 
 /// The program knows the registries' credentials, which the engine does not.
@@ -197,7 +104,11 @@ fn keeping_repository(application: &str) -> String {
 impl Image {
     /// Pins a service to an image that the engine has described.
     pub(crate) fn new(project: &Project, service: &str, details: &Value) -> Self {
-        let (tag, id) = (tag_of(project, service), text(&details["Id"]).to_owned());
+        Self::with_tag(project.service(service), tag_of(project, service), details)
+    }
+
+    fn with_tag(service: &Value, tag: String, details: &Value) -> Self {
+        let id = text(&details["Id"]).to_owned();
         let listed = items(&details["RepoDigests"])
             .map(text)
             .find(|digest| repository(digest) == repository(&tag));
@@ -205,16 +116,18 @@ impl Image {
         let implied =
             details["Descriptor"].is_object().then(|| format!("{}@{id}", repository(&tag)));
         Self {
-            digest: listed
-                .map(str::to_owned)
-                .or(implied)
-                .filter(|_| project.service(service)["image"].is_string()),
-            platform: project.service(service)["platform"].as_str().map(str::to_owned),
+            digest: listed.map(str::to_owned).or(implied).filter(|_| service["image"].is_string()),
+            platform: service["platform"].as_str().map(str::to_owned),
             created: text(&details["Created"]).parse().ok(),
             volumes: members(&details["Config"]["Volumes"]).map(|(path, _)| path.clone()).collect(),
             tag,
             id,
         }
+    }
+
+    /// Whether the digest is no evidence of a registry, because containerd's store gives one to every image.
+    fn has_unknown_origin(&self) -> bool {
+        self.digest.as_ref().is_some_and(|digest| digest.ends_with(&self.id))
     }
 
     /// The registry's digest, or else the ID.
