@@ -43,12 +43,7 @@ macro_rules! nightly_suite {
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
-    vec![
-        suite!(compose::a_project_survives_its_machine_and_a_bad_upgrade, compose::need),
-        suite!(compose::no_container_outlives_the_lease, compose::need),
-        suite!(compose::services_behave_as_under_compose, compose::need),
-        suite!(compose::a_failed_creation_leaves_the_project_as_it_was, compose::need),
-        suite!(compose::deployments_change_all_or_nothing, compose::need),
+    let others = vec![
         suite!(files::every_kind_of_file_reaches_the_successor, need_fuse),
         suite!(files::local_files_last_until_another_host_runs, need_fuse),
         suite!(files::a_full_directory_can_delete_rows_and_files, need_fuse),
@@ -92,5 +87,6 @@ pub(crate) fn suites() -> Vec<Suite> {
         nightly_suite!(applications::home_assistant, applications::need_python("home_assistant")),
         nightly_suite!(posix::pjdfstest, posix::need()),
         nightly_suite!(posix::fsx, posix::need()),
-    ]
+    ];
+    [compose::suites(), others].concat()
 }

@@ -11,7 +11,7 @@ use std::{
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-pub use self::docker::{compose_plugin, copy_with_libraries};
+pub use self::docker::{DockerRelease, compose_plugin, copy_with_libraries, old_compose};
 use crate::{Process, app, binaries, elections, signal_process, wait_until};
 
 /// The HTTP addresses of the nodes of [`Machine::start_node`].
@@ -28,16 +28,24 @@ pub fn boot_three() -> [Machine; 3] {
     );
     [1, 2, 3].map(|number| {
         let disk = TempDir::with_prefix("rq-machine-").expect("a temporary directory");
-        let mut machine = Machine { number, disk, init: None, services: BTreeMap::new() };
+        let mut machine = Machine {
+            number,
+            disk,
+            init: None,
+            services: BTreeMap::new(),
+            docker: DockerRelease::Installed,
+        };
         machine.boot();
         machine
     })
 }
 
 /// A machine. Its commands run in its own `/srv`, which is their home directory and survives a power cut. They find
-/// `rqd` and `rqctl` in `PATH`, and [`NODES`] in `RQ_HOST`.
+/// `rqd`, `rqctl` and the contents of `/srv/.programs` in `PATH`, and [`NODES`] in `RQ_HOST`.
 #[derive(Debug)]
 pub struct Machine {
+    /// What [`Self::start_docker`] starts.
+    pub docker: DockerRelease,
     number: u8,
     disk: TempDir,
     /// The parent of the first process, while the machine has power.
@@ -176,8 +184,12 @@ impl Machine {
             .into_iter()
             .filter_map(|program| Some(program.parent()?.to_owned()));
         let inherited = std::env::var_os("PATH").unwrap_or_default();
-        let path = std::env::join_paths(programs.chain(std::env::split_paths(&inherited)))
-            .expect("a valid PATH");
+        let path = std::env::join_paths(
+            programs
+                .chain([PathBuf::from("/srv/.programs")])
+                .chain(std::env::split_paths(&inherited)),
+        )
+        .expect("a valid PATH");
         let mut command = Command::new("nsenter");
         command.args([
             "--target",

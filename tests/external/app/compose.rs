@@ -3,7 +3,10 @@
 mod creation;
 mod deployment;
 mod fencing;
+mod images;
 mod services;
+mod standbys;
+mod volumes;
 
 use std::{
     net::UdpSocket,
@@ -13,14 +16,11 @@ use std::{
 
 use rq_tests::{
     compose::{ADDRESS, ComposeLab, WritingClient},
+    lan::{DockerRelease, old_compose},
     manual, wait_until,
 };
 
-pub(super) use self::{
-    creation::a_failed_creation_leaves_the_project_as_it_was,
-    deployment::deployments_change_all_or_nothing, fencing::no_container_outlives_the_lease,
-    services::services_behave_as_under_compose,
-};
+use crate::{Suite, releases::FORMAT_6};
 
 const CREATE: &str = "rqctl app create wiki --from /srv/wiki --compose";
 const VERSION: &str = "docker exec wiki-web sh -c 'test ! -e /data/downgraded && echo $VERSION'";
@@ -29,6 +29,52 @@ const LEASE: Duration = Duration::from_secs(12);
 
 pub(super) fn need() -> Result<(), String> {
     crate::skipping::need_docker().and_then(|()| crate::mount::need_fuse())
+}
+
+fn need_current() -> Result<(), String> {
+    need()?;
+    [DockerRelease::current_prefix().join("sbin/dockerd"), old_compose()].iter().try_for_each(
+        |program| crate::clients::tool(std::process::Command::new(program).arg("--version")),
+    )
+}
+
+fn need_previous_release() -> Result<(), String> {
+    need().and_then(|()| FORMAT_6.rqctl()).map(drop)
+}
+
+/// Defines the suite that runs a test in its own namespaces, on the installed or the current Docker.
+macro_rules! suite {
+    (installed, $module:ident::$test:ident, $need:expr) => {
+        suite!("", Installed, $module::$test, $need)
+    };
+    (current, $module:ident::$test:ident) => {
+        suite!("current_docker::", Current, $module::$test, need_current)
+    };
+    ($prefix:literal, $docker:ident, $module:ident::$test:ident, $need:expr) => {{
+        const NAME: &str = concat!("app::compose::", $prefix, stringify!($test));
+        let run =
+            || crate::isolation::on_own_machine(NAME, || $module::$test(DockerRelease::$docker));
+        Suite { name: NAME, need: $need, run }
+    }};
+}
+
+/// The tests of this module.
+pub(super) fn suites() -> Vec<Suite> {
+    vec![
+        suite!(installed, self::a_project_survives_its_machine_and_a_bad_upgrade, need),
+        suite!(current, self::a_project_survives_its_machine_and_a_bad_upgrade),
+        suite!(installed, fencing::no_container_outlives_the_lease, need),
+        suite!(current, fencing::no_container_outlives_the_lease),
+        suite!(installed, services::services_behave_as_under_compose, need),
+        suite!(current, services::services_behave_as_under_compose),
+        suite!(installed, creation::a_failed_creation_leaves_the_project_as_it_was, need),
+        suite!(current, creation::a_failed_creation_leaves_the_project_as_it_was),
+        suite!(installed, deployment::deployments_change_all_or_nothing, need),
+        suite!(current, deployment::deployments_change_all_or_nothing),
+        suite!(installed, volumes::volumes_leave_the_folder_on_request, need_previous_release),
+        suite!(current, standbys::a_ready_standby_can_take_over),
+        suite!(current, images::hooks_and_local_images_are_pinned),
+    ]
 }
 
 /// The first command on the manual's page that contains a text.
@@ -68,8 +114,8 @@ fn wait_for_udp() {
     });
 }
 
-pub(super) fn a_project_survives_its_machine_and_a_bad_upgrade() {
-    let mut lab = ComposeLab::start(LEASE);
+fn a_project_survives_its_machine_and_a_bad_upgrade(docker: DockerRelease) {
+    let mut lab = ComposeLab::start_on(docker, LEASE);
     lab.add_postgres();
     lab.run(0, "cd wiki; docker compose up -d");
     let early_client = WritingClient::start("192.0.2.1");
@@ -78,7 +124,15 @@ pub(super) fn a_project_survives_its_machine_and_a_bad_upgrade() {
     lab.expect(
         0,
         &format!("{} --yes", documented("app create")),
-        &["wiki_data", "db:/pgdata", "/srv/uploads", "cd /srv/wiki"],
+        &[
+            "wiki_data",
+            "for the WAL",
+            "size limit of 3.1 GB",
+            "/var/lib/rq-compose/wiki",
+            "db:/pgdata",
+            "/srv/uploads",
+            "cd /srv/wiki",
+        ],
     );
     let mut notes = early_client.acknowledged();
     drop(early_client);

@@ -142,6 +142,6 @@ pub(super) fn the_stored_compose_project_finds_its_image() {
     machine
         .start("host", &format!("{RQCTL} app run wiki /srv/wiki --compose --cache-dir /srv/cache"));
     wait_until("the host creates the service's container", || {
-        machine.run("sleep 0.5; docker ps --all | grep /none").is_ok()
+        machine.run("sleep 0.5; docker ps --all --no-trunc --format '{{.Command}} {{.Labels}}' | grep '/none.*model.json'").is_ok()
     });
 }

@@ -12,7 +12,7 @@ use std::{
 use tempfile::TempDir;
 
 pub use self::client::WritingClient;
-use crate::lan::{self, Machine, copy_with_libraries};
+use crate::lan::{self, DockerRelease, Machine, copy_with_libraries};
 
 /// The image of the project's own services.
 pub const IMAGE: &str = "192.0.2.3:5000/wiki";
@@ -40,11 +40,17 @@ pub struct ComposeLab {
 impl ComposeLab {
     /// Starts the cluster and the engines, publishes version 1, and writes the project on the first server.
     pub fn start(lease: Duration) -> Self {
+        Self::start_on(DockerRelease::Installed, lease)
+    }
+
+    /// Like [`Self::start`], with a choice of Docker.
+    pub fn start_on(docker: DockerRelease, lease: Duration) -> Self {
         let mut lab = Self {
             machines: lan::boot_three(),
             archive: TempDir::new().expect("a temporary directory"),
             lease,
         };
+        lab.machines.iter_mut().for_each(|machine| machine.docker = docker);
         (0..3).for_each(|number| lab.start_services(number));
         lab.write(2, "registry.yaml", "{version: 0.1, log: {level: error}, storage: {filesystem: {rootdirectory: /srv/registry}}, http: {addr: '192.0.2.3:5000'}}");
         lab.machines[2].start("registry", "docker-registry serve registry.yaml");
@@ -115,11 +121,16 @@ impl ComposeLab {
 
     /// Starts the service `host`.
     pub fn start_host(&mut self, number: usize) {
+        self.start_host_with(number, "rqctl");
+    }
+
+    /// Starts the service `host` with this release of `rqctl`.
+    pub fn start_host_with(&mut self, number: usize, program: &str) {
         let arguments = format!(
             "app run wiki /srv/wiki --compose --address {ADDRESS} --lease {:?} --cache-dir /srv/cache",
             self.lease
         );
-        self.start_rqctl(number, "host", &arguments);
+        self.machines[number].start("host", &format!("env {CREDENTIALS} {program} {arguments}"));
     }
 
     /// Makes the first server active, and the second a standby.

@@ -9,6 +9,33 @@ use std::{
 use super::{Machine, output};
 use crate::wait_until;
 
+/// A version of Docker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DockerRelease {
+    /// The one in `PATH`, with the classic image store.
+    Installed,
+    /// That of Debian unstable, with containerd's image store. It uses the installed `runc`.
+    Current,
+}
+
+impl DockerRelease {
+    /// The `/usr` of [`Self::Current`].
+    pub fn current_prefix() -> PathBuf {
+        prerequisites().join("current-docker/usr")
+    }
+}
+
+/// Where `.ci/prerequisites` installs programs.
+fn prerequisites() -> PathBuf {
+    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    crate::binaries::workspace_root().join(target).join("programs")
+}
+
+/// The program of Compose 2.26.
+pub fn old_compose() -> PathBuf {
+    prerequisites().join("old-compose/bin/docker-compose")
+}
+
 /// The program of Compose 2 or later: Docker's plugin, or `docker-compose` anywhere in `PATH`.
 pub fn compose_plugin() -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
@@ -35,14 +62,25 @@ impl Machine {
         let plugin = compose_plugin().expect("Compose is installed");
         // The private `/run` hides the sockets of any other engine.
         self.run(&format!(
-            "test -e /run/own-engine.json || {{ mount -t tmpfs run /run; mount --make-rshared /; }}
+            "test -e /run/own-engine.json || {{ mount -t tmpfs run /run
+                 mkdir -p -m 700 /var/lib/rq-compose; mount -t tmpfs -o mode=700 data /var/lib/rq-compose; mount --make-rshared /; }}
              echo {{}} >/run/own-engine.json; rm -f /run/docker.pid
-             mkdir -p .docker/cli-plugins; ln -sf '{}' .docker/cli-plugins",
+             mkdir -p .programs .docker/cli-plugins; ln -sf '{}' .docker/cli-plugins",
             plugin.display()
         ))
         .expect("the machine is prepared");
+        let store = match self.docker {
+            DockerRelease::Installed => "--storage-driver overlay2",
+            DockerRelease::Current => {
+                self.run(&format!(
+                    "cd '{}'; cp -sf \"$PWD\"/sbin/docker* \"$PWD\"/bin/docker \"$PWD\"/bin/containerd* /srv/.programs
+                     cp -sf \"$PWD\"/libexec/docker/cli-plugins/docker-buildx /srv/.docker/cli-plugins",
+DockerRelease::current_prefix().display())).expect("the current Docker is installed");
+                "--feature containerd-snapshotter=true"
+            }
+        };
         let command = format!(
-            "dockerd --config-file /run/own-engine.json --data-root /srv/.engine --storage-driver overlay2 \
+            "dockerd --config-file /run/own-engine.json --data-root /srv/.engine {store} \
              --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent /{} --insecure-registry 192.0.2.0/24 --log-level error",
             self.control_group()
         );

@@ -3,6 +3,7 @@
 use rq_tests::{
     PausingRelay,
     compose::{ComposeLab, IMAGE},
+    lan::DockerRelease,
     wait_until,
 };
 use rustix::process::Signal;
@@ -17,8 +18,8 @@ const EXTRA: &str = "services:
   worker: {image: 192.0.2.3:5000/wiki, command: idle, network_mode: none, restart: always, profiles: [extra]}
 ";
 
-pub(crate) fn a_failed_creation_leaves_the_project_as_it_was() {
-    let mut lab = ComposeLab::start(LEASE * 2);
+pub(super) fn a_failed_creation_leaves_the_project_as_it_was(docker: DockerRelease) {
+    let mut lab = ComposeLab::start_on(docker, LEASE * 2);
     lab.write(0, "wiki/extra.yaml", EXTRA);
     lab.write(0, "wiki/compose.override.yaml", "services: {web: {command: development}}");
     lab.run(0, "cd wiki; docker compose -f compose.yaml create");
@@ -56,6 +57,7 @@ pub(crate) fn a_failed_creation_leaves_the_project_as_it_was() {
 
     repeat_after_kills(&mut lab, &create);
 
+    forget_sudo(&lab);
     lab.fail(0, "rqctl app run wiki plain -- true", "run it with --compose");
     lab.fail(
         0,
@@ -107,4 +109,11 @@ fn repeat_after_kills(lab: &mut ComposeLab, create: &str) {
         ),
     );
     lab.fail(0, "cd wiki.before-rq; docker compose up -d", "no configuration file");
+}
+
+/// Only root can read the profile that `init --apps` installs.
+fn forget_sudo(lab: &ComposeLab) {
+    let script = "mkdir -p -m 755 /run/xdg/rq/rqd; install -m 600 /dev/null /run/xdg/rq/rqd/config.toml; cd $(dirname $(command -v rqctl))
+        setpriv --reuid 65534 env -i HOME=/nonexistent XDG_CONFIG_DIRS=/run/xdg ./rqctl app list";
+    lab.fail(0, script, "root has a profile in /run/xdg/rq/rqd/config.toml, so use sudo");
 }

@@ -2,6 +2,7 @@
 
 use rq_tests::{
     compose::{ADDRESS, ComposeLab, IMAGE, WritingClient},
+    lan::DockerRelease,
     wait_until,
 };
 use rustix::process::Signal;
@@ -11,8 +12,8 @@ use super::{CREATE, LEASE, VERSION, assert_nothing_lost, undo_in};
 const DEPLOY: &str = "rqctl app deploy wiki";
 const ADDITIONS: &str = "{services: {tool: {build: tool, command: idle, network_mode: none, volumes: [added:/added]}}, volumes: {added: }}";
 
-pub(crate) fn deployments_change_all_or_nothing() {
-    let mut lab = ComposeLab::start(LEASE);
+pub(super) fn deployments_change_all_or_nothing(docker: DockerRelease) {
+    let mut lab = ComposeLab::start_on(docker, LEASE);
     lab.run(0, &format!("{CREATE} --yes"));
     lab.start_hosts();
     let client = WritingClient::start(ADDRESS);
@@ -36,7 +37,11 @@ pub(crate) fn deployments_change_all_or_nothing() {
     // The host loses power just after the new image has migrated the data.
     lab.publish(2);
     lab.start_rqctl(1, "deploy", "app deploy wiki --pull");
-    lab.wait(1, "echo version $(tail -n 1 wiki/.rq/volumes/data/migrations)", "version 2");
+    lab.wait(
+        1,
+        "echo version $(tail -n 1 /var/lib/rq-compose/wiki/volumes/data/migrations)",
+        "version 2",
+    );
     lab.machines[1].power_off();
     lab.wait_for_active(0);
     assert_eq!(lab.run(0, VERSION), "2");
@@ -69,10 +74,10 @@ fn add_a_built_service(lab: &ComposeLab) {
     let tag = output.split_whitespace().find(|word| word.starts_with("rq.invalid/")).unwrap();
     lab.run(1, &format!("docker save {tag} >{}", lab.machines[0].path("tool.tar").display()));
     lab.run(0, "docker load <tool.tar");
-    lab.run(1, "mkdir wiki/.rq/volumes/added; touch wiki/.rq/volumes/added/own");
+    lab.run(1, "mkdir /var/lib/rq-compose/wiki/volumes/added; touch /var/lib/rq-compose/wiki/volumes/added/own");
     let output =
         lab.expect(1, &format!("cd wiki; {DEPLOY} --yes"), &["healthy on m2", "cd /srv/wiki"]);
-    lab.run(1, "ls wiki/.rq/volumes/added.replaced-*/own");
+    lab.run(1, "ls /var/lib/rq-compose/wiki/volumes/added.replaced-*/own");
     assert!(undo_in(&output).starts_with("rqctl app restore wiki"));
     lab.expect(
         1,

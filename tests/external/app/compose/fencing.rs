@@ -2,6 +2,7 @@
 
 use rq_tests::{
     compose::{ADDRESS, ComposeLab, IMAGE, WritingClient},
+    lan::DockerRelease,
     wait_until,
 };
 use rustix::process::Signal;
@@ -25,8 +26,8 @@ fn fail_over(lab: &ComposeLab, active: usize, fault: impl FnOnce()) {
     lab.wait_for_active(standby);
 }
 
-pub(crate) fn no_container_outlives_the_lease() {
-    let mut lab = ComposeLab::start(LEASE);
+pub(super) fn no_container_outlives_the_lease(docker: DockerRelease) {
+    let mut lab = ComposeLab::start_on(docker, LEASE);
     lab.write(0, "wiki/compose.override.yaml", STUBBORN);
     lab.write(
         0,

@@ -1,6 +1,9 @@
 //! Dependencies, restart policies, secrets, the user's habits, and the readiness of a standby.
 
-use rq_tests::compose::{ADDRESS, ComposeLab, WritingClient};
+use rq_tests::{
+    compose::{ADDRESS, ComposeLab, WritingClient},
+    lan::DockerRelease,
+};
 
 use super::{CREATE, LEASE, assert_nothing_lost};
 
@@ -24,10 +27,10 @@ networks: {proxy: {external: true}}
 secrets: {from_file: {file: ./secret}, from_variable: {environment: PASSWORD}}
 "#;
 const STATUS: &str = "rqctl status";
-const MIGRATIONS: &str = "cat wiki/.rq/volumes/data/migrations";
+const MIGRATIONS: &str = "cat /var/lib/rq-compose/wiki/volumes/data/migrations";
 
-pub(crate) fn services_behave_as_under_compose() {
-    let mut lab = ComposeLab::start(LEASE * 2);
+pub(super) fn services_behave_as_under_compose(docker: DockerRelease) {
+    let mut lab = ComposeLab::start_on(docker, LEASE * 2);
     lab.write(0, "wiki/compose.override.yaml", SERVICES);
     lab.write(0, "wiki/settings/sick", "");
     lab.run(0, &format!("mkdir films; docker network create proxy; echo filed >wiki/secret; echo COMPOSE_PROFILES=extra >>wiki/.env; {CREATE} --yes"));
@@ -96,7 +99,11 @@ fn crash_containers(lab: &ComposeLab, client: &WritingClient) {
 }
 
 fn follow_habits(lab: &ComposeLab, client: &WritingClient) {
-    lab.run(0, "cd wiki; docker compose pull; docker compose down --volumes; docker compose up -d");
+    lab.expect(
+        0,
+        "cd wiki; docker compose pull; docker compose down --volumes; docker compose up -d",
+        &["nothing-is-upgraded", "use-rqctl-app-deploy"],
+    );
     lab.expect(0, "cd wiki; docker compose run --rm --no-deps --volume /srv/dump:/dump --entrypoint ls web /data", &["notes.db"]);
     assert_nothing_lost(client);
     assert!(!lab.machines[0].log("host").contains("was removed"));
