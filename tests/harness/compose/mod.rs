@@ -51,7 +51,9 @@ impl ComposeLab {
             lease,
         };
         lab.machines.iter_mut().for_each(|machine| machine.docker = docker);
-        (0..3).for_each(|number| lab.start_services(number));
+        // A node gives up its bootstrap if the others wait too long for their engines.
+        lab.machines[..2].iter_mut().for_each(Machine::start_docker);
+        (0..3).for_each(|number| lab.start_node(number));
         lab.write(2, "registry.yaml", "{version: 0.1, log: {level: error}, storage: {filesystem: {rootdirectory: /srv/registry}}, http: {addr: '192.0.2.3:5000'}}");
         lab.machines[2].start("registry", "docker-registry serve registry.yaml");
         let postgres = lab.postgres_programs();
@@ -104,14 +106,18 @@ impl ComposeLab {
 
     /// Starts a machine's node, and a server's engine.
     pub fn start_services(&mut self, number: usize) {
+        self.start_node(number);
+        if number < 2 {
+            self.machines[number].start_docker();
+        }
+    }
+
+    fn start_node(&mut self, number: usize) {
         self.write(number, "users.json", USERS);
         self.machines[number].start_node_with(&format!(
             "-auth users.json -archive {}",
             self.archive.path().display()
         ));
-        if number < 2 {
-            self.machines[number].start_docker();
-        }
     }
 
     /// Starts `rqctl` as a service of a machine.

@@ -35,7 +35,7 @@ pub(super) fn hooks_and_local_images_are_pinned(docker: DockerRelease) {
 
     let publish = |version: u32| {
         format!(
-        "for name in tool files; do echo $name{version} >image/version; tar -cC image bin version | docker import - 192.0.2.3:5000/$name
+        "for name in tool files; do echo ${{name}}{version} >image/version; tar -cC image bin version | docker import - 192.0.2.3:5000/$name
              docker push 192.0.2.3:5000/$name; done"
     )
     };
