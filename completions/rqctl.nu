@@ -539,7 +539,7 @@ module completions {
   # Create an application's directory, empty or from existing files
   export extern "rqctl app create" [
     --from: directory         # Copy this directory, verify the copy, and move the original to DIR.before-rq
-    --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more]
+    --size: string            # Size limit, like 500MB or 2GiB [default: 1GB, or twice the source if that is more, plus space for a database server's WAL]
     --local: string           # Keep matching paths on the host, without replication: cache, 'app.log*' or data/tmp; may be repeated
     --compose                 # DIR is a Docker Compose project: stop it, copy its volumes and bound paths too, and pin its images. Needs root
     --keep-on-host: string    # Do not replicate this bound path or volume, such as a media library. Each host must have it; may be repeated
@@ -592,6 +592,7 @@ module completions {
     --pull                    # Pull the newest image of each tag
     --build                   # Build the images of the services that have a build section
     --without-standby         # Do not wait until a standby can run the new deployment
+    --move-volumes            # Move the volumes of a project that rq 0.5.0 created out of its folder, to /var/lib/rq-compose/NAME
     --keep-on-host: string    # Do not replicate this new bound path or volume. Each host must have it; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
