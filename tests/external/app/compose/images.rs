@@ -68,7 +68,8 @@ fn deploy_local_images(lab: &mut ComposeLab) {
     lab.write(0, "wiki/compose.yaml", LOCAL_IMAGES);
     lab.write(0, "wiki/Dockerfile", "FROM base\nENV BUILT=1\n");
     lab.run(0, &format!("{load}; docker tag {IMAGE} base; cd wiki; docker compose up -d --build; docker compose up -d --build"));
-    lab.run(0, &format!("{CREATE} --yes"));
+    // The builds can keep a node of a busy machine from responding in time.
+    lab.wait(0, &format!("{CREATE} --yes"), "created wiki");
     lab.start_host(0);
     lab.wait_for_active(0);
     lab.expect(0, &format!("{DEPLOY} --pull"), &["counts as a local image", "already runs"]);
