@@ -188,6 +188,9 @@ impl Bench {
         }
         let scale = match benchmark {
             Benchmark::SlowLink => format!("{rounds} joins"),
+            Benchmark::Watcher => {
+                format!("each rate {rounds} × {} s", seconds.max(watcher::ROUND_SECONDS_MIN))
+            }
             Benchmark::Endurance | Benchmark::Requests => "each once".to_owned(),
             Benchmark::Archive
             | Benchmark::Encryption
@@ -206,7 +209,6 @@ impl Bench {
             | Benchmark::Postgres
             | Benchmark::Growth
             | Benchmark::History
-            | Benchmark::Watcher
             | Benchmark::Transactions => {
                 format!("each rate {rounds} × {seconds} s")
             }

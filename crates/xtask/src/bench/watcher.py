@@ -38,7 +38,8 @@ def measure(processes, busy, rounds, seconds):
     for database in databases:
         database.execute("PRAGMA synchronous = NORMAL")
     results = []
-    for _ in range(rounds):
+    # The first round is discarded. In it, the archivers notice the load and open the databases.
+    for _ in range(1 + rounds):
         began, before = time.monotonic(), [cpu_seconds(process) for process in processes]
         while (elapsed := time.monotonic() - began) < seconds:
             for database in databases:
@@ -48,7 +49,7 @@ def measure(processes, busy, rounds, seconds):
             [resident_megabytes(process), 100 * (cpu_seconds(process) - earlier) / elapsed]
             for process, earlier in zip(processes, before)
         ])
-    return results
+    return results[1:]
 
 
 print(json.dumps({"create": create, "measure": measure}[sys.argv[1]](**json.loads(sys.argv[2]))))

@@ -25,6 +25,8 @@ const RESTORED_FILES_MAX: usize = 100;
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// The pause between the end of the first uploads and the first measurement.
 const SETTLING_TIME: Duration = Duration::from_secs(4);
+/// Both tools work in one burst per second, so a short round may contain the burst of only one.
+pub(super) const ROUND_SECONDS_MIN: u64 = 5;
 
 /// Prints one row for each figure.
 pub(super) fn measure(bench: &Bench, is_quick: bool) -> Result<(), Failure> {
@@ -42,7 +44,7 @@ pub(super) fn measure(bench: &Bench, is_quick: bool) -> Result<(), Failure> {
                 .flat_map(|number| TOOLS.map(|tool| directory.join(format!("{tool}/{number}.db"))));
             let arguments = json!({
                 "processes": processes.each_ref().map(Process::id), "busy": files.collect::<Vec<_>>(),
-                "rounds": bench.scale.rounds, "seconds": bench.scale.seconds,
+                "rounds": bench.scale.rounds, "seconds": bench.scale.seconds.max(ROUND_SECONDS_MIN),
             });
             let rounds: Vec<[[f64; 2]; 2]> =
                 serde_json::from_slice(&application("measure", &arguments)?)
