@@ -148,6 +148,18 @@ fn a_command_gets_its_lost_databases_but_not_the_deleted_ones() {
 }
 
 #[test]
+fn commits_that_a_rename_leaves_behind_are_reported() {
+    let desk = Desk::new();
+    create(&desk, &["a.db"]);
+    let application = Connection::open(desk.path("data/a.db")).unwrap();
+    application.execute_batch("UPDATE t SET v = 2").unwrap();
+    let watcher = start(&desk, &[]);
+    wait_for(&watcher, "archiving 1 database");
+    desk.ok("mv data/a.db data/b.db");
+    wait_for(&watcher, "a.db-wal still has commits");
+}
+
+#[test]
 fn a_command_is_not_started_in_doubt() {
     let desk = Desk::new();
     create(&desk, &["a.db", "b.db"]);
@@ -225,6 +237,7 @@ fn a_prefix_is_verified_and_restored_as_of_a_time() {
         ("restore run vault --to new/ --at 2001-01-01T00:00Z", 9, "no database"),
         ("restore run vault --to one.db", 9, "--to DIR/"),
         ("archive watch data ada@vault:app --dry-run", 0, "is a local directory"),
+        ("archive watch data/a.db vault --once", 2, "vault/a.db"),
         ("archive points vault", 9, "vault/0009/b.db"),
         ("archive watch data vault --once --pattern '*.none'", 9, "no SQLite database"),
         ("archive verify vault; truncate -s 200 vault/later.db/ltx/9/*", 0, "valid"),

@@ -23,6 +23,8 @@ pub(super) struct Maintenance {
     last_repair: Option<Instant>,
     snapshots: u64,
     txid: u64,
+    /// When the newest file leaves the next retention period.
+    next_expiry: Option<Timestamp>,
 }
 
 /// Maintains the archive whenever that is due, until the service is stopped.
@@ -51,11 +53,12 @@ impl Maintenance {
             && (self.is_outdated(status) || self.last.is_none_or(|last| last.elapsed() >= every))
     }
 
-    /// Whether the last maintenance has succeeded, and the archive has not changed since.
+    /// Whether the last maintenance has succeeded, and the archive has neither changed nor expired since.
     pub(super) fn is_current(&self, status: &Status) -> bool {
         self.txid == status.txid
             && status.upkeep_error.is_none()
             && status.lost.is_empty()
+            && self.next_expiry.is_none_or(|expiry| Timestamp::now() < expiry)
             && !self.is_outdated(status)
     }
 
@@ -75,21 +78,23 @@ impl Maintenance {
             self.last_repair = Some(Instant::now());
         }
         shared.report("maintenance of", |status| &mut status.upkeep_error, result.as_ref().err());
+        self.next_expiry = result.ok().flatten();
         *self =
             Self { last: Some(Instant::now()), last_proof: proof.ended, snapshots, txid, ..*self };
     }
 }
 
+/// Returns [`Maintenance::next_expiry`].
 fn check_and_prune(
     shared: &ServiceState,
     keep: Tiers,
     proof: &Proof,
     trusts_proof: bool,
-) -> Result<(), Error> {
+) -> Result<Option<Timestamp>, Error> {
     let mut catalog = shared.archive.catalog()?;
     if catalog.head.as_ref().is_some_and(|head| head.process != shared.started) {
         shared.is_taken.store(true, Ordering::Relaxed);
-        return Ok(());
+        return Ok(None);
     }
     catalog.remember(&proof.damaged);
     let losses = catalog.losses()?;
@@ -108,16 +113,19 @@ fn check_and_prune(
         trusts_proof && proof.wrong_txid >= Some(catalog.snapshot().map_or(0, |file| file.max));
     if is_wrong || matches!(catalog.plan(At::Latest), Err(Error::Lost(_) | Error::Empty)) {
         shared.needs_snapshot.store(true, Ordering::Relaxed);
-        return Ok(());
+        return Ok(None);
     }
-    let expired = catalog.expired(keep, Timestamp::now())?;
+    let now = Timestamp::now();
+    let expired = catalog.expired(keep, now)?;
     shared.archive.remove(&expired)?;
     if !expired.is_empty() {
         catalog.exclude(expired.into_iter().map(|file| (file.name, "pruned".to_owned())));
         let restorable = restorable_range(&mut catalog, &losses)?;
         lock(&shared.status).restorable = restorable;
     }
-    Ok(())
+    let newest = catalog.files.iter().map(|file| file.stored).max();
+    let expiries = keep.0.into_iter().filter_map(|period| newest?.checked_add(period).ok());
+    Ok(expiries.filter(|expiry| *expiry > now).min())
 }
 
 /// The times that can be restored; `None` if there is no restore point.

@@ -124,20 +124,18 @@ pub(super) fn run(shared: &ServiceState) {
     }
 }
 
-/// Fetches the last result, and runs a test if the newest point still needs one. For an archive without other nodes.
-pub(super) fn run_once(shared: &ServiceState, every: Duration) -> Result<(), Error> {
+/// Fetches the last result, and runs a test if `is_needed` still holds then. For an archive without other nodes.
+pub(super) fn run_once(shared: &ServiceState, is_needed: impl Fn() -> bool) -> Result<(), Error> {
     let (proof, version) = shared.archive.proof_and_version()?;
     let head = shared.archive.head()?.map(|(head, _)| head);
     if head.as_ref().is_none_or(|head| head.process != shared.started) {
         return Err(Error::Fenced);
     }
     let proof = proof.valid_for(head.as_ref());
-    let mut status = lock(&shared.status);
-    status.proof = proof.clone();
-    if status.is_verified() || !proof.is_due(every) {
+    lock(&shared.status).proof = proof.clone();
+    if !is_needed() {
         return Ok(());
     }
-    drop(status);
     claim_and_attempt(shared, proof, version.as_ref())
 }
 

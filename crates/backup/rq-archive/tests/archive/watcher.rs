@@ -1,6 +1,10 @@
-//! A watcher over a store with faults. The application is in this process, so the file is named and stays open.
+//! A watcher over a store with faults. The application is in this process.
 
-use std::{sync::Mutex, thread, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    thread,
+    time::Duration,
+};
 
 use rq_archive::{At, FileProgress, FileStatus, Selection, WatchOptions, Watcher};
 
@@ -16,21 +20,31 @@ fn start(fixture: &Fixture) -> Watcher {
     Watcher::new(fixture.faulty(), options)
 }
 
+fn start_in_directory(fixture: &Fixture) -> Watcher {
+    let options = WatchOptions {
+        path: fixture.path(""),
+        selection: Selection::Directory(Arc::new(|name| name == "app.db")),
+        enables_wal: false,
+        settings: fixture.settings.clone(),
+    };
+    Watcher::new(fixture.faulty(), options)
+}
+
 #[track_caller]
 fn poll_until(watcher: &mut Watcher, holds: impl Fn(&FileStatus) -> bool) {
     wait(|| {
         watcher.poll();
-        holds(&watcher.status()[""])
+        watcher.status().values().any(&holds)
     });
 }
 
 #[test]
-fn an_idle_file_makes_no_request() {
+fn an_idle_file_in_a_directory_makes_no_request() {
     let mut fixture = Fixture::new("");
     fixture.settings.levels = "10ms,20ms,40ms".parse().unwrap();
     fixture.settings.keep = "1d,1d,1d".parse().ok();
     fixture.settings.proof_interval = Some(Duration::from_millis(10));
-    let mut watcher = start(&fixture);
+    let mut watcher = start_in_directory(&fixture);
     for txid in 1..=2 {
         poll_until(&mut watcher, |file| {
             file.archive.snapshots == txid && file.archive.is_verified()
@@ -43,6 +57,41 @@ fn an_idle_file_makes_no_request() {
         });
         fixture.program.execute_batch(INSERT).unwrap();
     }
+}
+
+#[test]
+fn an_idle_file_in_a_directory_loses_its_expired_points() {
+    let mut fixture = Fixture::new("");
+    fixture.settings.levels = "10ms,20ms,40ms".parse().unwrap();
+    fixture.settings.keep = "2s,2s,2s".parse().ok();
+    let mut watcher = start_in_directory(&fixture);
+    poll_until(&mut watcher, |file| file.archive.snapshots == 1);
+    fixture.program.execute_batch(INSERT).unwrap();
+    let archive = fixture.faulty().child("app.db").unwrap();
+    poll_until(&mut watcher, |_| archive.catalog().is_ok_and(|catalog| catalog.txids() == [2]));
+}
+
+#[test]
+fn a_single_file_is_tested_while_it_is_idle() {
+    let mut fixture = Fixture::new("");
+    fixture.settings.proof_interval = Some(Duration::from_millis(10));
+    let mut watcher = start(&fixture);
+    poll_until(&mut watcher, |file| file.archive.is_verified());
+    let first = watcher.status()[""].archive.proof.time;
+    poll_until(&mut watcher, |file| file.archive.proof.time > first);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_full_disk_fails_the_last_point() {
+    let mut fixture = Fixture::new("");
+    // This file system reports no free space.
+    fixture.settings.scratch = "/proc".into();
+    let mut watcher = start(&fixture);
+    watcher.close();
+    poll_until(&mut watcher, |file| file.progress == FileProgress::DatabaseFails);
+    let error = watcher.status()[""].archive.error.clone().unwrap();
+    assert!(error.contains("not enough free disk space"), "{error}");
 }
 
 #[test]

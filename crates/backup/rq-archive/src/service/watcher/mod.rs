@@ -3,7 +3,7 @@
 //! [`Watcher::poll`] finds databases (`scan`), and compares the attributes of their files with those at the last
 //! snapshot (`source`). Each file then requests the tasks that are due (`file`, `tasks`), which run on shared threads (`pool`).
 //!
-//! - An idle file costs two `stat` calls per poll. It has no thread, and makes no request.
+//! - An idle file costs two `stat` calls per poll. It has no thread, and in a directory makes no request.
 //! - A task that fails returns its thread, and is requested again after a delay. So no file holds up another.
 //! - Each kind of task has its own threads, so a slow store or a restore test delays no snapshot.
 

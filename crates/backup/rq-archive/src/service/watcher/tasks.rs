@@ -145,6 +145,12 @@ impl WatchedFile {
         if is_final && source.recorded.is_some() {
             let index = lock(&session.recorder).index;
             lock(&self.schedule).final_index = index;
+        } else if is_final
+            && session.uploads.waiting.load(Relaxed) == 0
+            && let Some(reason) = lock(&self.shared.status).error.clone()
+        {
+            // The disk has no space for the last point, and no upload will free any.
+            return Err(Error::Database(reason));
         }
         if self.can_close(&source) && !source.has_changed(stamp()) {
             source.close(false);
@@ -245,10 +251,10 @@ impl WatchedFile {
         if self.is_closing() {
             return Ok(());
         }
-        if let Some(every) = shared.settings.proof_interval.filter(|_| self.needs_restore_test()) {
+        if self.needs_restore_test() {
             // Closing the source would drop the locks of the test, so wait for a task that is about to do that.
             drop(lock(&self.source));
-            proof::run_once(shared, every)?;
+            proof::run_once(shared, || self.needs_restore_test())?;
         }
         if let Some(keep) = shared.settings.keep.filter(|_| self.needs_maintenance(&maintenance)) {
             maintenance.run(shared, keep);
@@ -256,17 +262,18 @@ impl WatchedFile {
         Ok(())
     }
 
+    /// A single file is tested and maintained even while it is idle. In a directory, that would cost too many requests.
     fn needs_restore_test(&self) -> bool {
         let status = lock(&self.shared.status);
         status.time.is_some()
-            && !status.is_verified()
+            && !(self.is_in_directory() && status.is_verified())
             && self.shared.settings.proof_interval.is_some_and(|every| status.proof.is_due(every))
     }
 
     fn needs_maintenance(&self, last: &Maintenance) -> bool {
         let status = lock(&self.shared.status);
         self.shared.settings.keep.is_some()
-            && !last.is_current(&status)
+            && !(self.is_in_directory() && last.is_current(&status))
             && last.is_due(&self.shared, &status)
     }
 

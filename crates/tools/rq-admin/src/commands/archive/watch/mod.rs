@@ -82,7 +82,7 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
     // Each open database takes several descriptors. The command keeps the original limit.
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap_or_default();
-    let monitor = Monitor::start(watcher, context.global.quiet, args.once);
+    let monitor = Monitor::start(watcher, args.path.clone(), context.global.quiet, args.once);
     let code = tokio::select! {
         code = until_end(args, &options, child, &monitor) => code?,
         never = serve(args, &monitor, listener, heartbeat.as_ref()) => match never {},

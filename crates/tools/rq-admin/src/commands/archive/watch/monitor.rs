@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         mpsc::{self, RecvTimeoutError},
@@ -35,8 +36,13 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    /// Starts polling. With `is_closing`, only the commits so far are archived.
-    pub(super) fn start(mut watcher: Watcher, is_quiet: bool, mut is_closing: bool) -> Self {
+    /// Starts polling the watcher of `path`. With `is_closing`, only the commits so far are archived.
+    pub(super) fn start(
+        mut watcher: Watcher,
+        path: PathBuf,
+        is_quiet: bool,
+        mut is_closing: bool,
+    ) -> Self {
         let files =
             watcher.status().into_keys().map(|name| (name, FileStatus::default())).collect();
         let initial = WatchState {
@@ -59,7 +65,7 @@ impl Monitor {
                     is_closing,
                     polled: Instant::now(),
                 };
-                state.report_changes(&publisher.borrow(), is_quiet);
+                state.report_changes(&publisher.borrow(), &path, is_quiet);
                 publisher.send_replace(Arc::new(state));
                 match requests.recv_timeout(pause) {
                     Ok(()) if !is_closing => {
@@ -108,7 +114,7 @@ impl WatchState {
             && self.files.values().all(is_well)
     }
 
-    fn report_changes(&self, before: &Self, is_quiet: bool) {
+    fn report_changes(&self, before: &Self, path: &Path, is_quiet: bool) {
         let say = |text: &str| {
             if !is_quiet {
                 terminal::say(text);
@@ -122,6 +128,7 @@ impl WatchState {
             .for_each(|error| terminal::warn(error));
         for name in before.files.keys().filter(|name| !self.files.contains_key(*name)) {
             say(&format!("{name} was deleted; its archive stays"));
+            warn_about_orphaned_wal(&path.join(format!("{name}-wal")));
         }
         let new = Status::default();
         for (name, FileStatus { archive: status, progress }) in &self.files {
@@ -169,6 +176,16 @@ pub(super) fn lag(status: &Status) -> Duration {
         .behind_since
         .and_then(|since| catalog::now().duration_since(since).try_into().ok())
         .unwrap_or_default()
+}
+
+/// While the watcher has a database open, the application's last connection leaves its commits in the WAL.
+fn warn_about_orphaned_wal(wal: &Path) {
+    if wal.metadata().is_ok_and(|file| file.len() > 0) {
+        terminal::warn(&format!(
+            "{} still has commits. If its database was renamed, the renamed file and its archive lack them; always rename or delete the -wal and -shm files too",
+            wal.display()
+        ));
+    }
 }
 
 fn errors(status: &Status) -> [Option<&str>; 3] {

@@ -52,6 +52,11 @@ pub(super) async fn resolve(
         if !(args.restores() && is_missing(&path)) {
             check_file(args, &path, &scratch)?;
         }
+        if let Some(own) = find_archive_below(&path, archive).await {
+            return usage(format!(
+                "{archive} has the archives of a directory; watch that directory, or archive {name} to {own}"
+            ));
+        }
         (Selection::File, scratch)
     } else {
         return usage(format!("--pattern requires a directory, and {name} is not one"));
@@ -65,6 +70,13 @@ pub(super) async fn resolve(
         scratch,
     };
     Ok(WatchOptions { path, selection, enables_wal: args.enable_wal, settings })
+}
+
+/// The archive that a watcher of its directory has made for `file`. A new archive at `root` would hide all such archives.
+async fn find_archive_below(file: &Path, root: &Archive) -> Option<Archive> {
+    let below = root.child(file.file_name()?.to_str()?).ok()?;
+    find_catalog(&below).await.ok().flatten()?;
+    find_catalog(root).await.ok()?.is_none().then_some(below)
 }
 
 fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Failure> {
