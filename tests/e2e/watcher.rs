@@ -160,6 +160,20 @@ fn commits_that_a_rename_leaves_behind_are_reported() {
 }
 
 #[test]
+fn a_change_to_every_database_fits_the_descriptor_limit() {
+    let desk = Desk::new();
+    create(&desk, &["0.db"]);
+    let script = format!(
+        "for n in $(seq 40); do until test -e vault/$n.db/rq/proof.json; do sleep 0.1; done; done
+         for n in $(seq 40); do {SQLITE} data/$n.db 'UPDATE t SET v = 2'; done"
+    );
+    fs::write(desk.path("migrate"), script).unwrap();
+    desk.ok("for n in $(seq 40); do cp data/0.db data/$n.db; done");
+    desk.ok(&format!("ulimit -n 320; {WATCH} --interval 50ms -- timeout 120 sh migrate"));
+    assert_eq!(archived(&desk, "40.db"), "2");
+}
+
+#[test]
 fn a_command_is_not_started_in_doubt() {
     let desk = Desk::new();
     create(&desk, &["a.db", "b.db"]);

@@ -14,6 +14,7 @@ use std::{
 
 use jiff::Timestamp;
 use rq_sqlite::{TrackedSnapshot, WatchedDatabase};
+use rustix::process::{Resource, getrlimit};
 
 use crate::{
     Error,
@@ -26,6 +27,10 @@ const REREAD_BYTES_MAX: u64 = 64 << 20;
 const LINGER_TIME: Duration = Duration::from_secs(10);
 /// With more open databases, the smaller ones are closed as soon as they are idle.
 const LINGERING_MAX: usize = 128;
+/// An open database takes ten descriptors. As many again are left for uploads and restore tests.
+const DESCRIPTORS_PER_DATABASE: u64 = 20;
+/// The longest tick of a file system's clock that has fractions of seconds.
+const CLOCK_TICK: Duration = Duration::from_millis(50);
 
 /// The attributes that change when a file does.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,7 +83,7 @@ impl FileStamp {
     /// Whether the file system's clock has advanced, so that the next change will get another time.
     pub(super) fn is_settled(&self) -> bool {
         let is_precise = self.changed.subsec_nanosecond() != 0;
-        self.age() > Duration::from_millis(if is_precise { 50 } else { 2100 })
+        self.age() > if is_precise { CLOCK_TICK } else { Duration::from_millis(2100) }
     }
 }
 
@@ -109,11 +114,26 @@ impl Source {
             return false;
         };
         let lingers = Arc::strong_count(token) <= LINGERING_MAX
+            && !self.lacks_descriptors()
             && self.last_change.is_some_and(|time| time.elapsed() < LINGER_TIME);
         !lingers
             && stamp.database.bytes <= REREAD_BYTES_MAX
             && stamp.database.is_settled()
             && stamp.wal.iter().all(FileStamp::is_settled)
+    }
+
+    /// If descriptors are scarce, waits for the last change to settle, so that the database can be closed before the
+    /// next one is opened.
+    pub(super) fn settle_if_descriptors_are_scarce(&self) {
+        if self.lacks_descriptors() && !self.is_expendable() {
+            thread::sleep(CLOCK_TICK);
+        }
+    }
+
+    fn lacks_descriptors(&self) -> bool {
+        let count = self.open.as_ref().map_or(0, |(_, token)| Arc::strong_count(token) as u64);
+        let limit = getrlimit(Resource::Nofile).current;
+        limit.is_some_and(|limit| count * DESCRIPTORS_PER_DATABASE > limit)
     }
 
     /// Opens the database, unless it is open.

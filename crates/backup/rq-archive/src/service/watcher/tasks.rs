@@ -152,6 +152,7 @@ impl WatchedFile {
             // The disk has no space for the last point, and no upload will free any.
             return Err(Error::Database(reason));
         }
+        source.settle_if_descriptors_are_scarce();
         if self.can_close(&source) && !source.has_changed(stamp()) {
             source.close(false);
         }
