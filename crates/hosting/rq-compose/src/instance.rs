@@ -286,7 +286,7 @@ impl Instance {
             attributes
                 .extend(service.get("networks").map(|_| ("networks", literal(aliases.collect()))));
         }
-        let mounts = self.changed_mounts(name, service, pins);
+        let mounts = self.changed_mounts(name, service);
         attributes.extend((!mounts.is_empty()).then_some(("volumes", mounts)));
         attributes
     }
@@ -302,28 +302,32 @@ impl Instance {
     }
 
     /// A mount of the plan, with its source on this host.
-    fn host_mount(&self, planned: &Value, pins: &Pins) -> Value {
+    fn host_mount(&self, planned: &Value) -> Value {
         let mut mount = planned.clone();
         if planned["type"] == "bind" {
             mount["source"] = json!(self.source(path(&planned["source"])));
         } else if planned["type"] == "image"
             && self.purpose != Purpose::Export
-            && let Some(image) =
-                images::find(&self.deployment.project, pins, text(&planned["source"]))
+            && let Some(image) = images::find(
+                &self.deployment.project,
+                &self.deployment.pins,
+                text(&planned["source"]),
+            )
         {
             // The engine puts the reference into a file name, for which a digest can be too long.
+            // The tag has the deployed ID, even if this host's image store computes another.
             mount["source"] = json!(image.keeping_tag(&self.name));
         }
         mount
     }
 
     /// The mounts that differ from the user's, as a YAML list. Compose merges mounts by their target.
-    fn changed_mounts(&self, name: &str, service: &Value, pins: &Pins) -> String {
+    fn changed_mounts(&self, name: &str, service: &Value) -> String {
         let changed = self
             .deployment
             .plan
             .mounts_of(name)
-            .map(|mount| self.host_mount(mount, pins))
+            .map(|mount| self.host_mount(mount))
             .filter(|mount| !items(&service["volumes"]).any(|original| original == mount));
         // In the original folder, the user's own binds are right, and remain editable after an export.
         let origin = &self.deployment.project.invocation.origin;

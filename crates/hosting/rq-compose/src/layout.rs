@@ -30,6 +30,11 @@ pub fn data_directory(name: &str) -> PathBuf {
     crate::plan::examine(parent, parent, parent).resolved.join(name)
 }
 
+/// Whether a resolved path is the parent of all data directories, or lies within that parent.
+pub(crate) fn is_in_data_directories(path: &Path) -> bool {
+    path.starts_with(DATA_DIRECTORIES)
+}
+
 /// The part of a stored place below [`DATA_SUBDIRECTORY`], if the place is in a volume or an outside path.
 pub(crate) fn within_data(place: &Path) -> Option<&Path> {
     let place = place.strip_prefix(".").unwrap_or(place);

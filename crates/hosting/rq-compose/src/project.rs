@@ -112,6 +112,8 @@ impl Project {
     /// This project as the Compose of this host prints it. Another version may have spelled the same model differently.
     pub(crate) fn reprinted(&self, directory: &Path) -> Result<Self, Failure> {
         let folder = UserFolder::open(directory, &self.invocation)?;
+        // The current `.env` would fill the variables that were unset in this project, and so hide that edit.
+        folder.write(ENVIRONMENT_FILE, b"")?;
         let file = folder.write("model.json", literal(self.model.clone()).as_bytes())?;
         Ok(Self { model: folder.model(&[file], &self.profiles)?.0, ..self.clone() })
     }

@@ -18,6 +18,8 @@ services:
   worker:
     <<: *tool
     profiles: [extra]
+    environment: [OPTIONAL]
+    volumes: ["/var/lib/rq-compose/wiki:/backed-up"]
     restart: always
     deploy: {restart_policy: {condition: on-failure, max_attempts: 1}}
     depends_on: {web: {condition: service_healthy}}
@@ -54,9 +56,13 @@ pub(super) fn services_behave_as_under_compose(docker: DockerRelease) {
     lab.run(1, "mkdir films");
     lab.wait(2, STATUS, "run docker network create proxy");
     lab.fail(2, "rqctl app handover wiki", "no standby is ready");
-    lab.run(1, "docker network create proxy");
+    lab.run(1, "mkdir -p /var/lib/rq-compose/wiki/stray; docker network create proxy");
+    lab.wait(2, STATUS, "/var/lib/rq-compose/wiki is not empty");
+    lab.run(1, "rm -r /var/lib/rq-compose/wiki");
     lab.wait_for_standby(1);
 
+    lab.run(0, "docker exec wiki-worker-1 test -s /backed-up/volumes/data/notes.db");
+    edit_the_variables(&lab);
     crash_containers(&lab, &client);
     follow_habits(&lab, &client);
 
@@ -72,6 +78,18 @@ pub(super) fn services_behave_as_under_compose(docker: DockerRelease) {
         + &lab.machines[0].log("host")
         + &lab.machines[0].log("node");
     assert!(!shown.contains("hunter"), "{shown}");
+}
+
+fn edit_the_variables(lab: &ComposeLab) {
+    lab.expect(
+        0,
+        "cp wiki/.env saved.env; echo OPTIONAL=1 >>wiki/.env; rqctl app deploy wiki --dry-run",
+        &["service worker: changed environment"],
+    );
+    // This is the effect of `git clean`. Without rq's lines, Compose would use the outdated original volumes.
+    lab.run(0, "mv wiki/compose.override.yaml .; rm wiki/.env");
+    lab.wait(0, "cat wiki/.env", ".rq/override.yaml");
+    lab.run(0, "mv compose.override.yaml wiki; cp saved.env wiki; mv wiki/saved.env wiki/.env");
 }
 
 fn crash_containers(lab: &ComposeLab, client: &WritingClient) {

@@ -78,13 +78,18 @@ pub(super) fn write_files(instance: &Instance, pins: &Pins) -> Result<(), Failur
 pub(super) fn restore_files(instance: &Instance, pins: &Pins) -> Result<(), Failure> {
     let (path, current) =
         (instance.directory.join(ENVIRONMENT_FILE), read_environment(&instance.directory)?);
-    // A folder without its Compose file is being replaced, perhaps by a `git clone` that needs an empty directory.
-    if instance.deployment.project.files.iter().any(|file| !instance.directory.join(file).exists())
+    // A folder without its first Compose file is being replaced, perhaps by a `git clone` that needs an empty directory.
+    if instance
+        .deployment
+        .project
+        .files
+        .first()
+        .is_some_and(|file| !instance.directory.join(file).exists())
     {
         return Ok(());
     }
     if !path.exists() {
-        return write_files(instance, pins);
+        create_empty(&path, &instance.directory).map_err(failed_at(&path))?;
     }
     write_override(instance, pins)?;
     if without_own_lines(&current) != current {
@@ -97,6 +102,13 @@ pub(super) fn restore_files(instance: &Instance, pins: &Pins) -> Result<(), Fail
             .write_all(&instance.environment_file(&current)[current.len()..])
     };
     append().map_err(failed_at(&path))
+}
+
+/// Creates a file for the folder's owner. Unlike a rename, this cannot replace a file that the user has just put there.
+fn create_empty(path: &Path, folder: &Path) -> std::io::Result<()> {
+    let (owner, file) = (folder.metadata()?, File::create_new(path)?);
+    fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
+    file.set_permissions(Permissions::from_mode(0o644))
 }
 
 fn write_override(instance: &Instance, pins: &Pins) -> Result<(), Failure> {

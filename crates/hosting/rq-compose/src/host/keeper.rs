@@ -183,6 +183,7 @@ impl Keeper {
         revision: u64,
         instance: &Instance,
     ) -> Result<(), Failure> {
+        readiness::check_data_mount_point(instance)?;
         let is_idle = self.last_run.is_none_or(|time| time.elapsed() >= RESTART_TIME)
             && !self.runtime.has_runner();
         let project = ReadyProject::check(engine.clone(), &self.runtime, instance)?;

@@ -109,6 +109,15 @@ impl KnownNetworks {
                 summary.shared_networks.push(text(&network["name"]).to_owned());
             }
         }
+        // A service can also join the network of another project's container, such as a VPN client.
+        for (_, service) in project.active_services() {
+            let mode =
+                service["network_mode"].as_str().filter(|mode| mode.starts_with("container:"));
+            let name =
+                service["container_name"].as_str().filter(|_| instance.project == project.name());
+            summary.shared_networks.extend(mode.map(str::to_owned));
+            summary.own_networks.extend(name.map(|name| format!("container:{name}")));
+        }
         summary
     }
 }
@@ -143,4 +152,26 @@ fn recreate(
         warn(&format!("created the external network {name} again, which had been removed"));
     });
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Deployment;
+
+    #[test]
+    fn the_network_of_a_named_container_connects_projects() {
+        let summarize = |service: Value| {
+            let mut deployment = Deployment::default();
+            deployment.project.model = json!({ "name": "p", "services": { "a": service } });
+            let known = KnownNetworks { record: PathBuf::new(), definitions: BTreeMap::new() };
+            known.summarize(&Instance::hosted(deployment, "", "/opt/p".as_ref()))
+        };
+        assert_eq!(summarize(json!({ "container_name": "vpn" })).own_networks, ["container:vpn"]);
+        assert_eq!(
+            summarize(json!({ "network_mode": "container:vpn" })).shared_networks,
+            ["container:vpn"]
+        );
+        assert!(summarize(json!({ "network_mode": "service:vpn" })).shared_networks.is_empty());
+    }
 }

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use rq_supervisor::procfs;
 use rq_terminal::failure::Failure;
 
 use crate::{
     docker::refusal,
     engine::{Container, Engine},
     instance::Instance,
+    layout::DataLayout,
     model::{items, text},
     plan::Source,
 };
@@ -64,6 +66,23 @@ pub(super) fn check(
                 other.name()
             )));
         }
+    }
+    Ok(())
+}
+
+/// Checks that the mount of the data directory would hide no file, which would fail the takeover.
+pub(super) fn check_data_mount_point(instance: &Instance) -> Result<(), Failure> {
+    let path = instance.data_directory();
+    let is_mounted = || procfs::mount_at(&path).is_some();
+    if instance.deployment.layout == DataLayout::InFolder || is_mounted() {
+        return Ok(());
+    }
+    // A takeover may have mounted the directory meanwhile.
+    if path.read_dir().is_ok_and(|mut entries| entries.next().is_some()) && !is_mounted() {
+        return Err(refusal(format!(
+            "{} is not empty, and the mount of the volumes would hide its files; move them away",
+            path.display()
+        )));
     }
     Ok(())
 }

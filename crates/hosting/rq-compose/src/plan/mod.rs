@@ -206,6 +206,7 @@ pub fn plan(
     for value in keep {
         planner.keep(value)?;
     }
+    planner.reject_links_to_data()?;
     planner.keep_shared_binds()?;
     planner.choose_replicated_paths()?;
     for (name, service) in project.services() {

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Place, Planner, Source, Usage, volumes::local_device};
 use crate::{
+    layout::{is_in_data_directories, within_data},
     model::{items, path, text},
     project::relocate,
 };
@@ -129,9 +130,31 @@ impl Planner<'_> {
             || is_system_path(&facts.resolved)
         {
             Some(SYSTEM)
+        } else if is_in_data_directories(&facts.resolved) {
+            Some("mounted by rq")
         } else {
             None
         }
+    }
+
+    /// Rejects a bind of a link from the folder to a volume, because any container that writes the folder can make one.
+    pub(super) fn reject_links_to_data(&self) -> Result<(), String> {
+        let origin = &self.project.invocation.origin;
+        let is_data = |path: &Path| {
+            is_in_data_directories(path)
+                || path.strip_prefix(origin).ok().and_then(within_data).is_some()
+        };
+        let mounts = self.project.services().flat_map(|(_, service)| items(&service["volumes"]));
+        let link = mounts.filter_map(|mount| self.bound_path(mount)).find(|source| {
+            source.starts_with(origin)
+                && !is_data(source)
+                && is_data(&(self.examine)(source).resolved)
+        });
+        let Some(link) = link else { return Ok(()) };
+        Err(format!(
+            "{} leads to the replicated volumes or paths; remove that symbolic link, and mount the volume or path itself if the service needs it",
+            link.display()
+        ))
     }
 
     /// Keeps the paths through which a container hands its own mounts to the host, as rclone and mergerfs do.
@@ -215,7 +238,9 @@ impl Planner<'_> {
         // A reboot empties these trees, and Docker creates a missing directory.
         let is_transient = facts.kind == PathKind::Ordinary
             && ["/run", "/dev/shm"].iter().any(|tree| resolved.starts_with(tree));
-        let usage = Usage { is_active: usage.is_active && !is_transient, ..usage };
+        // A data directory, which a backup service may bind, exists only on the active host.
+        let is_provided = is_transient || is_in_data_directories(resolved);
+        let usage = Usage { is_active: usage.is_active && !is_provided, ..usage };
         self.record(Source::Path(target.clone().unwrap_or(source.to_owned())), place, usage);
         target
     }

@@ -283,3 +283,44 @@ fn a_bind_with_shared_propagation_stays_on_the_host() {
     let replicated = plan_with(&project("/srv/a:/a"), &empty, "").unwrap().history;
     assert_eq!(shared("/srv/a:/a", &replicated).unwrap(), "./.rq/paths/srv/a:/a");
 }
+
+#[test]
+fn a_backup_service_binds_the_data_directory_itself() {
+    let mounts = "/var/lib/rq-compose:/a /var/lib/rq-compose/p/volumes:/b";
+    let plan = plan_with(&project(mounts), &PlanHistory::default(), "").unwrap();
+    assert_eq!(summary(&plan, "web"), mounts);
+    assert!(plan.storage.iter().all(|storage| !storage.is_required));
+}
+
+#[test]
+fn a_link_in_the_folder_must_not_lead_to_a_volume() {
+    for target in ["/opt/p/.rq/volumes/data", "/var/lib/rq-compose/p"] {
+        let examine = |_: &Path| PathFacts { resolved: target.into(), kind: PathKind::Ordinary };
+        let bind = |source: &str| {
+            plan(
+                &project(&format!("{source}:/a:ro")),
+                &Pins::new(),
+                &PlanHistory::default(),
+                &[],
+                &examine,
+            )
+        };
+        assert!(bind("/opt/p/html").unwrap_err().contains("remove that symbolic link"));
+        bind(target).unwrap();
+    }
+}
+
+#[test]
+fn an_image_mount_has_the_same_tag_in_both_image_stores() {
+    let pins = |id: &str| {
+        let image = Image { tag: "files".to_owned(), id: id.to_owned(), ..Image::default() };
+        Pins::from([("web files".to_owned(), image)])
+    };
+    let mut deployment = deployment();
+    deployment.pins = pins("sha256:1");
+    let mount = json!({ "type": "image", "source": "files", "target": "/a" });
+    deployment.plan.mounts.insert("web".to_owned(), vec![mount]);
+    let file =
+        Instance::hosted(deployment, "wiki", "/opt/p".as_ref()).override_file(&pins("sha256:2"));
+    assert!(file.contains("rq.invalid/wiki:1"), "{file}");
+}
