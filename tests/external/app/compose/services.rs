@@ -66,6 +66,10 @@ pub(super) fn services_behave_as_under_compose(docker: DockerRelease) {
     crash_containers(&lab, &client);
     follow_habits(&lab, &client);
 
+    // Docker 29 loses a network in the same way when a start fails.
+    lab.run(0, "docker network disconnect proxy wiki-web; docker restart wiki-web");
+    lab.wait(2, STATUS, "the service web has lost a network");
+
     // A link must not give a container the host's files.
     lab.machines[1].stop("host");
     lab.run(0, "rmdir wiki/settings; ln -s /srv/films wiki/settings");

@@ -27,6 +27,18 @@ pub(super) struct Services {
     completed: BTreeSet<String>,
 }
 
+/// After a failed start, as with a port that is taken, Docker 29 starts the container again without that network.
+fn lacks_network(project: &Project, container: &Container) -> bool {
+    let service = project.service(container.service());
+    let names =
+        members(&service["networks"]).map(|(key, _)| text(&project.model["networks"][key]["name"]));
+    let bridge = (service["network_mode"] == "bridge").then_some("bridge");
+    // The networks of a copy have other names, so only the numbers are compared.
+    let expected: BTreeSet<_> = names.chain(bridge).collect();
+    container.is_running()
+        && members(&container.0["NetworkSettings"]["Networks"]).count() < expected.len()
+}
+
 impl Services {
     /// Takes note of the inspections of all containers.
     pub(super) fn observe(&mut self, project: &Project, containers: Vec<Container>, now: Instant) {
@@ -122,6 +134,11 @@ impl Services {
                     (report.fault, report.has_start_failed) =
                         (Some(format!("the service {service} cannot start: {error}")), true);
                 }
+            } else if lacks_network(project, &watched.container) {
+                problems.push(format!(
+                    "the service {service} has lost a network, and needs rqctl app restart {}",
+                    instance.name
+                ));
             } else if watched.keeps_failing(now) {
                 problems.push(format!(
                     "the service {service} keeps exiting with code {}",
