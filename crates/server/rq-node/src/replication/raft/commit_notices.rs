@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// How long a notice waits for the next entry. This spans the statements of a short interactive transaction.
-const DELAY: Duration = Duration::from_millis(10);
+/// How long a notice waits for the next entry.
+const DELAY: Duration = Duration::from_millis(2);
 
 /// The commit notices for one follower.
 pub(super) struct CommitNotices<T> {
