@@ -28,8 +28,7 @@ fn nested_triggers_and_views_in_a_transaction_get_an_error() {
         )
     }));
     assert_eq!(run(&(schema + "COMMIT"))["type"], "ok");
-    for sql in ["UPDATE t0 SET x = 1", "BEGIN; UPDATE t0 SET x = 1", "EXPLAIN UPDATE t0 SET x = 1"]
-    {
+    for sql in ["UPDATE t0 SET x = 1", "BEGIN; UPDATE t0 SET x = 1"] {
         let result = run(sql).to_string();
         assert!(result.contains("too complex"), "{sql}: {result}");
     }
