@@ -11,7 +11,7 @@ COMMIT_INTERVAL = 0.1
 INSERT = "INSERT INTO notes VALUES (hex(randomblob(100)))"
 
 
-def create(directory, count):
+def create(directory: str, count: int) -> None:
     os.makedirs(directory)
     first = sqlite3.connect(f"{directory}/0.db")
     first.executescript("PRAGMA journal_mode = WAL; CREATE TABLE notes (text)")
@@ -22,17 +22,17 @@ def create(directory, count):
         shutil.copy(f"{directory}/0.db", f"{directory}/{number}.db")
 
 
-def cpu_seconds(process):
+def cpu_seconds(process: int) -> float:
     # The clock ID of clock_getcpuclockid, which includes the threads that have ended.
     return time.clock_gettime(~process << 3 | 2)
 
 
-def resident_megabytes(process):
+def resident_megabytes(process: int) -> float:
     with open(f"/proc/{process}/statm") as pages:
         return int(pages.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 1e6
 
 
-def measure(processes, busy, rounds, seconds):
+def measure(processes: list[int], busy: list[str], rounds: int, seconds: int) -> list[list[list[float]]]:
     """For each round and process, its megabytes and its percentage of a core."""
     databases = [sqlite3.connect(path, timeout=60, isolation_level=None) for path in busy]
     for database in databases:
@@ -45,11 +45,17 @@ def measure(processes, busy, rounds, seconds):
             for database in databases:
                 database.execute(INSERT)
             time.sleep(COMMIT_INTERVAL - (time.monotonic() - began) % COMMIT_INTERVAL)
-        results.append([
-            [resident_megabytes(process), 100 * (cpu_seconds(process) - earlier) / elapsed]
-            for process, earlier in zip(processes, before)
-        ])
+        results.append(
+            [
+                [resident_megabytes(process), 100 * (cpu_seconds(process) - earlier) / elapsed]
+                for process, earlier in zip(processes, before, strict=True)
+            ]
+        )
     return results[1:]
 
 
-print(json.dumps({"create": create, "measure": measure}[sys.argv[1]](**json.loads(sys.argv[2]))))
+arguments = json.loads(sys.argv[2])
+if sys.argv[1] == "create":
+    create(**arguments)
+else:
+    print(json.dumps(measure(**arguments)))
