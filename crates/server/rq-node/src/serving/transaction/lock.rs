@@ -121,7 +121,11 @@ impl WriteLock {
 
     /// Checks that one more write or claimant may wait.
     pub(crate) fn admit_waiter(&self) -> Result<(), Error> {
-        if lock(&self.state).waiting.len() >= self.limits.lock_waiters {
+        self.check_capacity(&lock(&self.state))
+    }
+
+    fn check_capacity(&self, state: &State) -> Result<(), Error> {
+        if state.waiting.len() >= self.limits.lock_waiters {
             return Err(Error::Overloaded);
         }
         Ok(())
@@ -153,7 +157,8 @@ impl WriteLock {
             condition.await?;
             Ok::<_, Error>((Arc::clone(&self.gate).write_owned().await, turn))
         };
-        let grant = self.wait(Some(claimant.clone()), self.limits.lock_wait, exclusive).await;
+        let ticket = self.add_waiter(&mut lock(&self.state), Some(claimant.clone()));
+        let grant = self.wait(ticket, self.limits.lock_wait, exclusive).await;
         let Some((_gate, _turn)) = grant.transpose()? else { return Ok(None) };
         let id = claimant.id;
         let since = Instant::now();
@@ -232,23 +237,22 @@ impl WriteLock {
         state.holder.take_if(|it| it.calls == 0 && it.idle_since.elapsed() >= self.limits.idle);
     }
 
+    fn add_waiter(&self, state: &mut State, claimant: Option<Claimant>) -> Ticket<'_> {
+        state.last_ticket += 1;
+        state.waiting.insert(state.last_ticket, (claimant, Instant::now()));
+        if let Some(holder) = &mut state.holder {
+            holder.contended_since.get_or_insert_with(Instant::now);
+        }
+        Ticket(self, state.last_ticket)
+    }
+
     /// Waits for `grant`, and meanwhile enforces the holder's limits.
     async fn wait<T>(
         &self,
-        claimant: Option<Claimant>,
+        _ticket: Ticket<'_>,
         timeout: Duration,
         grant: impl Future<Output = T>,
     ) -> Option<T> {
-        let _ticket = {
-            let mut state = lock(&self.state);
-            state.last_ticket += 1;
-            let ticket = state.last_ticket;
-            state.waiting.insert(ticket, (claimant, Instant::now()));
-            if let Some(holder) = &mut state.holder {
-                holder.contended_since.get_or_insert_with(Instant::now);
-            }
-            Ticket(self, ticket)
-        };
         self.new_waiter.notify_waiters();
         let enforce = async {
             loop {
@@ -295,14 +299,19 @@ impl WriteGate for WriteLock {
 
     fn share(&self, timeout: Option<Duration>) -> BoxFuture<'_, Result<SharedLock<'_>, Error>> {
         Box::pin(async move {
-            self.admit_waiter()?;
+            // Under one lock, or two threads could both take the last place.
+            let ticket = {
+                let mut state = lock(&self.state);
+                self.check_capacity(&state)?;
+                self.add_waiter(&mut state, None)
+            };
             let (timeout, error) = match timeout {
                 Some(timeout) if timeout <= self.limits.lock_wait => {
                     (timeout, Error::DeadlineExceeded)
                 }
                 _ => (self.limits.lock_wait, Error::EnqueueTimeout),
             };
-            self.wait(None, timeout, self.gate.read()).await.ok_or(error)
+            self.wait(ticket, timeout, self.gate.read()).await.ok_or(error)
         })
     }
 }
