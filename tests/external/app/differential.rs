@@ -40,7 +40,8 @@ pub(super) fn random_programs_see_a_plain_directory() {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
     let (node, mut host) = start(&[]);
-    let plain = tempfile::tempdir().unwrap();
+    // On a disk, because tmpfs may list a name twice while the directory changes.
+    let plain = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let state = |directory: &Path| contents(directory, ".") + &times(directory);
     let killed_epoch = usize::try_from(random.below(EPOCHS as u64)).unwrap();
     for epoch in 0..EPOCHS {
