@@ -81,6 +81,9 @@ mod tls_matrix;
 /// Network namespaces for tests that others would disturb.
 mod isolation;
 
+/// The order of the tests, and those that must not run together.
+mod scheduling;
+
 /// Tests that a machine cannot run, or runs only on request.
 mod skipping;
 
@@ -145,7 +148,8 @@ fn main() -> ExitCode {
         mount::host_suites(),
         upgrade::suites(),
     ];
-    let trials = suites.into_iter().flatten().map(trial).collect();
+    let suites = scheduling::interleave(suites.into_iter().flatten());
+    let trials = suites.into_iter().map(trial).collect();
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
@@ -153,6 +157,7 @@ fn main() -> ExitCode {
 fn trial(suite: Suite) -> Trial {
     Trial::ignorable_test(suite.name, move || match (suite.need)() {
         Ok(()) => {
+            let _turn = scheduling::wait_for_turn(&suite);
             let start = Instant::now();
             (suite.run)();
             // `.ci/run` collects these lines. With one thread, the test's name is already on the current line.
