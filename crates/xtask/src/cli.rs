@@ -188,6 +188,8 @@ pub(crate) enum AppRow {
     Read,
     /// One-row commits, with a WAL and with a rollback journal.
     Commit,
+    /// Commits and small files, beside a local disk that does not sync them.
+    Unsynced,
     /// The commits of ten applications.
     Ten,
     /// Synced sequential writing.

@@ -26,9 +26,10 @@ use crate::{
     output,
 };
 
-const DEFAULT_ROWS: [AppRow; 8] = [
+const DEFAULT_ROWS: [AppRow; 9] = [
     AppRow::Read,
     AppRow::Commit,
+    AppRow::Unsynced,
     AppRow::Ten,
     AppRow::Write,
     AppRow::Neighbor,
@@ -82,6 +83,7 @@ pub(super) fn measure(bench: &Bench, arguments: &BenchArguments) -> Result<(), F
         match row {
             AppRow::Read => run.read()?,
             AppRow::Commit => run.commit()?,
+            AppRow::Unsynced => run.unsynced()?,
             AppRow::Ten => run.ten()?,
             AppRow::Write => run.write()?,
             AppRow::Neighbor => run.neighbor()?,
@@ -125,6 +127,24 @@ impl Run<'_> {
             let wal = percentiles(&together(&[("wal", &host.database(), seconds)])?[0]);
             let rollback = time(("delete", &host.path("mnt/rollback.db"), seconds))?;
             Ok([[wal.0, insert.0], [wal.1, wal.0], [insert.1, insert.0], [rollback, wal.0]])
+        })
+    }
+
+    fn unsynced(&mut self) -> Result<(), Failure> {
+        let (host, seconds) = (self.mount(&self.cluster, "unsynced")?, self.seconds);
+        let directories = [host.path("mnt"), self.bench.directory.clone()];
+        let in_both = |task: &'static str, name: &str| -> Result<[f64; 2], Failure> {
+            let [replicated, local] = directories.each_ref().map(|directory| directory.join(name));
+            Ok([time((task, &replicated, seconds))? * 1e3, time((task, &local, seconds))? * 1e3])
+        };
+        let labels = [
+            ["WAL commit, synchronous=NORMAL", "µs", "plain file", ""],
+            ["write and rename a 4 kB file", "µs", "plain directory", ""],
+        ];
+        let mut round = 0;
+        self.compare(labels, || {
+            round += 1;
+            Ok([in_both("wal", "unsynced.db")?, in_both("rename", &format!("uploads-{round}"))?])
         })
     }
 
