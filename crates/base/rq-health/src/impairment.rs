@@ -1,4 +1,4 @@
-//! The problems that a member reports about itself. Decisions depend on their fields, never on their messages.
+//! The problems that a member reports about itself. Decisions depend on their fields, never on rq's wording.
 
 use std::fmt;
 

@@ -19,6 +19,7 @@ mod remedies;
 mod settings;
 mod unreachable;
 mod verdict;
+pub mod warnings;
 
 pub use cluster::{ArchiveState, Cluster, Member, MemberStatus, Votes};
 pub use impairment::{Impairment, ImpairmentKind};

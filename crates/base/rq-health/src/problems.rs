@@ -263,7 +263,7 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     }
     let warned = warned.into_iter().map(|(warning, nodes)| {
         let what = format!("{warning} (on {})", nodes.join(", "));
-        let check = if warning.contains("certificate") { Check::Certificates } else { Check::Auth };
+        let check = crate::warnings::check(warning);
         Problem::new(what, "see these flags in man rqd").rated(check, Severity::Warning)
     });
     warned.collect()

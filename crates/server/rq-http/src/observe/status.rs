@@ -17,7 +17,10 @@ use rq_api::{
     duration::GoDuration,
     status::{self as shown, REMOVED, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
-use rq_health::{Tone, Verdict};
+use rq_health::{
+    Tone, Verdict,
+    warnings::{NO_PASSWORD, OPEN_ADDRESS},
+};
 use rq_node::{Member, Node, Role, Status, TransferStatus};
 use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
@@ -243,15 +246,9 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
 fn warnings(service: &Service) -> Vec<String> {
     let is_open = !service.local_addr.ip().is_loopback();
     if is_open && !service.options.users.is_restricted() {
-        vec![
-            "anybody who can reach this address can read and change the database: no -auth file is set".to_owned(),
-        ]
+        vec![format!("{OPEN_ADDRESS} can read and change the database: no -auth file is set")]
     } else {
-        let warning = |user| {
-            format!(
-                "user {user:?} of the -auth file has no password: anyone can log in as that user"
-            )
-        };
+        let warning = |user| format!("user {user:?} of the -auth file {NO_PASSWORD}");
         service.options.users.without_password().into_iter().map(warning).collect()
     }
 }
@@ -355,9 +352,9 @@ fn internode_warnings(cluster: &Cluster) -> Vec<String> {
     let verifies_clients =
         |tls: &Arc<ServerTls>| matches!(tls.options().clients, ClientCertificates::Required { .. });
     if is_open && !cluster.secret && !cluster.tls.as_ref().is_some_and(verifies_clients) {
-        vec![
-            "anybody who can reach this address can impersonate a node of the cluster: neither -node-verify-client nor -cluster-secret-file is set".to_owned(),
-        ]
+        vec![format!(
+            "{OPEN_ADDRESS} can impersonate a node of the cluster: neither -node-verify-client nor -cluster-secret-file is set"
+        )]
     } else {
         Vec::new()
     }
