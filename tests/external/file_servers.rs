@@ -24,34 +24,41 @@ const PASSWORD: &str = "hunter2";
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
-    let need = || {
-        let programs = "command -v sshd && command -v ssh && command -v apache2";
-        tool(Command::new("sh").args(["-c", programs])).and(Disk::mount().map(drop))
-    };
+    let need_sftp = || need("command -v sshd && command -v ssh");
+    let need_webdav = || need("command -v apache2");
     vec![
         Suite {
             name: "file_servers::sftp::stores_everything",
-            need,
+            need: need_sftp,
             run: || stores_everything(&Server::sftp()),
         },
         Suite {
             name: "file_servers::sftp::survives_faults",
-            need,
+            need: need_sftp,
             run: || survives_faults(&Server::sftp()),
         },
-        Suite { name: "file_servers::sftp::never_prompts", need, run: never_prompts },
+        Suite { name: "file_servers::sftp::never_prompts", need: need_sftp, run: never_prompts },
         Suite {
             name: "file_servers::webdav::stores_everything",
-            need,
+            need: need_webdav,
             run: || stores_everything(&Server::webdav(true)),
         },
         Suite {
             name: "file_servers::webdav::survives_faults",
-            need,
+            need: need_webdav,
             run: || survives_faults(&Server::webdav(false)),
         },
-        Suite { name: "file_servers::webdav::checks_both_sides", need, run: checks_both_sides },
+        Suite {
+            name: "file_servers::webdav::checks_both_sides",
+            need: need_webdav,
+            run: checks_both_sides,
+        },
     ]
+}
+
+/// Checks that a shell command finds the programs, and that a small disk can be mounted.
+fn need(search: &str) -> Result<(), String> {
+    tool(Command::new("sh").args(["-c", search])).and(Disk::mount().map(drop))
 }
 
 /// A server whose files are in `disk` on the desk, and a node with a database of 6 MB.
