@@ -27,7 +27,10 @@ fn a_killed_node_keeps_its_history_and_a_lost_file_is_a_gap() {
     node.kill();
     node.restart();
     wait("the journal is not sealed", || !files(&node, "segment").is_empty());
-    let large = insert_kilobytes(&node, 1500);
+    // The write also changes `t`. Otherwise its segment's summary proves that its loss cannot affect an undo in `t`.
+    let rows = format!("{} INSERT INTO large SELECT randomblob(1000) FROM n", numbers(1500));
+    let large = write(&node, &format!("{rows}; INSERT INTO t VALUES ('x', 4)"));
+    wait("the large write is not sealed", || files(&node, "segment").len() > 1);
     for (query, id) in
         [("table=T&row=2,x", &ids[1]), ("table=large&row=1400", &large), ("min_rows=2", &large)]
     {
