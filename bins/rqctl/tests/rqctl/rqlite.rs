@@ -127,6 +127,17 @@ fn a_dump_that_cannot_be_restored_is_not_kept() {
 }
 
 #[test]
+fn the_name_of_a_table_does_not_excuse_a_broken_dump() {
+    const DUMP: &str =
+        "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nINSERT INTO disks VALUES(1);\nCOMMIT;\n";
+    let (home, server) = (home(), Server::start(|_| chunked(DUMP.as_bytes())));
+    let create = ["backup", "create", "a.sql", "--format=sql", "--host", &server.address];
+    let ended = run(&home, &create);
+    assert_eq!((ended.code, names(&home).len()), (Some(12), 0), "{ended:?}");
+    assert!(ended.stderr.contains("no such table: disks"), "{ended:?}");
+}
+
+#[test]
 fn leader_transfer_goes_to_the_leader_and_waits_for_the_election() {
     // After the transfer, the member list shows the old leader, then none, then the new one.
     let polls = Arc::new(AtomicUsize::new(0));

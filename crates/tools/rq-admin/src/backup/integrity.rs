@@ -128,17 +128,21 @@ pub(crate) async fn run_dump(dump: &Path, shown: ProgressMode) -> Result<(), Fai
         let database = directory.path().join("database");
         fs::File::create(&database).map_err(|error| scratch_error(&error))?;
         let mut dump = fs::File::open(dump).map_err(|error| scratch_error(&error))?;
-        rq_sqlite::run_script(&database, false, &mut dump).map_err(|error| {
-            let is_local = match &error {
-                ScriptError::Statement { message, .. } => {
-                    needs_extension(message) || message.contains("disk")
-                }
-                error => matches!(error, ScriptError::Open(_) | ScriptError::Read(_)),
-            };
-            Failure::new(if is_local { Exit::Failed } else { Exit::Invalid }, error.to_string())
-        })
+        rq_sqlite::run_script(&database, false, &mut dump).map_err(|error| dump_error(&error))
     });
     running.await.unwrap_or_else(|panic| Err(Failure::new(Exit::Failed, panic.to_string())))
+}
+
+/// Distinguishes an invalid dump from one that this machine cannot check.
+fn dump_error(error: &ScriptError) -> Failure {
+    let exit = match error {
+        ScriptError::Open(_) | ScriptError::Read(_) | ScriptError::DiskFull(_) => Exit::Failed,
+        ScriptError::Statement { message, .. } if needs_extension(message) => Exit::Failed,
+        ScriptError::Statement { .. } | ScriptError::Unfinished | ScriptError::RolledBack => {
+            Exit::Invalid
+        }
+    };
+    Failure::new(exit, error.to_string())
 }
 
 fn verify_stored(
@@ -233,4 +237,15 @@ fn integrity_error(name: &str, error: &AdoptError) -> Failure {
 pub(crate) fn scratch_error(error: &io::Error) -> Failure {
     let message = format!("temporary directory: {error}; set TMPDIR to another directory");
     Failure::new(Exit::Failed, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_temporary_directory_does_not_make_a_dump_invalid() {
+        assert_eq!(dump_error(&ScriptError::DiskFull(3)).exit, Exit::Failed);
+        assert_eq!(dump_error(&ScriptError::Unfinished).exit, Exit::Invalid);
+    }
 }
