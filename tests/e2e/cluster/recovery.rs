@@ -4,11 +4,19 @@
 use std::{fs, time::Duration};
 
 use rq_tests::cluster::{Cluster, RequestOutcome};
+use serde_json::json;
 
 use super::{caller, forming::assert_one_cluster};
 
 /// How long a node that refuses to start may take to exit.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Waits until a member's verdict on its cluster contains this text.
+fn wait_for_verdict(cluster: &Cluster, member: usize, text: &str) {
+    cluster.wait(&format!("the verdict does not say {text:?}"), || {
+        cluster.node(member).get("/status?members&key=verdict").text().contains(text).then_some(())
+    });
+}
 
 #[test]
 fn one_of_three_is_recovered_and_the_others_rejoin_empty() {
@@ -50,6 +58,8 @@ fn one_of_three_is_recovered_and_the_others_rejoin_empty() {
         let log = cluster.node(2).log();
         log.contains("was recovered without the other").then_some(())
     });
+    let advice = format!("an empty data directory and -join {}", cluster.raft_addr(0));
+    wait_for_verdict(&cluster, 2, &advice);
     let mut client = caller(&cluster, 0);
     let insert = rq_tests::Request::post("/db/execute", r#"["INSERT INTO t VALUES(2)"]"#);
     assert!(
@@ -72,4 +82,23 @@ fn one_of_three_is_recovered_and_the_others_rejoin_empty() {
     }
     assert_one_cluster(&cluster, 3, 0);
     cluster.assert_equal_images();
+}
+
+#[test]
+fn a_listed_member_that_missed_the_recovery_is_told_to_rejoin() {
+    let mut cluster = Cluster::builder(3).errors_expected().start();
+    cluster.node(0).execute(r#"["CREATE TABLE t(x)"]"#);
+    cluster.wait_settled();
+    (0..3).for_each(|member| cluster.kill(member));
+    let peers = json!([
+        { "id": Cluster::id(0), "address": cluster.raft_addr(0), "non_voter": false },
+        { "id": Cluster::id(1), "address": cluster.raft_addr(1), "non_voter": true },
+    ]);
+    fs::write(cluster.directory(0).join("raft/peers.json"), peers.to_string()).unwrap();
+    for member in [0, 1] {
+        cluster.launch_with(member, &[format!("-node-id={}", Cluster::id(member))]);
+    }
+    cluster.wait_ready(0);
+    let advice = format!("directory aside, and start it with -join {}", cluster.raft_addr(0));
+    wait_for_verdict(&cluster, 0, &advice);
 }
