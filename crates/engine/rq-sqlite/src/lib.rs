@@ -97,6 +97,7 @@ mod extension;
 mod file;
 mod functions;
 mod hooks;
+mod large_blocks;
 mod library;
 mod limits;
 mod memory;
@@ -155,6 +156,7 @@ pub use file::page_set::PageSet;
 pub use file::skips::Skips;
 pub use file::state::StoredState;
 pub use file::sums::{Sums, canonical, lock_page};
+pub use large_blocks::ReleasingAllocator;
 pub use limits::LONGEST_TEXT;
 pub use memory::{DEFAULT_MEMORY, limit_reads};
 pub use options::{

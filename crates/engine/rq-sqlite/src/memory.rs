@@ -33,7 +33,7 @@ use std::{
 
 use rusqlite::ffi;
 
-use crate::error::SqliteError;
+use crate::{error::SqliteError, large_blocks::release_if_large};
 
 /// An upper bound on the page cache's overhead for each page, in bytes.
 const PAGE_OVERHEAD_BYTES: usize = 4096;
@@ -361,6 +361,10 @@ unsafe extern "C" fn count_free(memory: *mut c_void) {
         // SAFETY: SQLite frees only memory that this allocator returned.
         charge(unsafe { charged_size(original, memory) }, 0);
     }
+    // SAFETY: SQLite frees only memory that this allocator returned, and never a null pointer.
+    let bytes = bytes_of(unsafe { (original.size)(memory) });
+    // SAFETY: the allocation has this size, and SQLite no longer needs its content.
+    unsafe { release_if_large(memory.cast(), bytes) };
     // SAFETY: SQLite's own argument is passed through to its own allocator.
     unsafe { (original.free)(memory) };
 }
