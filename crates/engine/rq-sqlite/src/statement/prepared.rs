@@ -83,6 +83,7 @@ impl CompiledStatement {
         let cacheable = rest.len() <= LONGEST_CACHED_TEXT;
         let charged = memory::charged();
         let (statement, tail) = PreparedStatement::new(connection, text)?;
+        text.release_copy(tail);
         let is_uncacheable = memory::charged().saturating_sub(charged) > CACHED_STATEMENT_BYTES_MAX;
         let text = (cacheable && !is_uncacheable).then(|| rest.into());
         Ok(Self { text, is_uncacheable, statement, tail })

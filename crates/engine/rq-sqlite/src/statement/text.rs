@@ -3,13 +3,17 @@
 //! SQLite is given one buffer that ends in a NUL byte, at growing offsets. Without the NUL it would copy the rest of
 //! the text for each statement, and the time for many statements would grow with the square of the text's length. So
 //! the work for each statement must not depend on the length of the rest. The whole text is searched for NUL bytes and
-//! copied once, when its first statement is compiled.
+//! copied when its first statement is compiled. A large copy is freed once most of it is compiled, so that a large
+//! statement runs without it.
 
 use std::ffi::CString;
 
 use rusqlite::ffi;
 
 use crate::{error::SqliteError, limits::LONGEST_TEXT};
+
+/// A copy of up to this many bytes is kept to the end of the text.
+const KEPT_COPY_BYTES: usize = 1 << 20;
 
 /// A text and the current position in it.
 #[derive(Debug)]
@@ -65,6 +69,15 @@ impl<'a> SqlText<'a> {
         let TerminatedCopy { copy, start } = self.terminated.insert(terminated);
         Ok(&copy.as_bytes_with_nul()[self.position - *start..])
     }
+
+    /// Frees a large copy if little of it follows the next `compiled_bytes`. Each new copy is then at most a quarter of
+    /// the previous one, so the time for all copies stays proportional to the length of the text.
+    pub(crate) fn release_copy(&mut self, compiled_bytes: usize) {
+        let remaining_bytes = self.rest().len().saturating_sub(compiled_bytes);
+        self.terminated.take_if(|TerminatedCopy { copy, .. }| {
+            copy.count_bytes() > KEPT_COPY_BYTES && remaining_bytes <= copy.count_bytes() / 4
+        });
+    }
 }
 
 fn terminate(text: &str) -> Result<CString, SqliteError> {
@@ -99,6 +112,21 @@ mod tests {
             text.advance(next);
         }
         assert_eq!((text.rest(), text.terminated().unwrap()), ("", &b"\0"[..]));
+    }
+
+    #[test]
+    fn a_large_copy_is_released_when_most_of_it_is_compiled() {
+        let statement = format!("SELECT '{}';", "x".repeat(KEPT_COPY_BYTES));
+        let sql = statement.repeat(16);
+        let mut text = SqlText::new(&sql);
+        let mut released_after = Vec::new();
+        for number in 1..=16 {
+            assert_eq!(text.terminated().unwrap().len(), (17 - number) * statement.len() + 1);
+            text.release_copy(statement.len());
+            released_after.extend(text.terminated.is_none().then_some(number));
+            text.advance(statement.len());
+        }
+        assert_eq!(released_after, [12, 15, 16]);
     }
 
     #[test]

@@ -426,11 +426,14 @@ impl Command {
         let mut plain = Vec::with_capacity(length + 2);
         plain.extend_from_slice(&[rules, PLAIN]);
         message.encode_raw(&mut plain);
+        // The message holds a copy of every statement.
+        drop(message);
         if length < COMPRESS_FROM_BYTES || seems_incompressible(&plain) {
             return plain.into();
         }
         match zstd::bulk::compress(&plain[2..], COMPRESSION_LEVEL) {
             Ok(compressed) if compressed.len() + 8 < length => {
+                drop(plain);
                 let mut bytes = Vec::with_capacity(compressed.len() + 10);
                 bytes.extend_from_slice(&[rules, ZSTD]);
                 bytes.extend_from_slice(&(length as u64).to_le_bytes());
