@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use rq_tests::Node;
 use serde_json::json;
 
-use super::{listed, numbers, undo, undo_with, write};
+use super::{contents, listed, numbers, undo, undo_with, write};
 use crate::members::wait;
 
 fn files(node: &Node, extension: &str) -> Vec<PathBuf> {
@@ -78,4 +78,27 @@ fn the_oldest_writes_go_first_and_an_oversized_one_evicts_nothing() {
     node.stop();
     node.restart_with(&["-history-keep", "0"]);
     assert!(!node.directory().join("history").exists());
+}
+
+#[test]
+fn long_values_are_recorded_whole_unless_they_exceed_the_limit() {
+    let node = Node::builder().flags(["-limit-history-bytes", "32MiB"]).start();
+    write(&node, "CREATE TABLE t (a, b, c, d); CREATE TABLE u (a)");
+    write(&node, "INSERT INTO t VALUES (1, randomblob(1500000), 'x', hex(randomblob(600000)))");
+    let before = contents(&node);
+    let oversized = "INSERT INTO u VALUES (randomblob(17000000))";
+    for sql in [
+        "UPDATE t SET b = d, c = 2, d = b",
+        "INSERT INTO u VALUES (1); DELETE FROM t WHERE a = 1; INSERT INTO u VALUES (2)",
+        &format!(
+            "BEGIN; INSERT INTO u VALUES (1); SAVEPOINT s; {oversized}; ROLLBACK TO s; DELETE FROM t; COMMIT"
+        ),
+    ] {
+        let id = write(&node, sql);
+        assert!(contents(&node) != before, "{sql}");
+        undo(&node, &id);
+        assert!(contents(&node) == before, "{sql}");
+    }
+    let id = write(&node, oversized);
+    assert!(listed(&node, &id)["cannot_undo"].to_string().contains("too large"));
 }

@@ -175,17 +175,36 @@ impl<'a> Change<'a> {
 
     /// Appends the encoded change.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
+        self.encode_without_long_values(bytes, usize::MAX);
+    }
+
+    /// Appends the encoded change, but returns the texts and BLOBs of at least `long_bytes` instead of copying them.
+    pub fn encode_without_long_values(
+        &self,
+        bytes: &mut Vec<u8>,
+        long_bytes: usize,
+    ) -> Vec<LongValue<'a>> {
+        let mut long_values = Vec::new();
+        let mut append = |value: ValueRef<'a>, bytes: &mut Vec<u8>| {
+            let content = encode_value_header(value, bytes);
+            if content.len() < long_bytes {
+                bytes.extend_from_slice(content);
+            } else {
+                long_values.push(LongValue { offset: bytes.len(), content });
+            }
+        };
         encode_varint(self.table as u64, bytes);
         bytes.push(self.operation as u8);
         encode_varint(self.cells.len() as u64, bytes);
         for cell in &self.cells {
             let differs = cell.differs();
             encode_varint(2 * cell.column as u64 + u64::from(differs), bytes);
-            encode_value(cell.before, bytes);
+            append(cell.before, bytes);
             if differs {
-                encode_value(cell.after, bytes);
+                append(cell.after, bytes);
             }
         }
+        long_values
     }
 
     /// Decodes the next change.
@@ -213,6 +232,26 @@ impl<'a> Change<'a> {
     }
 }
 
+/// The content of a text or BLOB that was left out of encoded changes.
+#[derive(Clone, Copy, Debug)]
+pub struct LongValue<'a> {
+    /// Where the content belongs in the encoded bytes.
+    offset: usize,
+    content: &'a [u8],
+}
+
+/// The slices of which the complete changes consist, in order.
+pub fn with_long_values<'a>(bytes: &'a [u8], long_values: &[LongValue<'a>]) -> Vec<&'a [u8]> {
+    let mut slices = Vec::with_capacity(2 * long_values.len() + 1);
+    let mut start = 0;
+    for value in long_values {
+        slices.extend([&bytes[start..value.offset], value.content]);
+        start = value.offset;
+    }
+    slices.push(&bytes[start..]);
+    slices
+}
+
 /// Decodes a sequence of changes. The iterator ends after an error.
 pub fn changes<'a>(
     mut bytes: &'a [u8],
@@ -236,6 +275,12 @@ pub fn is_identical(left: ValueRef<'_>, right: ValueRef<'_>) -> bool {
 }
 
 pub(crate) fn encode_value(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
+    let content = encode_value_header(value, bytes);
+    bytes.extend_from_slice(content);
+}
+
+/// Appends a value, except for the content of a text or BLOB, which is returned.
+fn encode_value_header<'a>(value: ValueRef<'a>, bytes: &mut Vec<u8>) -> &'a [u8] {
     match value {
         ValueRef::Null => bytes.push(0),
         ValueRef::Integer(integer) => {
@@ -249,9 +294,10 @@ pub(crate) fn encode_value(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
         ValueRef::Text(content) | ValueRef::Blob(content) => {
             bytes.push(if matches!(value, ValueRef::Text(_)) { 3 } else { 4 });
             encode_varint(content.len() as u64, bytes);
-            bytes.extend_from_slice(content);
+            return content;
         }
     }
+    &[]
 }
 
 fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
@@ -309,6 +355,10 @@ mod tests {
             bytes,
             b"\0\x01\x03\0\x01\x03\x03\0\x02\0\0\0\0\0\0\0\x80\x05\x03\x01\xff\x04\x01\xff"
         );
+        let mut partial = Vec::new();
+        let long_values = change.encode_without_long_values(&mut partial, 1);
+        assert_eq!((long_values.len(), partial.len()), (2, bytes.len() - 2));
+        assert_eq!(with_long_values(&partial, &long_values).concat(), bytes);
         assert_eq!(changes(&bytes, &tables).collect::<Vec<_>>(), [Ok(change)]);
         for length in 1..bytes.len() {
             assert_eq!(changes(&bytes[..length], &tables).collect::<Vec<_>>(), [Err(Damaged)]);

@@ -92,6 +92,7 @@ unsafe extern "C" {
     fn rq_is_shadow_table(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
     fn rq_may_be_emptied(database: *mut ffi::sqlite3, table: *const c_char) -> c_int;
     fn rq_expand_zeros(database: *mut ffi::sqlite3) -> c_int;
+    fn rq_unterminated_text(value: *mut ffi::sqlite3_value) -> *const c_void;
     fn rq_report_all_rows(
         database: *mut ffi::sqlite3,
         table: *const c_char,
@@ -591,9 +592,9 @@ unsafe fn value<'a>(
         ffi::SQLITE_FLOAT => ValueRef::Real(unsafe { ffi::sqlite3_value_double(value) }),
         ffi::SQLITE_TEXT => {
             // SAFETY: `value` is valid until the hook returns.
-            let text = unsafe { ffi::sqlite3_value_text(value) };
+            let text = unsafe { rq_unterminated_text(value) };
             // SAFETY: `value` is valid, and SQLite has just returned this pointer to its content.
-            ValueRef::Text(unsafe { bytes(value, text.cast()) }?)
+            ValueRef::Text(unsafe { bytes(value, text) }?)
         }
         ffi::SQLITE_BLOB => {
             // SAFETY: `value` is valid until the hook returns.

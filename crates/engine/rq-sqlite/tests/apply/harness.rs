@@ -106,9 +106,9 @@ impl HistorySink for DiscardingSink {
         &self,
         _request: usize,
         offset: u64,
-        changes: &[u8],
+        changes: &[&[u8]],
     ) -> io::Result<Option<Chunk>> {
-        let length = changes.len() as u64;
+        let length = changes.iter().map(|slice| slice.len() as u64).sum();
         Ok(Some(Chunk { start: offset, end: offset + length, length }))
     }
 

@@ -36,12 +36,17 @@ pub trait HistorySink: fmt::Debug + Send + Sync {
     /// The size from which the changes of a request are passed to [`Self::store_chunk`].
     fn chunk_bytes(&self) -> usize;
 
-    /// Writes changes at an offset of the request's file. Returns `None` if the write is too large to be kept.
+    /// Writes changes, given as consecutive slices, at an offset of the request's file. Returns `None` if the write is
+    /// too large to be kept.
     ///
     /// # Errors
     /// The file cannot be written.
-    fn store_chunk(&self, request: usize, offset: u64, changes: &[u8])
-    -> io::Result<Option<Chunk>>;
+    fn store_chunk(
+        &self,
+        request: usize,
+        offset: u64,
+        changes: &[&[u8]],
+    ) -> io::Result<Option<Chunk>>;
 
     /// Receives the effects of the requests just before the commit, unless recording has failed. The sink adds the
     /// index, the time, the origins and the statements.
@@ -100,7 +105,7 @@ impl HistoryRecorder {
         if self.buffered_bytes > BUFFERED_CHUNKS_MAX * sink.chunk_bytes()
             && previous.buffer.len() > 4096
         {
-            self.has_failed |= previous.store_buffer(&**sink).is_err();
+            self.has_failed |= previous.store_buffer(&**sink, &[]).is_err();
         }
         self.buffered_bytes += previous.buffer.len();
         self.finished.extend(previous.finish());
@@ -177,11 +182,8 @@ impl HistoryRecorder {
                 });
             }
         }
-        change.encode(&mut self.current.buffer);
-        if let Some(sink) =
-            self.sink.as_deref().filter(|sink| self.current.buffer.len() >= sink.chunk_bytes())
-        {
-            self.has_failed |= self.current.store_buffer(sink).is_err();
+        if let Some(sink) = self.sink.as_deref() {
+            self.has_failed |= self.current.add_change(sink, &change).is_err();
         }
     }
 

@@ -2,7 +2,10 @@
 
 use std::{io, sync::Arc};
 
-use rq_history::{Chunk, Note, NoteKind, TableChanges, Write, WriteId, row::Operation};
+use rq_history::{
+    Chunk, Note, NoteKind, TableChanges, Write, WriteId,
+    row::{Change, LongValue, Operation, with_long_values},
+};
 
 use super::{HistorySink, RecordedTable};
 
@@ -93,16 +96,39 @@ impl PendingWrite {
         position
     }
 
-    /// Moves the buffer to the sink.
-    pub(super) fn store_buffer(&mut self, sink: &dyn HistorySink) -> io::Result<()> {
+    /// Appends a change, and moves a full buffer to the sink. A value that would fill the buffer bypasses it.
+    pub(super) fn add_change(
+        &mut self,
+        sink: &dyn HistorySink,
+        change: &Change<'_>,
+    ) -> io::Result<()> {
+        let chunk_bytes = sink.chunk_bytes();
+        let long_values = change.encode_without_long_values(&mut self.buffer, chunk_bytes);
+        if long_values.is_empty() && self.buffer.len() < chunk_bytes {
+            return Ok(());
+        }
+        self.store_buffer(sink, &long_values)
+    }
+
+    /// Moves the buffer to the sink, with the values that were left out of its last change.
+    pub(super) fn store_buffer(
+        &mut self,
+        sink: &dyn HistorySink,
+        long_values: &[LongValue<'_>],
+    ) -> io::Result<()> {
         let offset = self.chunks.last().map_or(0, |chunk| chunk.end);
-        match sink.store_chunk(self.request, offset, &self.buffer)? {
+        match sink.store_chunk(
+            self.request,
+            offset,
+            &with_long_values(&self.buffer, long_values),
+        )? {
             Some(chunk) => {
                 self.stored_bytes += chunk.length;
                 self.chunks.push(chunk);
                 self.buffer.clear();
             }
-            // The buffer stays, because a rollback may make the write small enough again.
+            // The buffer stays, because a rollback may make the write small enough again. That rollback also removes
+            // the last change, which lacks its long values.
             None => self.is_too_large = true,
         }
         Ok(())

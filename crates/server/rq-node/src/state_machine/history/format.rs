@@ -12,15 +12,48 @@
 //!
 //! The number of a compressed frame is the length of its content.
 
-use std::io;
+use std::io::{self, Write as _};
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_history::{Damaged, Write};
+use rq_history::{Chunk, Damaged, Write};
 use rq_storage::File;
 
 const HEADER_BYTES: usize = 16;
 const COMPRESSION_LEVEL: i32 = 1;
+/// How much of a chunk is compressed or written at a time.
+const STEP_BYTES: usize = 1 << 20;
+
+/// The header of a frame whose payload arrives in parts.
+struct Header {
+    payload_bytes: u64,
+    checksum: u32,
+    number: u64,
+}
+
+impl Header {
+    fn new(number: u64) -> Self {
+        Self { payload_bytes: 0, checksum: crc32c::crc32c(&number.to_le_bytes()), number }
+    }
+
+    fn add_payload(&mut self, part: &[u8]) {
+        self.payload_bytes += part.len() as u64;
+        self.checksum = crc32c::crc32c_append(self.checksum, part);
+    }
+
+    fn frame_bytes(&self) -> u64 {
+        HEADER_BYTES as u64 + self.payload_bytes
+    }
+
+    fn encode(&self) -> io::Result<[u8; HEADER_BYTES]> {
+        let length = u32::try_from(self.payload_bytes).map_err(io::Error::other)?;
+        let mut bytes = [0; HEADER_BYTES];
+        bytes[..4].copy_from_slice(&length.to_le_bytes());
+        bytes[4..8].copy_from_slice(&self.checksum.to_le_bytes());
+        bytes[8..].copy_from_slice(&self.number.to_le_bytes());
+        Ok(bytes)
+    }
+}
 
 /// A frame whose checksum is valid.
 pub(super) struct Frame {
@@ -30,10 +63,9 @@ pub(super) struct Frame {
 
 impl Frame {
     pub(super) fn encode(number: u64, payload: &[u8]) -> io::Result<Vec<u8>> {
-        let length = u32::try_from(payload.len()).map_err(io::Error::other)?;
-        let number = number.to_le_bytes();
-        let checksum = crc32c::crc32c_append(crc32c::crc32c(&number), payload);
-        Ok([&length.to_le_bytes()[..], &checksum.to_le_bytes(), &number, payload].concat())
+        let mut header = Header::new(number);
+        header.add_payload(payload);
+        Ok([&header.encode()?[..], payload].concat())
     }
 
     pub(super) fn encode_compressed(content: &[u8]) -> io::Result<Vec<u8>> {
@@ -82,6 +114,40 @@ impl Frame {
             )
         })
     }
+}
+
+/// Writes the slices as one compressed frame at `start`; `None` if the frame would end after `end_max`. A chunk may hold
+/// a very large row, so the frame is never in memory as a whole.
+pub(super) fn write_chunk(
+    file: &dyn File,
+    start: u64,
+    end_max: u64,
+    slices: &[&[u8]],
+) -> io::Result<Option<Chunk>> {
+    let length = slices.iter().map(|slice| slice.len() as u64).sum();
+    let mut header = Header::new(length);
+    let mut append_if_allowed = |part: &[u8]| {
+        let offset = start + header.frame_bytes();
+        if offset + part.len() as u64 > end_max {
+            return Ok(false);
+        }
+        header.add_payload(part);
+        file.write_at(part, offset).map(|()| true)
+    };
+    let mut encoder = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL)?;
+    encoder.set_pledged_src_size(Some(length))?;
+    for part in slices.iter().flat_map(|slice| slice.chunks(STEP_BYTES)) {
+        encoder.write_all(part)?;
+        let compressed = encoder.get_mut();
+        if compressed.len() >= STEP_BYTES && !append_if_allowed(&std::mem::take(compressed))? {
+            return Ok(None);
+        }
+    }
+    if !append_if_allowed(&encoder.finish()?)? {
+        return Ok(None);
+    }
+    file.write_at(&header.encode()?, start)?;
+    Ok(Some(Chunk { start, end: start + header.frame_bytes(), length }))
 }
 
 /// Reads up to `length` bytes.

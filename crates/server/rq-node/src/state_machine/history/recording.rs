@@ -12,7 +12,10 @@ use rq_mount_protocol::directory::APPLICATION_ID;
 use rq_sqlite::{Entry, EntryId, HistorySink, Maintenance, Operation};
 use rq_sync::lock;
 
-use super::{History, Journal, Segment, State, format::Frame};
+use super::{
+    History, Journal, Segment, State,
+    format::{self, Frame},
+};
 use crate::base::command::Command;
 
 /// The size at which a journal is closed, and the size of a chunk. Both are smaller under a low limit.
@@ -141,20 +144,19 @@ impl History {
         Ok(())
     }
 
-    fn write_chunk(&self, id: WriteId, offset: u64, changes: &[u8]) -> io::Result<Option<Chunk>> {
-        let frame = Frame::encode_compressed(changes)?;
-        let chunk =
-            Chunk { start: offset, end: offset + frame.len() as u64, length: changes.len() as u64 };
-        if chunk.end > self.limit.load(Ordering::Relaxed) / 2 {
-            return Ok(None);
-        }
+    fn write_chunk(
+        &self,
+        id: WriteId,
+        offset: u64,
+        changes: &[&[u8]],
+    ) -> io::Result<Option<Chunk>> {
         let file = match lock(&self.state).open_files.entry(id) {
             btree_map::Entry::Occupied(entry) => Arc::clone(entry.get()),
             btree_map::Entry::Vacant(entry) => {
                 Arc::clone(entry.insert(self.create(&self.path(id, "rows"))?))
             }
         };
-        file.write_at(&frame, offset).map(|()| Some(chunk))
+        format::write_chunk(&*file, offset, self.limit.load(Ordering::Relaxed) / 2, changes)
     }
 }
 
@@ -182,7 +184,7 @@ impl HistorySink for EntrySink {
         &self,
         request: usize,
         offset: u64,
-        changes: &[u8],
+        changes: &[&[u8]],
     ) -> io::Result<Option<Chunk>> {
         let id = WriteId::of_request(self.id.index, request);
         self.history.write_chunk(id, offset, changes).inspect_err(|error| self.history.warn(error))
