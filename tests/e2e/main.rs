@@ -54,6 +54,9 @@ mod failing_entries;
 /// Slow, truncated, endless and oversized input.
 mod bad_input;
 
+/// The memory that large writes need.
+mod large_writes;
+
 /// The process: exit codes, flags, streams, signals, the lock of the data directory.
 mod process;
 

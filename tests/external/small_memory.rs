@@ -3,7 +3,7 @@
 
 use std::{fs, path::PathBuf, process::Command, thread};
 
-use rq_tests::{Node, Request, binaries};
+use rq_tests::{Node, Random, Request, binaries};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -79,7 +79,23 @@ impl Drop for Container {
 
 /// A write of one long text.
 fn insert(bytes: usize) -> Request {
-    Request::post("/db/execute", format!(r#"["INSERT INTO t VALUES('{}')"]"#, "x".repeat(bytes)))
+    insert_text(&"x".repeat(bytes))
+}
+
+fn insert_text(text: &str) -> Request {
+    Request::post("/db/execute", format!(r#"["INSERT INTO t VALUES('{text}')"]"#))
+}
+
+/// Fills the limit of all bodies with two writes whose log entries are almost as large as the bodies.
+fn insert_two_random_texts(node: &Node) {
+    let (mut random, seed) = Random::from_environment(1);
+    println!("RQ_SEED={seed}");
+    let request = insert_text(&random.text(63 << 20));
+    thread::scope(|scope| {
+        for _ in 0..2 {
+            scope.spawn(|| assert_eq!(node.request(&request).status, 200));
+        }
+    });
 }
 
 /// Small requests that repeat a stored text, each of which would leave 250 MB in its open transaction.
@@ -112,6 +128,7 @@ fn large_requests() {
     connection.send_bytes(head.as_bytes()).unwrap();
     assert_eq!(connection.receive().unwrap().status, 413);
     assert_eq!(node.request(&insert(60 << 20)).status, 200);
+    insert_two_random_texts(&node);
     let written: usize = thread::scope(|scope| {
         // A rejected client may be disconnected while it is still sending.
         let write = || match node.connect().request(&insert(30 << 20)) {
@@ -133,6 +150,6 @@ fn large_requests() {
     node.kill();
     node.restart();
     assert_eq!(node.value("SELECT count(*) FROM u"), 0);
-    assert_eq!(node.value("SELECT count(*) FROM t"), written + 1);
+    assert_eq!(node.value("SELECT count(*) FROM t"), written + 3);
     assert_eq!(node.stop(), 0);
 }

@@ -54,4 +54,16 @@ impl Random {
     pub fn bytes(&mut self, length: usize) -> Vec<u8> {
         (0..length).map(|_| self.number().to_le_bytes()[0]).collect()
     }
+
+    /// Random text that compresses no better than Base64, and needs no escaping in SQL or JSON. Long texts repeat after
+    /// a distance that is too large for the compressor of a node.
+    pub fn text(&mut self, length: usize) -> String {
+        const ALPHABET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+        const PERIOD: usize = 4 << 20;
+        let period: String =
+            (0..length.min(PERIOD)).map(|_| char::from(*self.pick(ALPHABET))).collect();
+        let mut text = period.repeat(length.div_ceil(PERIOD));
+        text.truncate(length);
+        text
+    }
 }
