@@ -13,16 +13,20 @@ fn the_peak_memory_of_a_write_is_a_small_multiple_of_its_size() {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
     let text = random.text(VALUE_BYTES);
-    for (kind, statement, copies) in [
-        ("literal", json!(format!("INSERT INTO t VALUES ('{text}')")), 5),
-        ("parameter", json!(["INSERT INTO t VALUES (?)", text]), 4),
+    let sql = format!("INSERT INTO t VALUES ('{text}')");
+    let pipeline = json!({ "requests": [{ "type": "execute", "stmt": { "sql": sql } }] });
+    for (kind, path, body, copies) in [
+        ("literal", "/db/execute", json!([sql]), 5),
+        ("parameter", "/db/execute", json!([["INSERT INTO t VALUES (?)", text]]), 4),
+        ("pipeline", "/v3/pipeline", pipeline, 6),
     ] {
         let node = Node::start();
         node.execute(r#"["CREATE TABLE t (a)"]"#);
         let before = node.peak_resident_bytes();
-        node.execute(&json!([statement]).to_string());
+        assert_eq!(node.post(path, body.to_string()).status, 200);
         let growth = usize::try_from(node.peak_resident_bytes() - before).unwrap();
-        assert!(growth < copies * VALUE_BYTES + FIXED_BYTES, "a {kind} took {} MiB", growth >> 20);
+        println!("a {kind} took {} MiB", growth >> 20);
+        assert!(growth < copies * VALUE_BYTES + FIXED_BYTES);
         assert_eq!(node.value("SELECT length(a) FROM t"), VALUE_BYTES);
     }
 }

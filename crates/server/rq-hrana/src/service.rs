@@ -149,6 +149,8 @@ impl Hrana {
                 }
             }
         }
+        // The body may be large, and `work` has a copy of its content.
+        drop(call);
         self.run(baton, work, may_have_committed, context, &self.limits, Some(&self.cursor_threads))
             .await
     }
@@ -275,6 +277,7 @@ impl Hrana {
         let (baton, work) = decode(call.form, &call.body, &self.limits)?;
         let baton = baton.ok_or_else(|| Rejection::invalid_baton("it is missing"))?;
         let context = self.context(&call);
+        drop(call);
         let result_bytes_max = self.limits.result_bytes_max.min(bytes_max);
         let limits = Limits { result_bytes_max, ..self.limits.clone() };
         let may_have_committed = baton.may_have_committed(&work);
