@@ -1,5 +1,5 @@
-//! A node limited to 512 MB of memory rejects oversized requests, and no accepted request kills it, even at its next
-//! start.
+//! A node limited to 512 MiB of memory rejects oversized requests, and survives writes of long values, even at its next
+//! start. `man/limits.md` says which writes need more memory.
 
 use std::{fs, path::PathBuf, process::Command, thread};
 

@@ -60,7 +60,8 @@ int rq_expand_zeros(sqlite3 *db){
   return change->pNewUnpacked ? SQLITE_OK : SQLITE_NOMEM;
 }
 
-/* The UTF-8 content of a text, which need not end in a NUL byte. sqlite3_value_text() copies a text of a record to add one. */
+/* Returns the UTF-8 content of a text value, possibly without a terminating NUL byte. To add that byte,
+** sqlite3_value_text() would copy the value out of its record. */
 const void *rq_unterminated_text(sqlite3_value *value){
   if( (value->flags & (MEM_Str|MEM_Zero))==MEM_Str && value->enc==SQLITE_UTF8 ) return value->z;
   return sqlite3_value_text(value);

@@ -20,7 +20,7 @@ const KEPT_COPY_BYTES: usize = 1 << 20;
 pub(crate) struct SqlText<'a> {
     text: &'a str,
     position: usize,
-    /// The rest of the text when it was first compiled, with a NUL byte appended.
+    /// A copy of the text from some position on, with a NUL byte appended.
     terminated: Option<TerminatedCopy>,
 }
 
