@@ -174,7 +174,9 @@ pub use read::page_reader::{DatabaseSize, PageReadError, PageReader, PageSnapsho
 pub use read::query::{Query, QueryEnd, ReadOrWrite};
 pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
-pub use rules::{EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, SESSIONS, UNDO};
+pub use rules::{
+    EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, SESSIONS, UNDO,
+};
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};
 pub use vfs::write_back::PacedFile;

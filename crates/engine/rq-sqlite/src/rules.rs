@@ -17,7 +17,10 @@
 pub const OLDEST_RULES: u32 = 1;
 
 /// The newest rules this program knows.
-pub const NEWEST_RULES: u32 = 7;
+pub const NEWEST_RULES: u32 = 8;
+
+/// The rules of version 0.7.0.
+pub const RULES_8: u32 = 8;
 
 /// The first rules with undo. Other entries keep rules 6, under which they have the same effect.
 pub const UNDO: u32 = 7;
