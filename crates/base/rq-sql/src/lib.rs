@@ -11,6 +11,8 @@
 //!   SQL is valid: that is SQLite's business.
 //! - [`access`]: whether a statement writes.
 //! - [`export`]: the statements with which other programs export a database.
+//! - [`literal`]: values as SQL expressions.
+//! - [`schema`]: the description of a table, and the comparison of two schemas.
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
 mod change;
@@ -25,6 +27,8 @@ pub mod token;
 pub mod access;
 pub mod classify;
 pub mod export;
+pub mod literal;
+pub mod schema;
 pub mod split;
 
 pub mod tables;

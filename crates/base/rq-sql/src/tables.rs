@@ -4,8 +4,8 @@
 pub const LIST_TABLES: &str = "SELECT name FROM pragma_table_list WHERE schema = 'main' \
     AND type IN ('table', 'virtual') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name";
 
-/// Lists the type, name and SQL of all user tables, indexes, views and triggers.
-pub const LIST_DEFINITIONS: &str = "SELECT type, name, sql FROM sqlite_schema \
+/// Lists the type, name, SQL and table of all user tables, indexes, views and triggers.
+pub const LIST_DEFINITIONS: &str = "SELECT type, name, sql, tbl_name FROM sqlite_schema \
     WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'";
 
 /// The statement that counts the rows of a table.

@@ -10,14 +10,14 @@ use std::{
     io::{self, Write},
 };
 
-use rq_sql::{ValueRef, quote_identifier};
+use rq_sql::{ValueRef, literal, quote_identifier};
 
 use super::{
     Comparison, DiffError, Difference,
     file::{Object, Table, position},
     merge::{Row, TablePair},
 };
-use crate::copy::dump::{content_table, literal, write_definition};
+use crate::copy::dump::{content_table, write_definition};
 
 struct Script<'a> {
     comparison: &'a Comparison,

@@ -9,7 +9,7 @@
 //! 3. Indexes and views, then triggers, which come last so that the inserts do not fire them.
 //! 4. `user_version` and `application_id`, where they are set.
 //!
-//! Values are restored bit for bit (`literal`). Generated columns are recomputed. A virtual table is written as a row
+//! Values are restored bit for bit (`rq_sql::literal`). Generated columns are recomputed. A virtual table is written as a row
 //! of the schema table, because creating it would also create its shadow tables, which are dumped like ordinary tables.
 //!
 //! # What is not kept
@@ -31,7 +31,6 @@
 //! database as a whole and are omitted.
 
 mod impact;
-pub(super) mod literal;
 mod restore;
 mod schema_model;
 
@@ -43,7 +42,7 @@ use std::{
 };
 
 use rq_sql::{
-    ValueRef,
+    ValueRef, literal,
     token::{TokenKind, tokens},
 };
 use rusqlite::{

@@ -35,6 +35,6 @@ pub(super) async fn definitions_of_cluster(
     let statement = Statement::new(rq_sql::tables::LIST_DEFINITIONS);
     let rows = first_rows(client.query(&[statement], &Params::default()).await?)?;
     let text = |cell: Cell| if let Cell::Text(text) = cell { text } else { String::new() };
-    let texts = rows.into_iter().map(|row| row.into_iter().map(text).collect::<Vec<_>>());
+    let texts = rows.into_iter().map(|row| row.into_iter().take(3).map(text).collect::<Vec<_>>());
     Ok(texts.filter_map(|row| row.try_into().ok()).collect())
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use rq_sql::ValueRef;
+use crate::ValueRef;
 
 /// How many bytes are hex-encoded at a time.
 const HEX_CHUNK_BYTES: usize = 4096;
@@ -22,7 +22,7 @@ const CARRIAGE_RETURN_PLACEHOLDER: &str = r"\r";
 ///
 /// # Errors
 /// Writing to `out` fails.
-pub(crate) fn write(value: ValueRef<'_>, out: &mut impl Write) -> io::Result<()> {
+pub fn write(value: ValueRef<'_>, out: &mut impl Write) -> io::Result<()> {
     match value {
         ValueRef::Null => out.write_all(b"NULL"),
         ValueRef::Integer(integer) => write!(out, "{integer}"),
@@ -33,6 +33,31 @@ pub(crate) fn write(value: ValueRef<'_>, out: &mut impl Write) -> io::Result<()>
         ValueRef::Text(text) => write_text(text, out),
         ValueRef::Blob(blob) => write_blob(blob, out),
     }
+}
+
+/// Returns what [`write()`] writes.
+pub fn exact(value: ValueRef<'_>) -> String {
+    let mut bytes = Vec::new();
+    write(value, &mut bytes).expect("writing to a Vec cannot fail");
+    String::from_utf8(bytes).expect("invalid text is written in hexadecimal")
+}
+
+/// Like [`exact`], for output that people read too: a real has the fewest digits that identify
+/// its value, and hexadecimal digits are lowercase.
+pub fn readable(value: ValueRef<'_>) -> String {
+    match value {
+        ValueRef::Real(real) if real.is_finite() => format!("{real:?}"),
+        ValueRef::Blob(_) => exact(value).to_ascii_lowercase(),
+        ValueRef::Text(bytes) if bytes.contains(&0) || str::from_utf8(bytes).is_err() => {
+            format!("CAST({} AS TEXT)", readable(ValueRef::Blob(bytes)))
+        }
+        _ => exact(value),
+    }
+}
+
+/// Puts text in single quotes, for messages and for places where SQL allows no expression.
+pub fn quote_text(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// Writes 17 significant digits, without trailing zeros. Fewer would be enough for this version, but older ones (seen
@@ -115,12 +140,6 @@ fn write_blob(bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn written(value: ValueRef<'_>) -> String {
-        let mut out = Vec::new();
-        write(value, &mut out).unwrap();
-        String::from_utf8(out).unwrap()
-    }
-
     #[test]
     fn values_are_written_as_exact_literals() {
         for (value, sql) in [
@@ -148,9 +167,9 @@ mod tests {
             (ValueRef::Blob(b""), "X''"),
             (ValueRef::Blob(b"\x00\xaf"), "X'00AF'"),
         ] {
-            assert_eq!(written(value), sql);
+            assert_eq!(exact(value), sql);
         }
         let long = vec![0x5a; HEX_CHUNK_BYTES + 1];
-        assert_eq!(written(ValueRef::Blob(&long)), format!("X'{}'", "5A".repeat(long.len())));
+        assert_eq!(exact(ValueRef::Blob(&long)), format!("X'{}'", "5A".repeat(long.len())));
     }
 }
