@@ -137,9 +137,9 @@ const MIGRATIONS: [(&str, i32, &str); 15] = [
     (
         "ALTER TABLE users ADD age CHECK (age IN (1, 2))",
         0,
-        "users loses: age CHECK (age IN (1, 2))",
+        "users: dropped column age; dropped CHECK (age IN (1, 2))",
     ),
-    ("ALTER TABLE users DROP team", 0, "users gains: team REFERENCES teams"),
+    ("ALTER TABLE users DROP team", 0, "added FOREIGN KEY (team) REFERENCES teams"),
     ("CREATE UNIQUE INDEX once ON Users(name)", 0, "index once is dropped"),
     ("DROP TRIGGER audit", 0, "trigger audit is created\n"),
     ("ALTER TABLE users ADD age", 0, "dependent objects: view feed"),

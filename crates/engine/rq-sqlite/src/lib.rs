@@ -134,7 +134,7 @@ pub use copy::missing::{Missing, missing_in_schema, needs_extension};
 pub use copy::script::{ScriptError, run_script};
 pub use copy::stored_state::stored_state;
 pub use copy::survey::{
-    Definition, TableRows, check_file, checkpoint_file, count_rows, examine_file, list_definitions,
+    TableRows, check_file, checkpoint_file, count_rows, examine_file, list_definitions,
 };
 pub use database::interrupted::{FileIdMismatch, repair_interrupted_replacement};
 pub use database::replace::{Arrival, ReplaceError, ReplaceReport, Replacer};

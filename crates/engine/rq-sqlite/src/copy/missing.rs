@@ -13,6 +13,7 @@ use std::{
 
 use rq_sql::{
     quote_identifier,
+    schema::ObjectKind,
     token::{Token, TokenKind, tokens},
 };
 use rusqlite::{Connection, ffi, functions::FunctionFlags, types::Null};
@@ -91,15 +92,15 @@ pub fn missing_in_schema(path: &Path) -> Result<Vec<Missing>, AdoptError> {
     let definitions = list_definitions(path)?;
     let connection = adopt::open(path)?;
     let mut candidates = BTreeMap::new();
-    for [object_type, object, sql] in &definitions {
-        for (kind, name) in references(sql) {
+    for object in &definitions {
+        for (kind, name) in references(&object.sql) {
             let key = (kind, name.to_ascii_lowercase());
             let entry =
                 candidates.entry(key).or_insert(Missing { kind, name, objects: BTreeSet::new() });
             entry.objects.insert(format!(
                 "{} {}",
-                object_type.to_uppercase(),
-                quote_identifier(object)
+                object.kind.as_str().to_uppercase(),
+                quote_identifier(&object.name)
             ));
         }
     }
@@ -123,12 +124,16 @@ pub fn missing_in_schema(path: &Path) -> Result<Vec<Missing>, AdoptError> {
     let mut functions = BTreeSet::new();
     // On a read-only file SQLite ignores triggers, but not temporary ones.
     drop(connection.pragma_update(None, "temp_store", "MEMORY"));
-    for trigger in definitions.iter().filter_map(|[.., sql]| sql.strip_prefix("CREATE TRIGGER ")) {
+    for trigger in
+        definitions.iter().filter_map(|object| object.sql.strip_prefix("CREATE TRIGGER "))
+    {
         drop(connection.execute(&format!("CREATE TEMP TRIGGER {trigger}"), []));
     }
-    for [_, table, sql] in definitions.iter().filter(|[kind, ..]| kind == "table" || kind == "view")
+    for object in definitions
+        .iter()
+        .filter(|object| matches!(object.kind, ObjectKind::Table | ObjectKind::View))
     {
-        find_functions(&connection, table, sql, &mut functions);
+        find_functions(&connection, &object.name, &object.sql, &mut functions);
     }
     candidates.retain(|(kind, name), _| *kind != Missing::FUNCTION || functions.contains(name));
     Ok(candidates.into_values().collect())

@@ -10,6 +10,7 @@ pub(crate) mod integrity;
 pub(crate) mod missing;
 mod postponed_keys;
 mod read_ahead;
+mod schema_model;
 pub(crate) mod script;
 pub(crate) mod stored_state;
 pub(crate) mod survey;

@@ -2,10 +2,13 @@
 
 use std::path::Path;
 
-use rq_sql::tables::{LIST_DEFINITIONS, LIST_TABLES, count_of};
+use rq_sql::{
+    schema::{ObjectKind, SchemaObject},
+    tables::{LIST_DEFINITIONS, LIST_TABLES, count_of},
+};
 
 use crate::{
-    connection::{Access, open_copy},
+    connection::{Access, name_at, open_copy},
     copy::adopt::{self, AdoptError},
     copy::integrity::CheckReport,
     error::SqliteError,
@@ -14,9 +17,6 @@ use crate::{
 
 /// A table and its number of rows; `None` if the module that stores them is missing here.
 pub type TableRows = (String, Option<u64>);
-
-/// The type, name and SQL of a table, index, view or trigger.
-pub type Definition = [String; 3];
 
 /// Moves the committed content of the WAL into a database that no other process uses.
 ///
@@ -76,15 +76,27 @@ pub fn count_rows(path: &Path) -> Result<Vec<TableRows>, AdoptError> {
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn list_definitions(path: &Path) -> Result<Vec<Definition>, AdoptError> {
+pub fn list_definitions(path: &Path) -> Result<Vec<SchemaObject>, AdoptError> {
     prepare_library()?;
     let connection = adopt::open(path)?;
-    let list = || -> Result<Vec<Definition>, SqliteError> {
-        let mut statement = connection.prepare(LIST_DEFINITIONS)?;
-        let rows = statement.query_map([], |row| Ok([row.get(0)?, row.get(1)?, row.get(2)?]))?;
-        Ok(rows.collect::<Result<_, _>>()?)
-    };
-    list().map_err(|error| AdoptError::Sqlite(error.message))
+    read_definitions(&connection)
+        .map_err(|error| AdoptError::Sqlite(SqliteError::from(error).message))
+}
+
+/// Lists the objects in the order of their creation.
+pub(super) fn read_definitions(
+    connection: &rusqlite::Connection,
+) -> rusqlite::Result<Vec<SchemaObject>> {
+    let mut statement = connection.prepare(&format!("{LIST_DEFINITIONS} ORDER BY rowid"))?;
+    let mut rows = statement.query([])?;
+    let mut objects = Vec::new();
+    while let Some(row) = rows.next()? {
+        if let Some(kind) = ObjectKind::parse(&name_at(row, 0)?) {
+            let (name, sql, table) = (name_at(row, 1)?, name_at(row, 2)?, name_at(row, 3)?);
+            objects.push(SchemaObject { kind, name, table, sql });
+        }
+    }
+    Ok(objects)
 }
 
 #[cfg(test)]

@@ -96,13 +96,16 @@ impl Comparison {
     /// The lost rows of a table that both sides have.
     fn lost_rows(&self, old: &Table, new: &Table, counts: RowCounts) -> Result<u64, DiffError> {
         let is_renumbered = match &new.rowid {
-            Some(rowid) if old.primary_key.is_empty() && old.sql != new.sql => {
+            Some(rowid) if old.definition.primary_key.is_empty() && old.sql != new.sql => {
                 self.after.count(new, &format!("{rowid} > {}", self.after.count(new, "1")?))? == 0
             }
             _ => false,
         };
         // An update looks like a deletion and an insertion if the row IDs are new, or if the key is the whole row.
-        if counts.inserted == 0 || is_renumbered || old.primary_key.len() == old.columns.len() {
+        if counts.inserted == 0
+            || is_renumbered
+            || old.definition.primary_key.len() == old.columns.len()
+        {
             return Ok(counts.deleted.saturating_sub(counts.inserted));
         }
         Ok(counts.deleted.min(self.missing_rows(old, new, true)?))
@@ -134,8 +137,8 @@ impl Comparison {
         let pair = TablePair::new(self, Some(old), Some(new));
         let mut ways = Vec::from_iter(trusts_keys.then(|| pair.keys.clone()));
         let mut values = old.columns.clone();
-        if values.len() > old.primary_key.len() {
-            values.retain(|name| position(&old.primary_key, name).is_none());
+        if values.len() > old.definition.primary_key.len() {
+            values.retain(|name| position(&old.definition.primary_key, name).is_none());
         }
         let common: Vec<_> =
             values.iter().filter(|name| position(&new.columns, name).is_some()).cloned().collect();

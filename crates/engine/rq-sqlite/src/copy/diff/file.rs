@@ -4,13 +4,14 @@ use std::{collections::BTreeMap, fmt::Display, path::Path};
 
 use rq_sql::{
     quote_identifier,
-    token::{Token, tokens},
+    schema::{ObjectKind, SchemaObject, TableDefinition},
 };
 use rusqlite::{Connection, Params, functions::FunctionFlags};
 
 use super::DiffError;
 use crate::{
     connection::{Access, VfsConnection, name_at, open_copy},
+    copy::survey::read_definitions,
     library::prepare_library,
 };
 
@@ -21,32 +22,25 @@ const COMPARABLE_MODULES: [&str; 6] = ["fts3", "fts4", "fts5", "rtree", "rtree_i
 pub(super) struct DatabaseFile {
     pub(super) connection: VfsConnection,
     name: String,
-    /// The definitions in the order of their creation, without those of shadow tables.
-    pub(super) objects: Vec<Object>,
+    /// The definitions in the order of their creation, without those of shadow tables. The
+    /// field `table` is in lowercase.
+    pub(super) objects: Vec<SchemaObject>,
+    /// The name and value of each field of the header that applications set.
+    pub(super) header: Vec<(&'static str, i64)>,
     /// The position in `objects` by type and lowercase name.
-    positions: BTreeMap<(String, String), usize>,
+    positions: BTreeMap<(ObjectKind, String), usize>,
     /// The tables by their lowercase names.
     pub(super) tables: BTreeMap<String, Table>,
     pub(super) is_utf8: bool,
-}
-
-/// A row of `sqlite_schema`, or a field of the header with the type `pragma`.
-#[derive(Debug)]
-pub(super) struct Object {
-    pub(super) kind: String,
-    pub(super) name: String,
-    /// The lowercase name of the table or view to which the object belongs.
-    pub(super) table: String,
-    pub(super) sql: String,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
     pub(super) name: String,
     pub(super) sql: String,
+    pub(super) definition: TableDefinition,
     /// The columns, without those that are generated.
     pub(super) columns: Vec<String>,
-    pub(super) primary_key: Vec<String>,
     /// A name under which the row ID can be read, if there is one.
     pub(super) rowid: Option<String>,
     pub(super) is_virtual: bool,
@@ -74,14 +68,18 @@ impl DatabaseFile {
         let positions = objects
             .iter()
             .enumerate()
-            .map(|(position, object)| (object.identity(), position))
+            .map(|(position, object)| (identity(object), position))
             .collect();
-        let tables = objects.iter().filter(|object| object.kind == "table");
+        let tables = objects.iter().filter(|object| object.kind == ObjectKind::Table);
         let tables = tables
             .map(|object| (object.table.clone(), Table::describe(&connection, object)))
             .collect();
         let is_utf8 = texts(&connection, "PRAGMA encoding", [])? == ["UTF-8"];
-        Ok(Self { connection, name: name.to_owned(), objects, positions, tables, is_utf8 })
+        let mut header = Vec::new();
+        for field in ["user_version", "application_id"] {
+            header.push((field, connection.pragma_query_value(None, field, |row| row.get(0))?));
+        }
+        Ok(Self { connection, name: name.to_owned(), objects, header, positions, tables, is_utf8 })
     }
 
     pub(super) fn table(&self, name: &str) -> Option<&Table> {
@@ -89,8 +87,8 @@ impl DatabaseFile {
     }
 
     /// This side's definition of an object of either side.
-    pub(super) fn definition(&self, object: &Object) -> Option<&str> {
-        self.positions.get(&object.identity()).map(|position| self.objects[*position].sql.as_str())
+    pub(super) fn definition(&self, object: &SchemaObject) -> Option<&str> {
+        self.positions.get(&identity(object)).map(|position| self.objects[*position].sql.as_str())
     }
 
     /// Runs a query about a table, whose name is the only parameter.
@@ -107,32 +105,38 @@ impl DatabaseFile {
             .map_err(|error| self.unreadable(table, error))
     }
 
+    /// The `AUTOINCREMENT` counter of a table, if there is one.
+    pub(super) fn counter(&self, table: &Table) -> Option<i64> {
+        let sql = "SELECT seq FROM sqlite_sequence WHERE name = ?";
+        self.connection.query_row(sql, [&table.name], |row| row.get(0)).ok()
+    }
+
     pub(super) fn unreadable(&self, table: &Table, reason: impl Display) -> DiffError {
         DiffError::Read(format!("{}: table {}: {reason}", self.name, table.name))
     }
 }
 
-impl Object {
-    fn identity(&self) -> (String, String) {
-        (self.kind.clone(), self.name.to_ascii_lowercase())
-    }
+fn identity(object: &SchemaObject) -> (ObjectKind, String) {
+    (object.kind, object.name.to_ascii_lowercase())
 }
 
 impl Table {
-    fn describe(connection: &Connection, object: &Object) -> Self {
-        let is_virtual = object.sql.starts_with("CREATE VIRTUAL");
+    fn describe(connection: &Connection, object: &SchemaObject) -> Self {
+        let definition = TableDefinition::parse(&object.sql).unwrap_or_default();
+        let is_virtual = definition.module.is_some();
         let mut table = Self {
             name: object.name.clone(),
             sql: object.sql.clone(),
+            definition,
             is_virtual,
             ..Self::default()
         };
         table.obstacle = match table.read_columns(connection) {
             Err(error) => Some(error.to_string()),
-            Ok(()) if is_virtual && !stores_rows(&object.sql) => {
+            Ok(()) if is_virtual && !stores_rows(&table.definition) => {
                 Some("the virtual table stores no rows of its own".to_owned())
             }
-            Ok(()) if table.primary_key.is_empty() && table.rowid.is_none() => {
+            Ok(()) if table.definition.primary_key.is_empty() && table.rowid.is_none() => {
                 Some("its columns hide the row ID".to_owned())
             }
             Ok(()) => None,
@@ -140,6 +144,7 @@ impl Table {
         table
     }
 
+    /// Queries SQLite, because only the module of a virtual table knows its columns.
     fn read_columns(&mut self, connection: &Connection) -> rusqlite::Result<()> {
         let names = |clause: &str| {
             texts(
@@ -149,7 +154,6 @@ impl Table {
             )
         };
         self.columns = names("WHERE hidden = 0")?;
-        self.primary_key = names("WHERE pk > 0 ORDER BY pk")?;
         let declared = names("")?;
         let select = |columns: &str| {
             connection
@@ -175,38 +179,18 @@ pub(super) fn position(names: &[String], name: &str) -> Option<usize> {
     names.iter().position(|candidate| candidate.eq_ignore_ascii_case(name))
 }
 
-fn stores_rows(definition: &str) -> bool {
-    let tokens: Vec<_> = tokens(definition).filter(Token::is_significant).collect();
-    let module =
-        tokens.windows(2).find(|pair| pair[0].is_word("USING")).and_then(|pair| pair[1].name());
-    module.is_some_and(|module| COMPARABLE_MODULES.contains(&module.to_ascii_lowercase().as_str()))
-        && !tokens.windows(2).any(|pair| pair[0].is_word("content") && pair[1].text == "=")
+fn stores_rows(table: &TableDefinition) -> bool {
+    table.module.as_deref().is_some_and(|module| COMPARABLE_MODULES.contains(&module))
+        && table.module_option("content").is_none()
 }
 
-fn read_objects(connection: &Connection) -> rusqlite::Result<Vec<Object>> {
-    let mut query = connection.prepare(
-        "SELECT type, name, lower(tbl_name), sql FROM sqlite_schema \
-         WHERE sql NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
-         AND tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow') ORDER BY rowid",
-    )?;
-    let rows = query.query_map([], |row| {
-        Ok(Object {
-            kind: row.get(0)?,
-            name: name_at(row, 1)?,
-            table: name_at(row, 2)?,
-            sql: name_at(row, 3)?,
-        })
-    })?;
-    let mut objects = rows.collect::<Result<Vec<_>, _>>()?;
-    for name in ["user_version", "application_id"] {
-        let value: i64 = connection.pragma_query_value(None, name, |row| row.get(0))?;
-        let sql = format!("PRAGMA {name} = {value}");
-        objects.push(Object {
-            kind: "pragma".to_owned(),
-            name: name.to_owned(),
-            table: String::new(),
-            sql,
-        });
+fn read_objects(connection: &Connection) -> rusqlite::Result<Vec<SchemaObject>> {
+    let shadow_tables =
+        texts(connection, "SELECT name FROM pragma_table_list WHERE type = 'shadow'", [])?;
+    let mut objects = read_definitions(connection)?;
+    objects.retain(|object| !shadow_tables.contains(&object.table));
+    for object in &mut objects {
+        object.table.make_ascii_lowercase();
     }
     Ok(objects)
 }

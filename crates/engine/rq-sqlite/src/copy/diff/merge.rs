@@ -43,8 +43,9 @@ impl<'a> TablePair<'a> {
         after: Option<&'a Table>,
     ) -> Self {
         let tables = [before, after];
-        let mut keys =
-            tables.map(|table| table.map(|table| table.primary_key.clone()).unwrap_or_default());
+        let mut keys = tables.map(|table| {
+            table.map(|table| table.definition.primary_key.clone()).unwrap_or_default()
+        });
         let mut common = Vec::new();
         if let [Some(before), Some(after)] = tables {
             match keys

@@ -11,11 +11,12 @@ mod script;
 use std::{collections::BTreeSet, io, path::Path};
 
 use rq_history::document::{RowCounts, RowDocument};
+use rq_sql::schema::{ObjectChange, SchemaObject};
 use thiserror::Error;
 
 pub use self::damage::{Damage, Violation};
 use self::{
-    file::{DatabaseFile, Object, Table},
+    file::{DatabaseFile, Table},
     merge::TablePair,
 };
 
@@ -44,6 +45,8 @@ pub struct SchemaChange {
     pub before: Option<String>,
     /// The new definition, unless the object was dropped.
     pub after: Option<String>,
+    /// How the columns and constraints of a table differ. If empty, only the definitions show that.
+    pub details: Vec<String>,
 }
 
 /// The summary of a comparison.
@@ -137,20 +140,44 @@ impl Comparison {
     }
 
     fn schema_changes(&self) -> Vec<SchemaChange> {
-        let created =
-            self.after.objects.iter().filter(|object| self.before.definition(object).is_none());
-        let objects = self.before.objects.iter().chain(created);
-        let change = |object: &Object| SchemaChange {
-            kind: object.kind.clone(),
-            name: object.name.clone(),
-            before: self.before.definition(object).map(str::to_owned),
-            after: self.after.definition(object).map(str::to_owned),
-        };
-        objects.filter(|object| self.is_redefined(object)).map(change).collect()
+        let mut changes = Vec::new();
+        for change in ObjectChange::in_text(&self.before.objects, &self.after.objects) {
+            if !change
+                .before
+                .iter()
+                .chain(&change.after)
+                .any(|object| self.is_selected(&object.table))
+            {
+                continue;
+            }
+            let mut details = change.details();
+            if change.is_only_spelling() {
+                details = vec!["only in quoting, case, comments or white space".to_owned()];
+            }
+            changes.push(SchemaChange {
+                kind: change.object().kind.to_string(),
+                name: change.object().name.clone(),
+                before: change.before.map(|object| object.sql.clone()),
+                after: change.after.map(|object| object.sql.clone()),
+                details,
+            });
+        }
+        for ((name, old), (_, new)) in self.before.header.iter().zip(&self.after.header) {
+            if old != new && self.selection.is_empty() {
+                changes.push(SchemaChange {
+                    kind: "pragma".to_owned(),
+                    name: (*name).to_owned(),
+                    before: Some(format!("PRAGMA {name} = {old}")),
+                    after: Some(format!("PRAGMA {name} = {new}")),
+                    details: Vec::new(),
+                });
+            }
+        }
+        changes
     }
 
     /// Whether an object of either side is selected, and is missing or different on the other side.
-    fn is_redefined(&self, object: &Object) -> bool {
+    fn is_redefined(&self, object: &SchemaObject) -> bool {
         self.is_selected(&object.table)
             && self.before.definition(object) != self.after.definition(object)
     }

@@ -10,11 +10,14 @@ use std::{
     io::{self, Write},
 };
 
-use rq_sql::{ValueRef, literal, quote_identifier};
+use rq_sql::{
+    ValueRef, literal, quote_identifier,
+    schema::{ObjectKind, SchemaObject},
+};
 
 use super::{
     Comparison, DiffError, Difference,
-    file::{Object, Table, position},
+    file::{Table, position},
     merge::{Row, TablePair},
 };
 use crate::copy::dump::{content_table, write_definition};
@@ -46,10 +49,10 @@ impl Comparison {
             .objects
             .iter()
             .chain(&self.after.objects)
-            .filter(|object| object.kind != "pragma" && self.is_redefined(object))
+            .filter(|object| self.is_redefined(object))
         {
             script.affected.insert(object.table.clone());
-            if matches!(object.kind.as_str(), "table" | "view") {
+            if matches!(object.kind, ObjectKind::Table | ObjectKind::View) {
                 script.replaced.insert(object.table.clone());
             }
         }
@@ -77,19 +80,19 @@ impl Comparison {
 
 impl<'a> Script<'a> {
     /// Whether the script drops an object of the first side, or creates one of the second.
-    fn is_rewritten(&self, object: &Object) -> bool {
+    fn is_rewritten(&self, object: &SchemaObject) -> bool {
         self.affected.contains(&object.table)
-            && (object.kind == "trigger"
+            && (object.kind == ObjectKind::Trigger
                 || self.replaced.contains(&object.table)
                 || self.comparison.is_redefined(object))
     }
 
     fn remove_old(&mut self) -> Result<(), DiffError> {
         let before = &self.comparison.before;
-        for kind in ["trigger", "index", "view", "table"] {
+        for kind in [ObjectKind::Trigger, ObjectKind::Index, ObjectKind::View, ObjectKind::Table] {
             for object in before.objects.iter().filter(|object| object.kind == kind) {
                 if self.is_rewritten(object)
-                    || (kind == "table" && self.affected.contains(&object.table))
+                    || (kind == ObjectKind::Table && self.affected.contains(&object.table))
                 {
                     self.fail_if(
                         &object.table,
@@ -102,12 +105,12 @@ impl<'a> Script<'a> {
                 let name = quote_identifier(&object.name);
                 if let Some(table) = before
                     .table(&object.name)
-                    .filter(|table| kind == "table" && table.obstacle.is_none())
+                    .filter(|table| kind == ObjectKind::Table && table.obstacle.is_none())
                 {
                     self.write_rows(Some(table), None)?;
                     self.fail_if(&object.table, &format!("EXISTS (SELECT 1 FROM {name})"))?;
                 }
-                writeln!(self.out, "DROP {} {name};", kind.to_uppercase())?;
+                writeln!(self.out, "DROP {} {name};", kind.as_str().to_uppercase())?;
             }
         }
         Ok(())
@@ -115,7 +118,7 @@ impl<'a> Script<'a> {
 
     fn add_new(&mut self) -> Result<(), DiffError> {
         let Comparison { before, after, .. } = self.comparison;
-        for kind in ["table", "index", "view", "trigger"] {
+        for kind in [ObjectKind::Table, ObjectKind::Index, ObjectKind::View, ObjectKind::Trigger] {
             for object in after.objects.iter().filter(|object| object.kind == kind) {
                 if self.is_rewritten(object) {
                     self.fail_if(&object.table, &format!("{} NOT NULL", definition_query(object)))?;
@@ -124,7 +127,7 @@ impl<'a> Script<'a> {
                 }
                 let table = after
                     .table(&object.name)
-                    .filter(|table| kind == "table" && table.obstacle.is_none());
+                    .filter(|table| kind == ObjectKind::Table && table.obstacle.is_none());
                 if let Some(table) = table.filter(|_| self.affected.contains(&object.table)) {
                     self.write_rows(
                         before
@@ -180,7 +183,7 @@ impl<'a> Script<'a> {
                     format!(
                         "{} = {}",
                         quote_identifier(&table.columns[column]),
-                        sql_value(new.column(column))
+                        literal::exact(new.column(column))
                     )
                 };
                 let assignments: Vec<_> = pair.changed_columns(old, new).map(assign).collect();
@@ -205,8 +208,9 @@ impl<'a> Script<'a> {
             };
             let cells =
                 new.identity().into_iter().filter(|_| new.key.is_empty()).chain(new.cells());
-            let (columns, values): (Vec<_>, Vec<_>) =
-                cells.map(|(column, value)| (quote_identifier(column), sql_value(value))).unzip();
+            let (columns, values): (Vec<_>, Vec<_>) = cells
+                .map(|(column, value)| (quote_identifier(column), literal::exact(value)))
+                .unzip();
             self.change_row(
                 table,
                 &format!(
@@ -221,6 +225,7 @@ impl<'a> Script<'a> {
     /// Whether hidden row IDs must be reproduced: they identify the rows with a NULL key, and a full-text index's documents.
     fn needs_rowids(&self, table: &Table, sides: [Option<&Table>; 2]) -> Result<bool, DiffError> {
         let nulls: Vec<_> = table
+            .definition
             .primary_key
             .iter()
             .map(|name| format!("{} IS NULL", quote_identifier(name)))
@@ -236,13 +241,8 @@ impl<'a> Script<'a> {
 
     /// Keeps an `AUTOINCREMENT` counter above the IDs that either side has used.
     fn raise_counter(&mut self, table: &Table) -> io::Result<()> {
-        let [before, after] = [&self.comparison.before, &self.comparison.after].map(|file| {
-            file.connection
-                .query_row("SELECT seq FROM sqlite_sequence WHERE name = ?", [&table.name], |row| {
-                    row.get::<_, i64>(0)
-                })
-                .ok()
-        });
+        let [before, after] =
+            [&self.comparison.before, &self.comparison.after].map(|file| file.counter(table));
         let (Some(counter), name) = (after.and(before.max(after)), text(&table.name)) else {
             return Ok(());
         };
@@ -278,7 +278,7 @@ impl<'a> Script<'a> {
             let Some(source) = after.objects.iter().find(|object| object.table == content) else {
                 continue;
             };
-            if source.kind != "view"
+            if source.kind != ObjectKind::View
                 && !self.affected.contains(&content)
                 && !self.affected.contains(&index.name.to_ascii_lowercase())
             {
@@ -347,7 +347,7 @@ fn exact_match(row: &Row<'_>, collations: &[String]) -> String {
         terms.push(format!(
             "{} = {}{}",
             quote_identifier(name),
-            sql_value(value),
+            literal::exact(value),
             collation.unwrap_or_default()
         ));
     }
@@ -356,7 +356,7 @@ fn exact_match(row: &Row<'_>, collations: &[String]) -> String {
         let name = quote_identifier(name);
         // The unary plus removes the column's affinity.
         let collation = if matches!(value, ValueRef::Text(_)) { " COLLATE BINARY" } else { "" };
-        pairs.push((format!("+{name}{collation}"), sql_value(value)));
+        pairs.push((format!("+{name}{collation}"), literal::exact(value)));
         match value {
             ValueRef::Integer(_) => pairs.push((format!("typeof({name})"), text("integer"))),
             ValueRef::Real(_) => pairs.push((format!("typeof({name})"), text("real"))),
@@ -368,20 +368,14 @@ fn exact_match(row: &Row<'_>, collations: &[String]) -> String {
     terms.join(" AND ")
 }
 
-fn definition_query(object: &Object) -> String {
+fn definition_query(object: &SchemaObject) -> String {
     format!(
         "(SELECT sql FROM sqlite_master WHERE type = {} AND name = {} COLLATE NOCASE)",
-        text(&object.kind),
+        text(object.kind.as_str()),
         text(&object.name)
     )
 }
 
 fn text(text: &str) -> String {
-    sql_value(ValueRef::Text(text.as_bytes()))
-}
-
-fn sql_value(value: ValueRef<'_>) -> String {
-    let mut bytes = Vec::new();
-    literal::write(value, &mut bytes).expect("writing to a Vec cannot fail");
-    String::from_utf8(bytes).expect("a literal is UTF-8")
+    literal::exact(ValueRef::Text(text.as_bytes()))
 }

@@ -2,16 +2,13 @@
 
 use std::path::Path;
 
-use rq_sql::token::{Token, TokenKind, tokens};
+use rq_sql::{
+    schema::{ObjectKind, SchemaObject, compare_schemas, single_line},
+    token::{Token, tokens},
+};
 
-use super::{
-    restore::TableRestore,
-    schema_model::{SchemaModel, table_of},
-};
-use crate::copy::{
-    adopt::AdoptError,
-    survey::{Definition, list_definitions},
-};
+use super::restore::TableRestore;
+use crate::copy::{adopt::AdoptError, schema_model::SchemaModel, survey::list_definitions};
 
 /// The effects of a [`TableRestore`] on the schema, as phrases for the operator.
 #[derive(Debug, Default)]
@@ -38,7 +35,7 @@ impl RestoreImpact {
         }
         let source = list_definitions(source)?;
         let is_selected =
-            |object: &&Definition| restore.tables.iter().any(|it| belongs_to(object, it));
+            |object: &&SchemaObject| restore.tables.iter().any(|it| belongs_to(object, it));
         let restored: Vec<_> = source.iter().filter(is_selected).collect();
         let (replaced, kept): (Vec<_>, Vec<_>) =
             restore.target_schema.iter().partition(is_selected);
@@ -47,7 +44,7 @@ impl RestoreImpact {
         let dependents: Vec<_> = kept.iter().copied().filter(|it| uses_any(it, &changed)).collect();
         impact.dependents = dependents.iter().copied().map(describe).collect();
 
-        let model = |schema: Vec<&Definition>| {
+        let model = |schema: Vec<&SchemaObject>| {
             SchemaModel::new(schema).map_err(|error| AdoptError::Sqlite(error.message))
         };
         let result = model([&restored[..], &kept].concat())?;
@@ -68,87 +65,45 @@ impl RestoreImpact {
     }
 }
 
-fn describe([kind, name, _]: &Definition) -> String {
-    if kind == "table" { format!("a foreign key of {name}") } else { format!("{kind} {name}") }
+fn describe(SchemaObject { kind, name, .. }: &SchemaObject) -> String {
+    if *kind == ObjectKind::Table {
+        format!("a foreign key of {name}")
+    } else {
+        format!("{kind} {name}")
+    }
 }
 
 /// Whether the object is the table, or one of its indexes or triggers.
-fn belongs_to([kind, name, sql]: &Definition, table: &str) -> bool {
-    match kind.as_str() {
-        "table" => name.eq_ignore_ascii_case(table),
-        "view" => false,
-        _ => table_of(sql).is_some_and(|it| it.eq_ignore_ascii_case(table)),
-    }
+fn belongs_to(object: &SchemaObject, table: &str) -> bool {
+    object.kind != ObjectKind::View && object.table.eq_ignore_ascii_case(table)
 }
 
 /// Whether a view, a trigger or a foreign key mentions one of these lowercase names.
-fn uses_any([kind, _, sql]: &Definition, names: &[String]) -> bool {
-    let tokens: Vec<_> = tokens(sql).filter(Token::is_significant).collect();
+fn uses_any(object: &SchemaObject, names: &[String]) -> bool {
+    let tokens: Vec<_> = tokens(&object.sql).filter(Token::is_significant).collect();
     tokens.windows(2).any(|pair| {
-        (kind == "view" || kind == "trigger" || pair[0].is_word("REFERENCES"))
-            && pair[1].name().is_some_and(|it| names.contains(&it.to_ascii_lowercase()))
+        (matches!(object.kind, ObjectKind::View | ObjectKind::Trigger)
+            || pair[0].is_word("REFERENCES"))
+            && pair[1].name().is_some_and(|name| names.contains(&name.to_ascii_lowercase()))
     })
 }
 
-fn differences(current: &[&Definition], restored: &[&Definition]) -> Vec<String> {
-    let is_same = |one: &Definition, other: &Definition| {
-        one[0] == other[0] && one[1].eq_ignore_ascii_case(&other[1])
-    };
+fn differences(current: &[&SchemaObject], restored: &[&SchemaObject]) -> Vec<String> {
+    let current: Vec<_> = current.iter().copied().cloned().collect();
+    let restored: Vec<_> = restored.iter().copied().cloned().collect();
     let mut found = Vec::new();
-    for object @ [kind, name, sql] in current.iter().copied() {
-        match restored.iter().find(|it| is_same(it, object)) {
-            None => found.push(format!("{kind} {name} is dropped")),
-            Some([.., older]) if normalize(older) == normalize(sql) => {}
-            Some([.., older]) => {
-                let count = found.len();
-                for (verb, one, other) in [("loses", sql, older), ("gains", older, sql)] {
-                    let others: Vec<_> = clauses(other).into_iter().map(normalize).collect();
-                    let mut own = clauses(one);
-                    own.retain(|it| !others.contains(&normalize(it)));
-                    if kind == "table" && !own.is_empty() {
-                        found.push(format!("table {name} {verb}: {}", one_line(&own.join(", "))));
-                    }
-                }
-                if found.len() == count {
-                    found.push(format!("{kind} {name} becomes: {}", one_line(older)));
-                }
-            }
-        }
-    }
-    for object @ [kind, name, _] in restored.iter().copied() {
-        let is_on_existing =
-            current.iter().any(|[kind, table, _]| kind == "table" && belongs_to(object, table));
-        if is_on_existing && !current.iter().any(|it| is_same(it, object)) {
+    for change in compare_schemas(&current, &restored) {
+        let SchemaObject { kind, name, table, sql } = change.object();
+        let details = change.details();
+        if change.after.is_none() {
+            found.push(format!("{kind} {name} is dropped"));
+        } else if !details.is_empty() {
+            found.push(format!("{kind} {name}: {}", details.join("; ")));
+        } else if change.before.is_some() {
+            found.push(format!("{kind} {name} becomes: {}", single_line(sql)));
+        } else if current.iter().any(|object| object.is(ObjectKind::Table, table)) {
             found.push(format!("{kind} {name} is created"));
         }
     }
     found
-}
-
-/// The columns, constraints and options in the definition of a table.
-fn clauses(sql: &str) -> Vec<&str> {
-    let mut depth = 0;
-    let mut borders = Vec::new();
-    for token in tokens(sql) {
-        depth += i32::from(token.kind == TokenKind::OpenParenthesis);
-        if depth == 1 && ["(", ",", ")"].contains(&token.text) {
-            borders.push(token.start);
-        }
-        depth -= i32::from(token.kind == TokenKind::CloseParenthesis);
-    }
-    borders.push(sql.len());
-    borders.windows(2).map(|it| sql[it[0] + 1..it[1]].trim()).filter(|it| !it.is_empty()).collect()
-}
-
-/// The tokens, without the spacing, case and quoting that rebuilding a table may change.
-fn normalize(sql: &str) -> Vec<String> {
-    let word = |token: Token<'_>| match token.name() {
-        Some(name) if !token.text.starts_with('\'') => name.to_ascii_lowercase(),
-        _ => token.text.to_owned(),
-    };
-    tokens(sql).filter(Token::is_significant).map(word).collect()
-}
-
-fn one_line(sql: &str) -> String {
-    sql.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -32,7 +32,6 @@
 
 mod impact;
 mod restore;
-mod schema_model;
 
 use std::{
     collections::HashSet,

@@ -9,12 +9,15 @@ use std::{
 };
 
 use rq_sql::{
-    ValueRef, quote_identifier,
+    ValueRef,
+    literal::quote_text,
+    quote_identifier,
+    schema::{ObjectKind, SchemaObject, TableDefinition},
     token::{Token, tokens},
 };
 
-use super::{CHUNK_BYTES, Dump, DumpError, Table, open, schema_model::SchemaModel, text};
-use crate::copy::survey::Definition;
+use super::{CHUNK_BYTES, Dump, DumpError, Table, open, text};
+use crate::copy::schema_model::SchemaModel;
 
 /// The prefix under which a counter outlasts `DROP TABLE` in `sqlite_sequence`. No table can have such a name.
 const SAVED_COUNTER: &str = "sqlite_saved_";
@@ -30,7 +33,7 @@ pub struct TableRestore {
     /// change other tables on behalf of a copy.
     pub new_name: Option<String>,
     /// The schema of the database on which the script will run.
-    pub target_schema: Vec<Definition>,
+    pub target_schema: Vec<SchemaObject>,
 }
 
 impl TableRestore {
@@ -118,7 +121,7 @@ impl TableRestore {
             && self
                 .target_schema
                 .iter()
-                .any(|[_, name, sql]| name.eq_ignore_ascii_case(table) && has_counter(sql))
+                .any(|object| object.is(ObjectKind::Table, table) && has_counter(&object.sql))
     }
 
     /// Sets the counter to the highest ID that is known to have been used.
@@ -134,10 +137,9 @@ impl TableRestore {
         writeln!(dump.out, "INSERT INTO sqlite_sequence VALUES({saved}, {counter});")?;
         // The counter of a dropped table is lost, but other tables may still refer to its later rows.
         if self.target_name(table) == table && !self.replaces_counter(table) {
-            let kept = self
-                .target_schema
-                .iter()
-                .filter(|[_, name, _]| !self.tables.iter().any(|it| it.eq_ignore_ascii_case(name)));
+            let kept = self.target_schema.iter().filter(|object| {
+                !self.tables.iter().any(|table| table.eq_ignore_ascii_case(&object.name))
+            });
             let references = SchemaModel::new(kept).and_then(|model| model.references(table, &key));
             for reference in references.map_err(|error| {
                 error.into_open_error(Path::new(table), "listing the foreign keys")
@@ -194,13 +196,13 @@ impl TableRestore {
             .iter()
             .filter(|table| content_table(&table.sql).is_some_and(|it| !is_replaced(&it)));
         let changed = self.changed_names();
-        let of_target = self.target_schema.iter().filter(|[_, name, sql]| {
+        let of_target = self.target_schema.iter().filter(|SchemaObject { name, sql, .. }| {
             !is_replaced(name)
                 && content_table(sql).is_some_and(|it| changed.contains(&it.to_ascii_lowercase()))
         });
         of_source
             .map(|table| self.target_name(&table.name))
-            .chain(of_target.map(|[_, name, _]| name.clone()))
+            .chain(of_target.map(|index| index.name.clone()))
             .collect()
     }
 
@@ -211,36 +213,34 @@ impl TableRestore {
         }
         let mut names: Vec<String> = self.tables.iter().map(|it| it.to_ascii_lowercase()).collect();
         loop {
-            let view = self.target_schema.iter().find(|[kind, name, sql]| {
-                kind == "view"
-                    && !names.contains(&name.to_ascii_lowercase())
-                    && tokens(sql).any(|token| {
-                        token.name().is_some_and(|it| names.contains(&it.to_ascii_lowercase()))
-                    })
-            });
-            let Some([_, name, _]) = view else { return names };
-            names.push(name.to_ascii_lowercase());
+            let view =
+                self.target_schema.iter().find(|SchemaObject { kind, name, sql, .. }| {
+                    *kind == ObjectKind::View
+                        && !names.contains(&name.to_ascii_lowercase())
+                        && tokens(sql).any(|token| {
+                            token.name().is_some_and(|it| names.contains(&it.to_ascii_lowercase()))
+                        })
+                });
+            let Some(view) = view else { return names };
+            names.push(view.name.to_ascii_lowercase());
         }
     }
 }
 
 fn has_counter(sql: &str) -> bool {
-    !sql.starts_with("CREATE VIRTUAL") && tokens(sql).any(|token| token.is_word("AUTOINCREMENT"))
+    TableDefinition::parse(sql).is_some_and(|table| table.has_autoincrement)
 }
 
 /// The names of a table's counter and of its saved values, as SQL literals.
 fn counter_names(table: &str) -> [String; 2] {
-    ["", SAVED_COUNTER].map(|prefix| format!("'{prefix}{}'", table.replace('\'', "''")))
+    ["", SAVED_COUNTER].map(|prefix| quote_text(&format!("{prefix}{table}")))
 }
 
 /// The external content table in the definition of an FTS4 or FTS5 table.
 pub(crate) fn content_table(sql: &str) -> Option<String> {
-    let tokens: Vec<_> = tokens(sql).filter(Token::is_significant).collect();
-    let module =
-        tokens.windows(2).find(|pair| pair[0].is_word("USING"))?[1].name()?.to_ascii_lowercase();
-    let option = tokens.windows(3).find(|it| it[0].is_word("content") && it[1].text == "=")?;
-    let name = option[2].name()?;
-    (matches!(module.as_str(), "fts4" | "fts5") && !name.is_empty()).then(|| name.into_owned())
+    let table = TableDefinition::parse(sql)?;
+    let is_full_text = matches!(table.module.as_deref(), Some("fts4" | "fts5"));
+    table.module_option("content").filter(|name| is_full_text && !name.is_empty())
 }
 
 /// Renames a table or index in a stored `CREATE TABLE` or `CREATE INDEX`. A column of the same name is not changed.

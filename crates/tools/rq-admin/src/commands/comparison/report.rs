@@ -21,10 +21,18 @@ pub(super) fn summary(difference: &Difference) -> Report {
             _ => "changed",
         };
         _ = writeln!(definitions, "{} {} {effect}", change.kind, one_line(&change.name));
-        for (sign, sql) in [('-', &change.before), ('+', &change.after)] {
-            definitions.extend(sql.as_ref().map(|sql| format!("  {sign} {}\n", one_line(sql))));
+        for detail in &change.details {
+            _ = writeln!(definitions, "  {}", one_line(detail));
         }
-        schema.push(json!({ "type": change.kind, "name": change.name, "change": effect, "before": change.before, "after": change.after }));
+        if change.details.is_empty() {
+            for (sign, sql) in [('-', &change.before), ('+', &change.after)] {
+                definitions.extend(sql.as_ref().map(|sql| format!("  {sign} {}\n", one_line(sql))));
+            }
+        }
+        schema.push(json!({
+            "type": change.kind, "name": change.name, "change": effect,
+            "before": change.before, "after": change.after, "details": change.details,
+        }));
     }
     sections.push(definitions);
     if !difference.tables.is_empty() {

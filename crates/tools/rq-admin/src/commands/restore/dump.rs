@@ -4,6 +4,7 @@ use std::fs::File;
 
 use rq_blob::encryption::Identities;
 use rq_client::Client;
+use rq_sql::schema::ObjectKind;
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -36,11 +37,11 @@ pub(super) async fn into_database(
     let dumped = rq_sqlite::list_definitions(&fetched.path)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{name}: {error}")))?;
     let mut lacking = definitions_of_cluster(client).await?;
-    lacking.retain(|[kind, table, _]| {
-        kind == "table" && dumped.iter().all(|[_, other, _]| other != table)
+    lacking.retain(|object| {
+        object.kind == ObjectKind::Table && dumped.iter().all(|other| other.name != object.name)
     });
     if !lacking.is_empty() {
-        let tables: Vec<_> = lacking.into_iter().map(|[_, table, _]| table).collect();
+        let tables: Vec<_> = lacking.into_iter().map(|table| table.name).collect();
         warn(&format!("the restore removes the tables that {name} lacks: {}", tables.join(", ")));
     }
     // The open file stays readable after its directory is removed.

@@ -3,6 +3,7 @@
 use rq_api::{params::Params, results::Cell};
 use rq_client::{Client, Statement};
 use rq_mount_protocol::directory::APPLICATION_ID;
+use rq_sql::schema::{ObjectKind, SchemaObject};
 use rq_terminal::{
     failure::{Exit, Failure},
     results::first_rows,
@@ -28,13 +29,14 @@ pub(super) async fn stores_directories(client: &Client) -> Result<bool, Failure>
     Ok(first_rows(received).is_ok_and(|rows| rows == [[Cell::Integer(APPLICATION_ID.into())]]))
 }
 
-/// Lists the type, name and SQL of those objects.
-pub(super) async fn definitions_of_cluster(
-    client: &Client,
-) -> Result<Vec<rq_sqlite::Definition>, Failure> {
+/// Lists the tables, indexes, views and triggers of the database.
+pub(crate) async fn definitions_of_cluster(client: &Client) -> Result<Vec<SchemaObject>, Failure> {
     let statement = Statement::new(rq_sql::tables::LIST_DEFINITIONS);
     let rows = first_rows(client.query(&[statement], &Params::default()).await?)?;
     let text = |cell: Cell| if let Cell::Text(text) = cell { text } else { String::new() };
-    let texts = rows.into_iter().map(|row| row.into_iter().take(3).map(text).collect::<Vec<_>>());
-    Ok(texts.filter_map(|row| row.try_into().ok()).collect())
+    let object = |row: Vec<Cell>| {
+        let [kind, name, sql, table] = <[Cell; 4]>::try_from(row).ok()?.map(text);
+        Some(SchemaObject { kind: ObjectKind::parse(&kind)?, name, table, sql })
+    };
+    Ok(rows.into_iter().filter_map(object).collect())
 }

@@ -8,8 +8,11 @@ use rq_api::{
     status::friendly_bytes,
 };
 use rq_client::{Client, Statement};
-use rq_sql::tables::{LIST_TABLES, count_of};
-use rq_sqlite::{Definition, TableRows, count_rows, list_definitions};
+use rq_sql::{
+    schema::{ObjectChange, ObjectKind, SchemaObject},
+    tables::{LIST_TABLES, count_of},
+};
+use rq_sqlite::{TableRows, count_rows, list_definitions};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Report, table},
@@ -40,12 +43,6 @@ use crate::{
 /// A table's row count in the backup and in the cluster. The outer `None` means that the table is missing, the inner
 /// one that its rows cannot be counted.
 type RowCounts = (Option<Option<u64>>, Option<Option<u64>>);
-
-/// An object's definition in the backup and in the cluster; `None` where it is missing.
-type DefinitionPair = (Option<String>, Option<String>);
-
-/// Definitions by type and name.
-type Definitions = BTreeMap<(String, String), DefinitionPair>;
 
 /// `restore plan`.
 pub async fn plan(context: &Context, from: &RestoreFrom) -> Result<(), Failure> {
@@ -97,7 +94,8 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
     let querying =
         async { Ok((count_in_cluster(&client).await?, definitions_of_cluster(&client).await?)) };
     let (in_cluster, there) = unless_stopped(querying, "nothing was changed").await?;
-    let differing = differing(defined, there);
+    let mut differing = ObjectChange::in_text(&there, &defined);
+    differing.sort_by_key(|change| (change.object().kind.as_str(), &change.object().name));
     let mut tables = BTreeMap::<String, RowCounts>::new();
     for (name, rows) in in_copy {
         tables.entry(name).or_default().0 = Some(rows);
@@ -124,7 +122,12 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
     if !in_cluster.is_empty() {
         text += &format!("\n{}\n", diff_hint(context, std::slice::from_ref(&copy.path), &[]));
     }
-    let definition = |((kind, name), (copy, cluster)): (&(String, String), &(_, _))| json!({ "type": kind, "name": name, "in_copy": copy, "in_cluster": cluster });
+    let definition = |change: &ObjectChange<'_>| {
+        let SchemaObject { kind, name, .. } = change.object();
+        let [cluster, copy] =
+            [change.before, change.after].map(|side| side.map(|object| &object.sql));
+        json!({ "type": kind.as_str(), "name": name, "in_copy": copy, "in_cluster": cluster })
+    };
     let data = |(name, (copy, cluster)): (&String, &RowCounts)| {
         json!({ "name": name, "in_copy": copy.is_some(), "rows_in_copy": copy.flatten(),
             "in_cluster": cluster.is_some(), "rows_in_cluster": cluster.flatten() })
@@ -150,7 +153,7 @@ async fn plan_backup(context: &Context, copy: BackupFile) -> Result<(), Failure>
 fn append_changes(
     text: &mut String,
     tables: &BTreeMap<String, RowCounts>,
-    differing: &Definitions,
+    differing: &[ObjectChange<'_>],
 ) {
     let row = |(name, (copy, cluster)): (&String, &RowCounts)| {
         vec![name.clone(), shown(*copy), shown(*cluster), change(*copy, *cluster)]
@@ -206,26 +209,12 @@ fn change(copy: Option<Option<u64>>, cluster: Option<Option<u64>>) -> String {
     }
 }
 
-/// Returns the definitions that differ between the backup and the cluster.
-fn differing(copy: Vec<Definition>, cluster: Vec<Definition>) -> Definitions {
-    let mut all = Definitions::new();
-    for [kind, name, sql] in copy {
-        all.entry((kind, name)).or_default().0 = Some(sql);
-    }
-    for [kind, name, sql] in cluster {
-        all.entry((kind, name)).or_default().1 = Some(sql);
-    }
-    all.retain(|_, (copy, cluster)| copy != cluster);
-    all
-}
-
 /// Describes the change to a definition. Added and removed tables are listed with their row counts instead.
-fn changed(
-    ((kind, name), (copy, cluster)): (&(String, String), &DefinitionPair),
-) -> Option<Vec<String>> {
-    let effect = match (copy, cluster) {
+fn changed(change: &ObjectChange<'_>) -> Option<Vec<String>> {
+    let SchemaObject { kind, name, .. } = change.object();
+    let effect = match (change.after, change.before) {
         (Some(_), Some(_)) => "changed",
-        _ if kind == "table" => return None,
+        _ if *kind == ObjectKind::Table => return None,
         (Some(_), None) => "new",
         (None, _) => "gone",
     };

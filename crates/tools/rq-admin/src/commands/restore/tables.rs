@@ -10,6 +10,7 @@ use rq_api::{
     results::{Cell, StatementResult},
 };
 use rq_client::{Client, Statement, Upload};
+use rq_sql::{literal::quote_text, schema::ObjectKind};
 use rq_sqlite::{RestoreImpact, TableRestore};
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -55,9 +56,8 @@ impl Selection {
     /// Checks that the restore drops no table beyond those that the user has agreed to replace.
     async fn expect_no_new_table(&self, client: &Client) -> Result<(), Failure> {
         let schema = definitions_of_cluster(client).await?;
-        let exists = |table: &&String| {
-            schema.iter().any(|[kind, name, _]| kind == "table" && name.eq_ignore_ascii_case(table))
-        };
+        let exists =
+            |table: &&String| schema.iter().any(|object| object.is(ObjectKind::Table, table));
         let mut added = self.restore.tables.iter().filter(|table| !self.replaced.contains(table));
         match added.find(exists).filter(|_| self.restore.new_name.is_none()) {
             None => Ok(()),
@@ -196,7 +196,9 @@ async fn select(
         source.write_temporary(context).await?;
     let target_schema = definitions_of_cluster(client).await?;
     let exists = |name: &str| {
-        target_schema.iter().any(|[kind, it, _]| kind != "trigger" && it.eq_ignore_ascii_case(name))
+        target_schema.iter().any(|object| {
+            object.kind != ObjectKind::Trigger && object.name.eq_ignore_ascii_case(name)
+        })
     };
     if let Some(name) = from.new_name.as_ref().filter(|name| exists(name)) {
         return Err(Failure::new(
@@ -300,8 +302,7 @@ async fn send(
 
 /// Warns about the foreign keys from and to these tables that do not hold, and returns them.
 async fn check_foreign_keys(client: &Client, tables: &[String]) -> Result<Vec<Value>, Failure> {
-    let names: Vec<_> =
-        tables.iter().map(|name| format!("'{}'", name.replace('\'', "''"))).collect();
+    let names: Vec<_> = tables.iter().map(|name| quote_text(name)).collect();
     let restored = format!("COLLATE NOCASE IN ({})", names.join(", "));
     let sql = format!(
         "WITH related AS MATERIALIZED (

@@ -2,15 +2,13 @@
 
 use rq_sql::{
     quote_identifier,
-    token::{Token, tokens},
+    schema::{ObjectKind, SchemaObject},
+    token::tokens,
 };
 use rusqlite::{Connection, config::DbConfig, functions::FunctionFlags, types::Null};
 
 use crate::{
-    copy::{
-        missing::{add_placeholder_collation, missing_function},
-        survey::Definition,
-    },
+    copy::missing::{add_placeholder_collation, missing_function},
     error::SqliteError,
 };
 
@@ -20,7 +18,7 @@ pub(super) struct SchemaModel(Connection);
 impl SchemaModel {
     /// Builds the model. The library must be prepared.
     pub(super) fn new<'a>(
-        schema: impl IntoIterator<Item = &'a Definition>,
+        schema: impl IntoIterator<Item = &'a SchemaObject>,
     ) -> Result<Self, SqliteError> {
         let model = Self(Connection::open_in_memory()?);
         model.0.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, false)?;
@@ -28,29 +26,30 @@ impl SchemaModel {
         // Triggers are tested one at a time, but those on views make the views writable for the others.
         let mut schema: Vec<_> = schema
             .into_iter()
-            .filter(|[kind, _, sql]| kind != "trigger" || is_instead_of(sql))
+            .filter(|object| object.kind != ObjectKind::Trigger || is_instead_of(&object.sql))
             .collect();
         // A virtual table creates its own shadow tables.
-        schema.sort_by_key(|[kind, _, sql]| {
-            (!sql.starts_with("CREATE VIRTUAL"), kind != "table", kind == "trigger")
-        });
-        for [.., sql] in schema {
+        schema.sort_by_key(|object| (!object.sql.starts_with("CREATE VIRTUAL"), object.kind));
+        for object in schema {
             // If an object cannot be created, the checks of its dependents fail.
-            drop(model.execute(sql));
+            drop(model.execute(&object.sql));
         }
         Ok(model)
     }
 
     /// Checks a view, a trigger, or the foreign keys of a table. The second result is that without SQLite's rule by
     /// which the double-quoted name of a missing column is a string.
-    pub(super) fn check(&self, [kind, name, sql]: &Definition) -> [Result<(), String>; 2] {
+    pub(super) fn check(&self, object: &SchemaObject) -> [Result<(), String>; 2] {
+        let name = &object.name;
         let check = |allows_strings| {
             self.0.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, allows_strings)?;
-            match kind.as_str() {
-                "view" => self.compile(&format!("SELECT * FROM {}", quote_identifier(name))),
-                "trigger" => self.check_trigger(name, sql),
-                "table" => self.check_foreign_keys(name),
-                _ => Ok(()),
+            match object.kind {
+                ObjectKind::View => {
+                    self.compile(&format!("SELECT * FROM {}", quote_identifier(name)))
+                }
+                ObjectKind::Trigger => self.check_trigger(object),
+                ObjectKind::Table => self.check_foreign_keys(name),
+                ObjectKind::Index => Ok(()),
             }
         };
         [true, false].map(|allows_strings| check(allows_strings).map_err(|error| error.message))
@@ -79,9 +78,9 @@ impl SchemaModel {
         self.compile(&format!("PRAGMA foreign_key_check({})", quote_identifier(table)))
     }
 
-    fn check_trigger(&self, name: &str, sql: &str) -> Result<(), SqliteError> {
-        let table = table_of(sql).unwrap_or_default();
-        let quoted = quote_identifier(&table);
+    fn check_trigger(&self, trigger: &SchemaObject) -> Result<(), SqliteError> {
+        let SchemaObject { name, table, sql, .. } = trigger;
+        let quoted = quote_identifier(table);
         let event = tokens(sql).find_map(|token| {
             ["INSERT", "UPDATE", "DELETE"].into_iter().find(|it| token.is_word(it))
         });
@@ -90,7 +89,7 @@ impl SchemaModel {
             Some("UPDATE") => {
                 self.compile(&format!("SELECT * FROM {quoted}"))?;
                 let query = r#"SELECT group_concat(format('"%w" = NULL', name)) FROM pragma_table_info(?1)"#;
-                let assignments: String = self.0.query_row(query, [&table], |row| row.get(0))?;
+                let assignments: String = self.0.query_row(query, [table], |row| row.get(0))?;
                 format!("UPDATE {quoted} SET {assignments}")
             }
             _ => format!("DELETE FROM {quoted}"),
@@ -130,13 +129,4 @@ impl SchemaModel {
 
 fn is_instead_of(trigger: &str) -> bool {
     tokens(trigger).take_while(|token| !token.is_word("ON")).any(|token| token.is_word("INSTEAD"))
-}
-
-/// The table in the definition of an index or a trigger.
-pub(super) fn table_of(sql: &str) -> Option<String> {
-    let mut rest =
-        tokens(sql).filter(Token::is_significant).skip_while(|token| !token.is_word("ON"));
-    let first = rest.nth(1)?;
-    let table = if rest.next()?.text == "." { rest.next()? } else { first };
-    Some(table.name()?.into_owned())
 }
