@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use rq_tests::{Request, cluster::Cluster, wait_until};
+use rq_tests::{Node, Request, cluster::Cluster, wait_until};
 use serde_json::Value;
 
 use crate::desk::Desk;
@@ -47,4 +47,21 @@ fn scans_stand_out_and_a_forwarded_read_is_attributed_and_cancelled() {
     desk.ok(&format!("{cancel} --yes"));
     assert!(read.join().unwrap().contains("query cancelled"));
     desk.expect(&cancel, 9, "no read");
+}
+
+#[test]
+fn top_shows_the_write_that_blocks_the_others() {
+    let (mut node, mut desk) =
+        (Node::builder().flags(["-limit-write-steps", "0"]).start(), Desk::new());
+    desk.connect(&node);
+    let endless = r#"["CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"]"#;
+    let mut connection = node.connect();
+    let write =
+        thread::spawn(move || drop(connection.request(&Request::post("/db/execute", endless))));
+    wait_until("the write is listed", || {
+        let screen = desk.ok("rqctl top --once");
+        screen.lines().any(|line| line.contains("  write  ") && line.contains("CREATE TABLE t"))
+    });
+    node.kill();
+    write.join().unwrap();
 }

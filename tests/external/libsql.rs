@@ -33,6 +33,8 @@ const USERS: &str = r#"[
 ]"#;
 
 const TOKEN: &str = "app:secret";
+/// [`TOKEN`] as the value of a header.
+const AUTHORIZATION: &str = "Basic YXBwOnNlY3JldA==";
 
 /// The tests of this module.
 pub(crate) fn suites() -> Vec<Suite> {
@@ -274,6 +276,7 @@ fn run_across_a_failover(application: &mut Command) {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let killed = lines.any(|line| line.unwrap() == KILL_REQUEST).then(|| {
         assert_eq!(balances(cluster.node(follower)), json!([[100], [100]]), "before the commit");
+        expect_valid_statistics(cluster.node(follower));
         // If the application's own node has become the leader, it must stop being that first.
         let leader = cluster.wait("leadership is not transferred", || {
             let leader = cluster.leader()?;
@@ -294,11 +297,30 @@ fn run_across_a_failover(application: &mut Command) {
     cluster.assert_equal_images();
 }
 
+/// Checks that the statistics show a library's queries as SQL, without the names of savepoints.
+fn expect_valid_statistics(node: &Node) {
+    let request = Request::new("GET", "/db/statements?members", "");
+    let list = node.request(&request.header("Authorization", AUTHORIZATION)).json();
+    let parser = rusqlite::Connection::open_in_memory().unwrap();
+    let statements = list["statements"].as_array().unwrap();
+    assert!(!statements.is_empty());
+    for counts in statements.iter().filter(|counts| counts["errors"] == 0) {
+        let sql = counts["sql"].as_str().unwrap().to_uppercase();
+        if ["SELECT", "INSERT", "UPDATE", "DELETE"].iter().any(|verb| sql.starts_with(verb)) {
+            let error = format!("{:?}", parser.prepare(&sql).err());
+            assert!(
+                !error.contains("syntax error") && !sql.contains("RETURNING ?"),
+                "{sql}: {error}"
+            );
+        }
+        assert!(!sql.starts_with("SAVEPOINT") || sql == "SAVEPOINT ?", "{sql}");
+    }
+}
+
 fn balances(node: &Node) -> Value {
     let query = r#"["SELECT balance FROM accounts ORDER BY id"]"#;
     let request = Request::post("/db/query?level=linearizable", query);
-    // The credentials of `TOKEN`.
-    let response = node.request(&request.header("Authorization", "Basic YXBwOnNlY3JldA=="));
+    let response = node.request(&request.header("Authorization", AUTHORIZATION));
     response.json()["results"][0]["values"].take()
 }
 

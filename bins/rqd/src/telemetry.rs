@@ -48,13 +48,14 @@ pub const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 static QUEUE: LazyLock<LogQueue> = LazyLock::new(|| LogQueue::new(QUEUE_BYTES));
 
 /// This project's crates, which `-log-level` applies to.
-const OWN: [&str; 13] = [
+const OWN: [&str; 14] = [
     "rqd",
     "rq_api",
     "rq_archive",
     "rq_backup",
     "rq_cdc",
     "rq_discovery",
+    "rq_hrana",
     "rq_http",
     "rq_node",
     "rq_security",

@@ -68,6 +68,12 @@ pub struct RunningWrite {
     pub index: u64,
     /// How long it has run.
     pub seconds: u64,
+    /// The beginning of the running statement, without its values.
+    pub sql: Option<String>,
+    /// The user who sent the write, if this node knows.
+    pub user: Option<String>,
+    /// The client's address, if this node knows.
+    pub client: Option<String>,
 }
 
 /// The response of `/db/transactions`.

@@ -98,6 +98,8 @@ impl Json {
 
     /// Writes an error. Its message may quote SQL, so it is shortened if it does not fit.
     pub(crate) fn failure(&mut self, failure: &HranaError) -> &mut Self {
+        // `rqctl rehearse` reads this message.
+        tracing::debug!(component = "http", "statement failed: {}", failure.message);
         let whole = self.attempt(|json| {
             json.put(failure);
             Ok(())

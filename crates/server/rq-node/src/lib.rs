@@ -126,4 +126,5 @@ pub use state_machine::cdc::{
     Recorded, Start, Subscription,
     excerpt::{FetchOutcome, Wanted},
 };
+pub use state_machine::current_entry::RunningWrite;
 pub use state_machine::space::SpaceShortage;

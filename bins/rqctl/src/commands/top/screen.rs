@@ -169,7 +169,7 @@ fn sections(state: &State) -> [Section<'_>; 3] {
             selected: (selected < state.statements.len()).then_some(selected),
         },
         Section {
-            title: "Running reads and open transactions".to_owned(),
+            title: "Running requests and open transactions".to_owned(),
             headings: &["AGE", "STATE", "NODE", "USER", "CLIENT", "STATEMENT"],
             rows: sample
                 .operations

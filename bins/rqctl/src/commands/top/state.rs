@@ -170,6 +170,9 @@ impl State {
             }
             KeyCode::Char('c') => {
                 self.dialog = Some(match operation.or(self.sample.operations.first()) {
+                    Some(operation) if !operation.can_be_cancelled() => Dialog::Notice(
+                        "A running write cannot be cancelled; see rqctl status".to_owned(),
+                    ),
                     Some(operation) if self.may_cancel => {
                         Dialog::Cancel(Box::new(operation.clone()))
                     }

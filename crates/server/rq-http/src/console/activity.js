@@ -115,8 +115,8 @@ function running({ reads, writes }) {
       level,
       button("Cancel", () => remove(`db/running/${id}`, "Cancel this read? Its client gets an error.")),
     ]),
-    ...writes.map(({ index, seconds }) => [
-      `The write in log entry ${index}, which cannot be cancelled`,
+    ...writes.map(({ index, seconds, sql }) => [
+      make("div", {}, statement(sql ?? ""), hint(`The write in log entry ${index}, which cannot be cancelled`)),
       duration(seconds),
       "–",
       "",
@@ -162,7 +162,8 @@ async function togglePlan(sql) {
     const parts = tokens(sql).map(({ text, kind }) => (kind === "parameter" ? "?1" : text));
     const explained = `EXPLAIN QUERY PLAN ${parts.join("")}`;
     const found = query([parts.includes("?1") ? [explained, null] : explained]);
-    plans.set(sql, await found.then(([result]) => planTree(result), problem));
+    const caveat = parts.includes("?1") ? hint("Planned without the values, so the real plan may differ.") : "";
+    plans.set(sql, await found.then(([result]) => make("div", {}, planTree(result), caveat), problem));
   }
   show();
 }

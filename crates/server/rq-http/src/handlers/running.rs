@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use http::{Method, StatusCode};
 use rq_api::{
-    bodies::{self, Running, RunningWrite, Statements},
+    bodies::{self, Running, Statements},
     paths,
 };
-use rq_node::{Impairment, Node, RunningRead, StatementCounts};
+use rq_node::{Node, RunningRead, RunningWrite, StatementCounts};
 use rq_security::Permission;
 
 use crate::server::{
@@ -34,13 +34,16 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
             user: read.user,
             client: read.client,
         };
-        let slow = |impairment| match impairment {
-            Impairment::SlowEntry { index, seconds, .. } => Some(RunningWrite { index, seconds }),
-            _ => None,
+        let write = |write: RunningWrite| bodies::RunningWrite {
+            index: write.index,
+            seconds: write.time.as_secs(),
+            sql: write.sql,
+            user: write.user,
+            client: write.client,
         };
         let running = Running {
             reads: node.running_reads().into_iter().map(read).collect(),
-            writes: node.status().impairments.into_iter().filter_map(slow).collect(),
+            writes: node.running_write().into_iter().map(write).collect(),
         };
         return Reply::json(bodies::encode(&running, call.params.pretty));
     }

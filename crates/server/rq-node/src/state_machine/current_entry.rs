@@ -1,6 +1,6 @@
 //! Describes the entry that is being applied, for status.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use rq_sql::split::statements;
 use rq_sqlite::{EntryId, Operation, Position};
@@ -8,11 +8,26 @@ use tokio::time::Instant;
 
 use crate::base::{
     command::{Command, tag::Tag},
-    observe::shapes::{abbreviate, without_values},
+    observe::{shape_text::without_values, shapes::abbreviate},
 };
 
 /// How much of a statement is read.
 const READ_BYTES: usize = 4096;
+
+/// A write that takes long to apply, while later writes wait.
+#[derive(Clone, Debug)]
+pub struct RunningWrite {
+    /// The index of the log entry.
+    pub index: u64,
+    /// How long the write has run.
+    pub time: Duration,
+    /// The beginning of the running statement, without its values.
+    pub sql: Option<String>,
+    /// The user, if this node has received the write.
+    pub user: Option<String>,
+    /// The client's address, if this node has received the write.
+    pub client: Option<String>,
+}
 
 /// The entry that is being applied.
 #[derive(Clone, Debug)]

@@ -318,10 +318,15 @@ impl Progress {
 
     /// The entry being applied and its duration so far, if it is slow enough to report.
     pub(crate) fn slow_entry(&self) -> Option<(CurrentEntry, Duration)> {
+        self.entry_running_for(SLOW_ENTRY)
+    }
+
+    /// The entry being applied and its duration so far, if that is at least `minimum`.
+    pub(crate) fn entry_running_for(&self, minimum: Duration) -> Option<(CurrentEntry, Duration)> {
         let applying = lock(&self.applying);
         let applying = applying.as_ref()?;
         let time = applying.since.elapsed();
-        (time >= SLOW_ENTRY).then(|| (applying.clone(), time))
+        (time >= minimum).then(|| (applying.clone(), time))
     }
 
     pub(crate) fn set_apply_stalled(&self, stalled: Option<Stall>) {

@@ -7,8 +7,8 @@ use rq_sqlite::{Query, QueryEnd};
 use rq_sync::lock;
 
 use crate::{
-    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, SettingsStatus, Status,
-    TransferStatus,
+    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, RunningWrite, SettingsStatus,
+    Status, TransferStatus,
     api::node::{Inner, Node},
     base::{
         disk_state::DiskState,
@@ -20,6 +20,9 @@ use crate::{
 
 /// VM steps allowed for a query of page statistics.
 const STATISTICS_STEPS: u64 = 20_000;
+
+/// A write is listed as running after this time.
+const LONG_WRITE: Duration = Duration::from_secs(1);
 
 /// Page statistics of the database file.
 struct PageStatistics {
@@ -37,6 +40,16 @@ const SETTINGS: [&str; 5] =
     ["synchronous", "journal_mode", "foreign_keys", "wal_autocheckpoint", "busy_timeout"];
 
 impl Node {
+    /// The write that this node has been applying for a second or more.
+    pub fn running_write(&self) -> Option<RunningWrite> {
+        let inner = self.inner();
+        let (entry, time) = inner.state.progress.entry_running_for(LONG_WRITE)?;
+        let (user, address) =
+            inner.slow_client().map(|client| (client.user, client.address)).unwrap_or_default();
+        let client = address.map(|address| address.to_string());
+        Some(RunningWrite { index: entry.index, time, sql: entry.statement(), user, client })
+    }
+
     /// The node's status. Never waits for a write or for another node.
     pub fn status(&self) -> Status {
         let inner = self.inner();
@@ -92,7 +105,7 @@ impl Node {
 impl Inner {
     /// The client of this node whose write is taking long to apply.
     fn slow_client(&self) -> Option<Client> {
-        let (entry, _) = self.state.progress.slow_entry()?;
+        let (entry, _) = self.state.progress.entry_running_for(LONG_WRITE)?;
         let Some(id) = entry.transaction() else {
             return self.state.engine.applier.attempts().clients.find(entry.tag()?);
         };

@@ -3,5 +3,6 @@
 pub(crate) mod clients;
 pub(crate) mod histogram;
 pub(crate) mod metrics;
+pub(crate) mod shape_text;
 pub(crate) mod shapes;
 pub(crate) mod status;

@@ -9,13 +9,12 @@ use std::{
     time::Duration,
 };
 
-use rq_sql::{
-    Column, End, ResultSink, SinkError, Statement, ValueRef,
-    token::{TokenKind, tokens},
-};
+use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef};
 use rq_sync::lock;
 
-/// Maximum number of distinct shapes; all further ones are counted together.
+use super::shape_text::without_values;
+
+/// Maximum number of distinct shapes. Beyond it, the half with the least total time is evicted.
 const SHAPES_MAX: usize = 1000;
 /// Maximum number of statements whose shape is cached.
 const TEXTS_MAX: usize = 4096;
@@ -23,8 +22,6 @@ const TEXTS_MAX: usize = 4096;
 const TEXT_BYTES_MAX: usize = 2000;
 /// How much of a shape appears in a message.
 const SHOWN_CHARACTERS: usize = 200;
-/// The name under which shapes beyond [`SHAPES_MAX`] are counted.
-const OTHERS: &str = "(all others)";
 
 /// The comment that begins the statements that the console and `rqctl top` run for themselves. They are not listed.
 const CONSOLE_MARK: &str = "/*rq*/";
@@ -53,6 +50,8 @@ pub(crate) struct Shape {
     scanned_rows: AtomicU64,
     total_ns: AtomicU64,
     longest_ns: AtomicU64,
+    /// Whether the shape was removed from the index, possibly while its statement was running.
+    is_evicted: AtomicBool,
     /// Whether such a statement was once too long for an async worker, in an interactive transaction.
     pub(crate) is_long: AtomicBool,
 }
@@ -78,11 +77,11 @@ pub struct StatementCounts {
 }
 
 /// One execution of a statement.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Run {
     pub(crate) rows: u64,
     pub(crate) scanned_rows: u64,
-    pub(crate) has_failed: bool,
+    pub(crate) error: Option<String>,
     pub(crate) elapsed: Duration,
 }
 
@@ -99,14 +98,27 @@ impl Shapes {
 
     /// Counts a statement that ran.
     pub(crate) fn count(&self, shape: &Shape, run: Run) {
-        let Run { rows, scanned_rows, has_failed, elapsed } = run;
+        let Run { rows, scanned_rows, error, elapsed } = run;
+        let mut successor = None;
+        if shape.is_evicted.load(Ordering::Relaxed) {
+            successor = Some(lock(&self.known).list_shape(&shape.sql));
+        }
+        let shape = successor.as_deref().unwrap_or(shape);
         let nanoseconds = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
         shape.runs.fetch_add(1, Ordering::Relaxed);
-        shape.errors.fetch_add(has_failed.into(), Ordering::Relaxed);
+        shape.errors.fetch_add(error.is_some().into(), Ordering::Relaxed);
         shape.rows.fetch_add(rows, Ordering::Relaxed);
         shape.scanned_rows.fetch_add(scanned_rows, Ordering::Relaxed);
         shape.total_ns.fetch_add(nanoseconds, Ordering::Relaxed);
         shape.longest_ns.fetch_max(nanoseconds, Ordering::Relaxed);
+        if let Some(error) = error {
+            // `rqctl rehearse` reads this message.
+            tracing::debug!(
+                component = "db",
+                "statement failed: {error}, in: {}",
+                abbreviate(&shape.sql)
+            );
+        }
         if !self.slow.is_zero() && elapsed > self.slow {
             tracing::warn!(component = "db", "slow statement, {elapsed:.1?}: {}", shape.sql);
         }
@@ -143,20 +155,39 @@ impl ShapeIndex {
         if let Some(shape) = self.by_text.get(text) {
             return Arc::clone(shape);
         }
-        let mut sql = without_values(text);
+        let sql = without_values(text);
         if text.starts_with(CONSOLE_MARK) {
             return Arc::new(Shape { sql, ..Shape::default() });
         }
-        if self.by_shape.len() >= SHAPES_MAX && !self.by_shape.contains_key(sql.as_str()) {
-            OTHERS.clone_into(&mut sql);
-        }
-        let new = || Arc::new(Shape { sql: sql.clone(), ..Shape::default() });
-        let shape = Arc::clone(self.by_shape.entry(sql.as_str().into()).or_insert_with(new));
+        let shape = self.list_shape(&sql);
         if self.by_text.len() >= TEXTS_MAX {
             self.by_text.clear();
         }
         self.by_text.insert(text.into(), Arc::clone(&shape));
         shape
+    }
+
+    /// Finds a shape by its own text, or adds it.
+    fn list_shape(&mut self, sql: &str) -> Arc<Shape> {
+        if self.by_shape.len() >= SHAPES_MAX && !self.by_shape.contains_key(sql) {
+            self.evict();
+        }
+        let new = || Arc::new(Shape { sql: sql.to_owned(), ..Shape::default() });
+        Arc::clone(self.by_shape.entry(sql.into()).or_insert_with(new))
+    }
+
+    /// Evicts many shapes at once, so that new shapes have time to accumulate their cost.
+    fn evict(&mut self) {
+        let mut shapes: Vec<_> = self.by_shape.values().cloned().collect();
+        // The text breaks ties, which keeps simulations deterministic.
+        shapes.sort_by_cached_key(|shape| {
+            (shape.total_ns.load(Ordering::Relaxed), shape.sql.clone())
+        });
+        for shape in &shapes[..shapes.len() / 2] {
+            shape.is_evicted.store(true, Ordering::Relaxed);
+            self.by_shape.remove(shape.sql.as_str());
+        }
+        self.by_text.clear();
     }
 }
 
@@ -167,52 +198,6 @@ pub(crate) fn abbreviate(shape: &str) -> String {
         line.replace_range(end.., "…");
     }
     line
-}
-
-/// Replaces each value, and each list of values, by `?`.
-pub(crate) fn without_values(sql: &str) -> String {
-    let mut shape = String::with_capacity(sql.len());
-    let mut is_value = false;
-    let mut are_values = false;
-    for token in tokens(sql) {
-        let was_value = is_value || are_values;
-        if token.is_significant() {
-            are_values =
-                (are_values || token.is_word("values")) && token.kind != TokenKind::Semicolon;
-            is_value =
-                token.kind == TokenKind::Operator && ["=", "==", "<>", "!="].contains(&token.text);
-        }
-        match token.kind {
-            // String literals are often written in double quotes, like identifiers.
-            TokenKind::Quoted if was_value && token.text.starts_with('"') => push_value(&mut shape),
-            TokenKind::Space | TokenKind::Comment => {
-                if !shape.is_empty() && !shape.ends_with(' ') {
-                    shape.push(' ');
-                }
-            }
-            // A literal that was cut off is an illegal token.
-            TokenKind::Illegal
-            | TokenKind::Number
-            | TokenKind::String
-            | TokenKind::Blob
-            | TokenKind::Variable => {
-                push_value(&mut shape);
-            }
-            _ => shape.push_str(token.text),
-        }
-    }
-    let end = shape.trim_end_matches([' ', ';']).len();
-    shape.truncate(end);
-    shape
-}
-
-/// Appends a placeholder, unless it follows another in a list.
-fn push_value(shape: &mut String) {
-    let before = shape.trim_end().strip_suffix(',').map(str::trim_end);
-    match before.filter(|before| before.ends_with('?')).map(str::len) {
-        Some(length) => shape.truncate(length),
-        None => shape.push('?'),
-    }
 }
 
 /// A result sink that forwards results and counts their statements.
@@ -262,8 +247,10 @@ impl ResultSink for CountingSink<'_> {
     }
 
     fn end(&mut self, end: End, elapsed: Duration) {
-        let has_failed = matches!(end, End::Error(_));
-        self.completions.push(Run { has_failed, elapsed, ..std::mem::take(&mut self.current) });
+        if let End::Error(error) = &end {
+            self.current.error = Some(error.message.clone());
+        }
+        self.completions.push(Run { elapsed, ..std::mem::take(&mut self.current) });
         self.sink.end(end, elapsed);
     }
 
@@ -279,24 +266,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_that_differ_in_values_have_one_shape() {
-        for (sql, shape) in [
-            ("SELECT a FROM t WHERE b = 5 AND c='x'", "SELECT a FROM t WHERE b = ? AND c=?"),
-            ("SELECT a\n  FROM t -- all\n WHERE b = ?2;", "SELECT a FROM t WHERE b = ?"),
-            (
-                "INSERT INTO t VALUES (1, 'a', x'00'), (2, NULL, :b)",
-                "INSERT INTO t VALUES (?), (?, NULL, ?)",
-            ),
-            ("SELECT 1 WHERE a IN (1,2 , 3)", "SELECT ? WHERE a IN (?)"),
-            (r#"INSERT INTO "t" VALUES ("Ada", "x")"#, r#"INSERT INTO "t" VALUES (?)"#),
-            (r#"SELECT "a" FROM t WHERE b = "x""#, r#"SELECT "a" FROM t WHERE b = ?"#),
-            ("", ""),
-        ] {
-            assert_eq!(without_values(sql), shape, "{sql}");
-        }
-    }
-
-    #[test]
     fn shapes_are_counted_and_limited() {
         let shapes = Shapes::default();
         let run = |sql: String, time| {
@@ -306,7 +275,7 @@ mod tests {
                 Run {
                     rows: 2,
                     scanned_rows: 0,
-                    has_failed: time == 7,
+                    error: (time == 7).then(String::new),
                     elapsed: Duration::from_millis(time),
                 },
             );
@@ -323,12 +292,18 @@ mod tests {
             (counts.total, counts.longest),
             (Duration::from_millis(15), Duration::from_millis(7))
         );
+        let running = shapes.of(&[Statement::new("SELECT slow")]);
         for number in 0..2 * SHAPES_MAX {
             run(format!("SELECT a{number}"), 1);
         }
+        shapes.count(&running[0], Run { elapsed: Duration::from_secs(1), ..Run::default() });
+        run("SELECT late".to_owned(), 2);
         let list = shapes.list();
-        assert_eq!(list.len(), SHAPES_MAX + 1);
-        assert_eq!((list[0].sql.as_str(), list[0].runs), (OTHERS, SHAPES_MAX as u64 + 1));
+        assert!(list.len() <= SHAPES_MAX);
+        assert_eq!(
+            [0, 1, 2].map(|rank| list[rank].sql.as_str()),
+            ["SELECT slow", "SELECT ?", "SELECT late"]
+        );
         shapes.forget();
         assert_eq!(shapes.list(), []);
     }

@@ -189,21 +189,16 @@ impl Writes {
     /// Adds the results of statements that ran on the writer to the statistics.
     pub(crate) fn count(&self, shapes: &[Arc<Shape>], results: &[TimedOutcome]) {
         for (shape, result) in shapes.iter().zip(results) {
-            let (rows, has_failed) = match &result.outcome {
-                Outcome::Rows(rows) => (rows.rows.len() as u64, false),
-                Outcome::Done { rows_affected, .. } => (rows_affected.unwrap_or_default(), false),
-                Outcome::Empty => (0, false),
-                Outcome::Error(_) => (0, true),
+            let (rows, error) = match &result.outcome {
+                Outcome::Rows(rows) => (rows.rows.len() as u64, None),
+                Outcome::Done { rows_affected, .. } => (rows_affected.unwrap_or_default(), None),
+                Outcome::Empty => (0, None),
+                Outcome::Error(error) => (0, Some(error.message.clone())),
             };
-            self.base.metrics.execution_errors.add(has_failed.into());
+            self.base.metrics.execution_errors.add(error.is_some().into());
             self.shapes.count(
                 shape,
-                Run {
-                    rows,
-                    scanned_rows: result.scanned_rows,
-                    has_failed,
-                    elapsed: result.elapsed,
-                },
+                Run { rows, scanned_rows: result.scanned_rows, error, elapsed: result.elapsed },
             );
         }
     }

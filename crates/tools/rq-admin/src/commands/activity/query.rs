@@ -114,8 +114,9 @@ fn list(context: &Context, reports: &[MemberReport<Running>]) -> Result<(), Fail
         table_without(&["LEVEL"], &["ID", "AGE", "USER", "CLIENT", "LEVEL", "STATEMENT"], rows)
     };
     if let Some(write) = reports.iter().find_map(|report| report.body.writes.first()) {
+        let sql = write.sql.as_ref().map(|sql| format!(" ({sql})")).unwrap_or_default();
         warn(&format!(
-            "the write in log entry {} has run for {} s, and cannot be cancelled; see rqctl status",
+            "the write in log entry {}{sql} has run for {} s, and cannot be cancelled; see rqctl status",
             write.index, write.seconds
         ));
     }

@@ -8,7 +8,7 @@ use rq_api::{
 };
 use rq_client::Client;
 pub use rq_health::{Tone, Verdict};
-use rq_terminal::failure::Failure;
+use rq_terminal::failure::{Exit, Failure};
 
 use super::{MemberReport, Reports, query};
 use crate::{
@@ -31,7 +31,8 @@ pub struct Sample {
     pub traffic: BTreeMap<String, Traffic>,
     /// The statistics since each node started.
     pub statements: BTreeMap<String, Vec<StatementCounts>>,
-    /// The running reads and open transactions, oldest first.
+    /// The running reads and writes and the open transactions. A write is first, because it blocks
+    /// other writes; the others follow by descending age.
     pub operations: Vec<Operation>,
     /// Why no member has reported its statements.
     pub statements_error: Option<Failure>,
@@ -48,7 +49,7 @@ pub struct Traffic {
     pub seconds: f64,
 }
 
-/// A running read or an open transaction.
+/// A running read or write, or an open transaction.
 #[derive(Clone, Debug)]
 pub struct Operation {
     /// The kind and the ID, such as `read db1/7`.
@@ -66,7 +67,8 @@ pub struct Operation {
     /// The running or the last statement.
     pub sql: String,
     member: Client,
-    path: String,
+    /// The path at which the operation is cancelled. A write has none.
+    path: Option<String>,
 }
 
 impl Sample {
@@ -116,9 +118,17 @@ impl Traffic {
 }
 
 impl Operation {
+    /// Whether [`Self::cancel`] applies. A write that is in the log must run on every node.
+    pub fn can_be_cancelled(&self) -> bool {
+        self.path.is_some()
+    }
+
     /// Cancels the read, or rolls the transaction back.
     pub async fn cancel(&self) -> Result<(), Failure> {
-        query::delete(&self.member, &self.path).await
+        let Some(path) = &self.path else {
+            return Err(Failure::new(Exit::Refused, "a running write cannot be cancelled"));
+        };
+        query::delete(&self.member, path).await
     }
 }
 
@@ -135,7 +145,7 @@ fn operations(
         client: read.client.clone(),
         sql: read.sql.clone(),
         member: report.client.clone(),
-        path: format!("{}/{}", paths::RUNNING, read.id),
+        path: Some(format!("{}/{}", paths::RUNNING, read.id)),
     });
     let transactions = transaction::merge(open).into_iter().filter_map(|transaction| {
         let listing = open.iter().filter(|report| {
@@ -144,7 +154,7 @@ fn operations(
         Some(Operation {
             member: listing.max_by_key(|report| report.node == transaction.node)?.client.clone(),
             name: format!("transaction {}", transaction.id),
-            path: format!("{}/{}", paths::TRANSACTIONS, transaction.id),
+            path: Some(format!("{}/{}", paths::TRANSACTIONS, transaction.id)),
             state: format!(
                 "tx {}",
                 if transaction.holds_lock { "has lock" } else { &transaction.state }
@@ -158,5 +168,23 @@ fn operations(
     });
     let mut operations: Vec<_> = reads.chain(transactions).collect();
     operations.sort_by(|left, right| right.seconds.total_cmp(&left.seconds));
-    operations
+    running_write(running).into_iter().chain(operations).collect()
+}
+
+/// The newest running write. Every node applies it, but only one knows its client.
+fn running_write(running: &[MemberReport<Running>]) -> Option<Operation> {
+    let writes = running.iter().filter_map(|report| Some((report, report.body.writes.first()?)));
+    let (report, write) = writes
+        .max_by_key(|(_, write)| (write.index, write.client.is_some(), write.sql.is_some()))?;
+    Some(Operation {
+        name: format!("write {}", write.index),
+        node: report.node.clone(),
+        state: "write".to_owned(),
+        seconds: write.seconds as f64,
+        user: write.user.clone(),
+        client: write.client.clone(),
+        sql: write.sql.clone().unwrap_or_else(|| format!("(log entry {})", write.index)),
+        member: report.client.clone(),
+        path: None,
+    })
 }

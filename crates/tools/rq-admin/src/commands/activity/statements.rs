@@ -13,6 +13,9 @@ use crate::cli::StatementOrder;
 /// The headings of [`cells`]. The first ones are in the order of [`StatementOrder`].
 pub const HEADINGS: [&str; 6] = ["TIME", "RUNS", "MEAN", "ROWS", "SCANNED", "STATEMENT"];
 
+const WITHOUT_VALUES: &str = "Planned without the values: the real statement may also use a partial index, \
+    an index on an expression, or an index for LIKE.";
+
 /// Adds up the counts of equal statements, and ranks the sums.
 pub fn ranked<'a>(
     counts: impl Iterator<Item = &'a StatementCounts>,
@@ -99,6 +102,9 @@ pub async fn plan(client: &Client, sql: &str) -> Result<Vec<String>, Failure> {
             depths.insert(*id, depth);
             lines.push("  ".repeat(depth) + detail);
         }
+    }
+    if parts.contains(&"?1") && !lines.is_empty() {
+        lines.insert(0, WITHOUT_VALUES.to_owned());
     }
     Ok(lines)
 }
