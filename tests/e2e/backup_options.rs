@@ -75,3 +75,43 @@ fn a_pinned_backup_is_not_pruned() {
         desk.expect(&format!("rqctl backup create {flags}"), 2, "");
     }
 }
+
+#[test]
+fn no_kind_of_search_index_keeps_excluded_words() {
+    let (desk, node) = start();
+    let mut sql = "CREATE VIEW shown AS SELECT rowid, token FROM tokens;".to_owned();
+    for (name, module) in [
+        ("a", "fts5(token, content=Tokens)"),
+        ("b", "fts4(token, content=tokens)"),
+        ("c", "fts5(token, content=shown)"),
+        ("d", "fts5(token, content='')"),
+        ("e", "fts4(token, content='')"),
+        ("f", "fts3(token)"),
+    ] {
+        sql += &format!("CREATE VIRTUAL TABLE {name} USING {module};");
+        let key = if module.starts_with("fts5") { "rowid" } else { "docid" };
+        sql += &format!("INSERT INTO {name} ({key}, token) VALUES (1, 'swordfish');");
+    }
+    node.execute(&serde_json::json!([sql, "ANALYZE"]).to_string());
+    assert_eq!(node.value("SELECT token FROM f"), "swordfish");
+    let flags = ["tokens", "a", "d", "e", "f"].map(|name| format!("--exclude-rows {name}"));
+    desk.ok(&format!("rqctl backup create part.db {}", flags.join(" ")));
+    desk.expect("grep -c swordfish part.db", 1, "0");
+}
+
+#[test]
+fn the_companion_files_of_macos_are_no_backups() {
+    let (desk, _node) = start();
+    desk.ok(
+        "rqctl backup create b/; cd b; for name in *; do head -c 4096 /dev/zero >._$name; done",
+    );
+    assert!(!desk.ok("rqctl backup list b/; rqctl restore run b/ --to out.db").contains("._"));
+}
+
+#[test]
+fn the_directory_of_a_crashed_node_is_not_called_empty() {
+    let (desk, mut node) = start();
+    node.kill();
+    desk.ok(&format!("rqctl restore run {} --to out.db", node.directory().display()));
+    desk.expect("sqlite3 out.db 'SELECT * FROM tokens'", 0, "hunter2");
+}

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use rq_sql::{quote_identifier, tables::LIST_TABLES};
-use rusqlite::config::DbConfig;
+use rq_sql::{quote_identifier, schema::TableDefinition, tables::LIST_TABLES};
+use rusqlite::{Connection, config::DbConfig};
 use thiserror::Error;
 
 use crate::{
     connection::{Access, open_copy},
+    copy::survey::{read_definitions, with_dependent_views},
     error::SqliteError,
     library::prepare_library,
 };
@@ -42,7 +43,7 @@ pub fn exclude(copy: &Path, dropped: &[String], emptied: &[String]) -> Result<()
         connection.prepare(sql)?.query_map([], |row| row.get(0))?.collect()
     };
     let tables = list(LIST_TABLES).map_err(failed)?;
-    let is_missing = |name: &&String| !tables.iter().any(|table| table.eq_ignore_ascii_case(name));
+    let is_missing = |name: &&String| !contains(&tables, name);
     if let Some(name) = dropped.iter().chain(emptied).find(is_missing) {
         return Err(ExcludeError::NoTable { name: name.clone(), tables });
     }
@@ -54,20 +55,21 @@ pub fn exclude(copy: &Path, dropped: &[String], emptied: &[String]) -> Result<()
         connection.execute_batch("PRAGMA synchronous = OFF")?;
         let has_samples =
             !list("SELECT name FROM sqlite_schema WHERE name = 'sqlite_stat4'")?.is_empty();
-        let search_tables = list(
-            "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VIRTUAL TABLE%USING%fts%'",
-        )?;
-        for name in emptied {
-            let table = quote_identifier(name);
-            connection.execute_batch(&format!("DELETE FROM {table}"))?;
-            // The statistics and a full-text index keep values of deleted rows.
+        let cleared = clear_search_indexes(&connection, &[dropped, emptied].concat())?;
+        for name in emptied.iter().filter(|name| !contains(&cleared, name)) {
+            connection.execute_batch(&format!("DELETE FROM {}", quote_identifier(name)))?;
+            // The statistics keep values of deleted rows.
             if has_samples {
                 connection
                     .execute("DELETE FROM sqlite_stat4 WHERE tbl = ?1 COLLATE NOCASE", [name])?;
             }
-            if search_tables.iter().any(|search| search.eq_ignore_ascii_case(name)) {
-                connection
-                    .execute_batch(&format!("INSERT INTO {table} ({table}) VALUES ('optimize')"))?;
+        }
+        if has_samples {
+            // So do those of the shadow tables.
+            for name in &cleared {
+                let sql = "DELETE FROM sqlite_stat4 WHERE instr(tbl, ?1 || '_') = 1 \
+                           AND tbl IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')";
+                connection.execute(sql, [name])?;
             }
         }
         for name in dropped {
@@ -78,4 +80,40 @@ pub fn exclude(copy: &Path, dropped: &[String], emptied: &[String]) -> Result<()
         connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()))
     };
     change().map_err(failed)
+}
+
+/// Empties the full-text tables that are excluded or whose content is, and returns their names.
+///
+/// A `DELETE` would remove only the words that the content still has, and would leave them in the
+/// index until its segments are merged.
+fn clear_search_indexes(
+    connection: &Connection,
+    excluded: &[String],
+) -> rusqlite::Result<Vec<String>> {
+    let objects = read_definitions(connection)?;
+    let sources = with_dependent_views(excluded, &objects);
+    let mut cleared = Vec::new();
+    for object in objects {
+        let Some(definition) = TableDefinition::parse(&object.sql) else { continue };
+        let content = definition.module_option("content");
+        if !contains(excluded, &object.name)
+            && content.as_ref().is_none_or(|name| !contains(&sources, name))
+        {
+            continue;
+        }
+        let table = quote_identifier(&object.name);
+        let command = |name| format!("INSERT INTO {table} ({table}) VALUES ('{name}')");
+        connection.execute_batch(&match definition.module.as_deref() {
+            Some("fts5") if content.is_some() => command("delete-all"),
+            Some("fts5") => format!("DELETE FROM {table}; {}", command("rebuild")),
+            Some("fts3" | "fts4") => format!("DROP TABLE {table}; {}", object.sql),
+            _ => continue,
+        })?;
+        cleared.push(object.name);
+    }
+    Ok(cleared)
+}
+
+fn contains(names: &[String], name: &str) -> bool {
+    names.iter().any(|candidate| candidate.eq_ignore_ascii_case(name))
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use rq_sql::{
     schema::{ObjectKind, SchemaObject},
     tables::{LIST_DEFINITIONS, LIST_TABLES, count_of},
+    token::tokens,
 };
 
 use crate::{
@@ -97,6 +98,22 @@ pub(super) fn read_definitions(
         }
     }
     Ok(objects)
+}
+
+/// The lowercase names of some tables, and of the views that name them, directly or through views.
+pub(super) fn with_dependent_views(tables: &[String], schema: &[SchemaObject]) -> Vec<String> {
+    let mut names: Vec<_> = tables.iter().map(|table| table.to_ascii_lowercase()).collect();
+    loop {
+        let is_listed = |name: &str| names.contains(&name.to_ascii_lowercase());
+        let view = schema.iter().find(|object| {
+            object.kind == ObjectKind::View
+                && !is_listed(&object.name)
+                && tokens(&object.sql)
+                    .any(|token| token.name().is_some_and(|name| is_listed(&name)))
+        });
+        let Some(view) = view else { return names };
+        names.push(view.name.to_ascii_lowercase());
+    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use rq_sql::{
 };
 
 use super::{CHUNK_BYTES, Dump, DumpError, Table, open, text};
-use crate::copy::schema_model::SchemaModel;
+use crate::copy::{schema_model::SchemaModel, survey::with_dependent_views};
 
 /// The prefix under which a counter outlasts `DROP TABLE` in `sqlite_sequence`. No table can have such a name.
 const SAVED_COUNTER: &str = "sqlite_saved_";
@@ -211,19 +211,7 @@ impl TableRestore {
         if self.new_name.is_some() {
             return Vec::new();
         }
-        let mut names: Vec<String> = self.tables.iter().map(|it| it.to_ascii_lowercase()).collect();
-        loop {
-            let view =
-                self.target_schema.iter().find(|SchemaObject { kind, name, sql, .. }| {
-                    *kind == ObjectKind::View
-                        && !names.contains(&name.to_ascii_lowercase())
-                        && tokens(sql).any(|token| {
-                            token.name().is_some_and(|it| names.contains(&it.to_ascii_lowercase()))
-                        })
-                });
-            let Some(view) = view else { return names };
-            names.push(view.name.to_ascii_lowercase());
-        }
+        with_dependent_views(&self.tables, &self.target_schema)
     }
 }
 

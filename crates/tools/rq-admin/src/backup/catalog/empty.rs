@@ -27,6 +27,12 @@ pub(super) async fn probe_empty(file: &File, bytes: u64, manifest: Option<&Manif
     if bytes > NEW_DATABASE_BYTES {
         return false;
     }
+    // After a crash, all tables may still be in the WAL.
+    if let Ok(wal) = file.with_suffix("-wal")
+        && wal.stat().await.is_ok_and(|(bytes, _)| bytes > 0)
+    {
+        return false;
+    }
     // An unreadable backup is reported when it is verified or restored.
     let Ok(Some(content)) = file.read().await else { return false };
     Compression::detect(&content).reader(Cursor::new(content)).is_ok_and(decodes_to_empty)

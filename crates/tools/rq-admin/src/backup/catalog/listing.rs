@@ -152,7 +152,9 @@ fn estimate_times(backups: &mut [BackupFile]) {
 /// # Errors
 /// The directory cannot be read.
 pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> {
-    let entries = folder.entries().await?;
+    let mut entries = folder.entries().await?;
+    // macOS keeps the attributes of each file, including a manifest, in a companion with this prefix.
+    entries.retain(|entry| !entry.name.starts_with("._"));
     let names: HashSet<_> = entries.iter().map(|entry| entry.name.as_str()).collect();
     let has = |name: &str, ending: &str| names.contains(format!("{name}{ending}").as_str());
     let mut found = Vec::new();
