@@ -109,3 +109,19 @@ fn unreadable_data_is_neither_no_backup_nor_an_empty_start() {
     expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "old")], "Litestream 0.3");
     expect_refusal(&["-auto-restore", &auto_restore(&desk, "", "cut.gz")], "cannot be restored");
 }
+
+#[test]
+fn a_database_with_an_unknown_collation_can_be_described() {
+    let (node, mut desk) = (Node::start(), Desk::new());
+    desk.connect(&node);
+    // Only the sqlite3 program has this collation.
+    desk.ok("sqlite3 app.db 'CREATE TABLE tag (name PRIMARY KEY COLLATE uint) WITHOUT ROWID'");
+    desk.ok("rqctl boot app.db");
+    for command in [".describe", ".describe tag"] {
+        desk.expect(
+            &format!("rqsh -c '{command}'"),
+            0,
+            "of tag: the server lacks the collation uint",
+        );
+    }
+}

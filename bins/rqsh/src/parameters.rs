@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rq_api::results::Cell;
 use rq_client::{Parameter, Statement, Value};
-use rq_sql::token::{TokenKind, tokens};
+use rq_sql::{
+    ValueRef,
+    literal::readable,
+    token::{TokenKind, tokens},
+};
 use rq_terminal::failure::{Exit, Failure};
-
-use crate::output::value::literal;
 
 /// SQLite's limit on the number of parameters in a statement.
 const VARIABLES_MAX: usize = 32_766;
@@ -111,17 +112,12 @@ pub(crate) fn value(text: &str) -> Value {
 
 /// Formats a value as one line of SQL that [`value`] parses back.
 pub(crate) fn show(value: &Value) -> String {
-    let cell = match value {
-        Value::Text(text) if text.contains(&b'\n') => {
-            return format!("CAST({} AS TEXT)", literal(&Cell::Blob(text.clone())));
+    match value {
+        Value::Text(text) if text.contains(&b'\n') || text.contains(&b'\r') => {
+            format!("CAST({} AS TEXT)", readable(ValueRef::Blob(text)))
         }
-        Value::Null => Cell::Null,
-        Value::Integer(integer) => Cell::Integer(*integer),
-        Value::Real(real) => Cell::Real(*real),
-        Value::Text(text) => Cell::Text(String::from_utf8_lossy(text).into_owned()),
-        Value::Blob(blob) => Cell::Blob(blob.clone()),
-    };
-    literal(&cell)
+        _ => readable(value.as_ref()),
+    }
 }
 
 fn bytes(digits: &str) -> Vec<u8> {

@@ -11,6 +11,7 @@ use rq_sql::{
 use rq_terminal::{
     failure::{Exit, Failure},
     report::table,
+    terminal::warn,
 };
 
 use super::arguments::Arguments;
@@ -250,13 +251,33 @@ fn overview(shell: &mut Shell) -> Result<(), Failure> {
     print(shell, &table(&["NAME", "KIND", "ROWS", "SIZE"], lines))
 }
 
-/// Counts a table's rows up to a limit, to avoid a full scan of a large table.
+/// Counts a table's rows up to a limit, to avoid a full scan of a large table. A table that the
+/// server cannot read gets a warning, so that the rest is still described.
 fn count_rows(shell: &mut Shell, name: &str) -> Result<String, Failure> {
-    let (name, limit) = (quote_identifier(name), COUNTED_MAX + 1);
-    let rows =
-        read(shell, &format!("SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {limit})"), &[])?;
+    let (table, limit) = (quote_identifier(name), COUNTED_MAX + 1);
+    let sql = format!("SELECT count(*) FROM (SELECT 1 FROM {table} LIMIT {limit})");
+    let rows = match read(shell, &sql, &[]) {
+        Err(failure) if failure.exit == Exit::Sql => {
+            let reason = missing_collation(shell, name).unwrap_or(failure.message);
+            warn(&format!("cannot count the rows of {name}: {reason}"));
+            return Ok("?".to_owned());
+        }
+        rows => rows?,
+    };
     let count = first_column(&rows).trim_end().to_owned();
     Ok(if count == limit.to_string() { format!("more than {COUNTED_MAX}") } else { count })
+}
+
+/// Names a collation of a table's keys that the server lacks. SQLite says only "no query solution".
+fn missing_collation(shell: &mut Shell, table: &str) -> Option<String> {
+    let sql =
+        "SELECT DISTINCT coll FROM pragma_index_list(?1) AS list, pragma_index_xinfo(list.name)";
+    let collations = read(shell, sql, &[table]).ok()?;
+    let missing = collations.iter().flatten().map(text).find(|name| {
+        let comparison = format!("SELECT 'a' < 'b' COLLATE {}", quote_identifier(name));
+        read(shell, &comparison, &[]).is_err()
+    })?;
+    Some(format!("the server lacks the collation {missing}; load it with rqd -extensions-path"))
 }
 
 /// `.describe`.

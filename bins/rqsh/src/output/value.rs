@@ -4,6 +4,10 @@ use std::{borrow::Cow, io::Write as _};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rq_api::results::Cell;
+use rq_sql::{
+    ValueRef,
+    literal::{quote_text, readable},
+};
 use serde_json::value::RawValue;
 
 /// A result column.
@@ -33,7 +37,7 @@ pub(crate) fn display<'a>(cell: &'a Cell, null: &'a str) -> Cow<'a, str> {
     match cell {
         Cell::Null => null.into(),
         Cell::Text(text) if text.trim_matches('\'') == null && !null.is_empty() => {
-            quoted(text).into()
+            quote_text(text).into()
         }
         Cell::Text(text) => text.as_str().into(),
         other => plain(other),
@@ -64,7 +68,7 @@ pub(crate) fn push_plain(line: &mut Vec<u8>, cell: &Cell) {
         Cell::Real(real) if real.is_infinite() => write!(line, "{}e999", 9_f64.copysign(*real)),
         Cell::Real(real) => write!(line, "{real:?}"),
         Cell::Text(text) => line.write_all(text.as_bytes()),
-        Cell::Blob(blob) => line.write_all(hexadecimal(blob).as_bytes()),
+        Cell::Blob(blob) => line.write_all(readable(ValueRef::Blob(blob)).as_bytes()),
     };
     written.expect("writing to a Vec cannot fail");
 }
@@ -74,12 +78,10 @@ pub(crate) fn literal(cell: &Cell) -> String {
     match cell {
         Cell::Null => "NULL".to_owned(),
         Cell::Bool(value) => value.to_string().to_uppercase(),
-        // A NUL would end the SQL text.
-        Cell::Text(text) if text.contains('\0') => {
-            format!("CAST({} AS TEXT)", hexadecimal(text.as_bytes()))
-        }
-        Cell::Text(text) => quoted(text),
-        other => plain(other).into_owned(),
+        Cell::Integer(integer) => readable(ValueRef::Integer(*integer)),
+        Cell::Real(real) => readable(ValueRef::Real(*real)),
+        Cell::Text(text) => readable(ValueRef::Text(text.as_bytes())),
+        Cell::Blob(blob) => readable(ValueRef::Blob(blob)),
     }
 }
 
@@ -106,17 +108,6 @@ pub(crate) fn nested(text: &str) -> Option<String> {
     let is_json = json.starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(json).is_ok();
     // Valid JSON has line breaks only between tokens.
     is_json.then(|| json.split(['\n', '\r']).map(str::trim_ascii).collect())
-}
-
-/// Formats a string as a SQL string literal.
-pub(crate) fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    let digit = |number: u8| char::from_digit(number.into(), 16).expect("it is less than 16");
-    let digits = bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-    ['x', '\''].into_iter().chain(digits).chain(['\'']).collect()
 }
 
 #[cfg(test)]
@@ -157,6 +148,7 @@ mod tests {
             assert_eq!(plain(&Cell::Real(real)), format!("{real:?}"));
         }
         assert_eq!(literal(&Cell::Text("a\0'".to_owned())), "CAST(x'610027' AS TEXT)");
+        assert_eq!(literal(&Cell::Text("a\r\n".to_owned())), "replace('a\\r\n','\\r',char(13))");
         assert_eq!(literal(&Cell::Bool(true)), "TRUE");
     }
 }

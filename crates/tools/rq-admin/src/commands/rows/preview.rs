@@ -85,11 +85,8 @@ fn stored(column: &Column, value: Value) -> Value {
 /// Formats a value as a SQL literal, so that numbers and strings look different.
 fn literal(value: &Value) -> String {
     match value {
-        Value::Null => "NULL".to_owned(),
-        Value::Integer(integer) => integer.to_string(),
-        Value::Real(real) => format!("{real:?}"),
-        Value::Text(text) => format!("'{}'", String::from_utf8_lossy(text).replace('\'', "''")),
         Value::Blob(blob) => format!("BLOB of {}", counted(blob.len(), "byte")),
+        _ => rq_sql::literal::readable(value.as_ref()),
     }
 }
 
