@@ -206,8 +206,21 @@ fn the_cluster_is_compared_with_its_archive_as_a_restore_advises() {
         desk.expect(
             &format!("{} --rows", after(&output, "To see what would be lost: ")),
             0,
-            "'old' -> 'new'",
+            "'new' -> 'old'",
         );
     }
     desk.expect("rqctl rehearse --at early -- rqsh -c 'SELECT v FROM t'", 0, "v\nold");
+}
+
+#[test]
+fn only_the_changed_part_of_a_long_value_or_definition_is_shown() {
+    let desk = Desk::new();
+    pair(
+        &desk,
+        "CREATE TABLE t AS SELECT printf('%.200c', 'é') || 'premium' AS plan",
+        "UPDATE t SET plan = replace(plan, 'premium', 'expired'); ALTER TABLE t ADD seats INT",
+    );
+    let output =
+        desk.expect("rqctl diff a b --rows", 0, "table t changed\n  added column seats INT\n\n");
+    assert!(output.contains("épremium' -> …é") && output.contains("éexpired'"), "{output}");
 }

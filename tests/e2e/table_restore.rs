@@ -187,7 +187,7 @@ fn a_migration_since_the_backup_is_shown_and_nothing_is_broken() {
     node.execute(r#"["ALTER TABLE users RENAME TO u; ALTER TABLE u RENAME TO USERS"]"#);
     assert_eq!(
         desk.ok(plan).split_once('\n').unwrap().1,
-        "To see what would be lost: rqctl diff before.db --table users"
+        "To see what would be lost: rqctl diff cluster before.db --table users"
     );
     let schema = || node.rows("SELECT sql FROM sqlite_schema ORDER BY name");
     for (migration, code, text) in MIGRATIONS {

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
-use rq_sql::ValueRef;
+use rq_sql::{
+    ValueRef,
+    literal::{quote_text, readable},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -368,25 +371,34 @@ pub fn to_json(value: ValueRef<'_>) -> Value {
         ValueRef::Real(real) => format!("{}e999", real.signum()),
         ValueRef::Text(bytes) => match str::from_utf8(bytes) {
             Ok(text) => return text.into(),
-            Err(_) => format!("CAST({} AS TEXT)", blob_literal(bytes)),
+            Err(_) => readable(value),
         },
-        ValueRef::Blob(bytes) => blob_literal(bytes),
+        ValueRef::Blob(_) => readable(value),
     };
     json!({ "sql": sql })
 }
 
 /// Formats a value of a document for people: as in SQL, and shortened.
 pub fn literal(value: &Value) -> String {
-    const CHARACTERS_MAX: usize = 80;
-    let mut text = match value {
+    shortened(&whole_literal(value))
+}
+
+/// Formats a value of a document as in SQL.
+pub fn whole_literal(value: &Value) -> String {
+    match value {
         Value::Null => "NULL".to_owned(),
-        Value::String(text) => format!("'{}'", text.replace('\'', "''")),
+        Value::String(text) => quote_text(text),
         other => other["sql"].as_str().map_or_else(|| other.to_string(), str::to_owned),
-    };
-    if let Some((end, _)) = text.char_indices().nth(CHARACTERS_MAX) {
-        text.replace_range(end.., "…");
     }
-    text
+}
+
+/// Cuts a long literal off.
+pub fn shortened(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 80;
+    match text.char_indices().nth(CHARACTERS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 /// A key as users type it.
@@ -396,14 +408,8 @@ pub(crate) fn key_text(key: &RowKey<'_>) -> String {
         ValueRef::Integer(integer) => integer.to_string(),
         ValueRef::Real(real) => format!("{real:?}"),
         ValueRef::Text(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        ValueRef::Blob(bytes) => blob_literal(bytes),
+        ValueRef::Blob(_) => readable(value),
     };
     let parts = key.iter().map(|(_, value)| part(*value));
     parts.reduce(|text, next| text + "," + &next).unwrap_or_default()
-}
-
-fn blob_literal(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    let hex: String = digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
-    format!("x'{hex}'")
 }

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use jiff::{Timestamp, Zoned};
 use rq_client::Error;
 use rq_history::document::{
-    RowDocument, RowValues, UndoOutcome, UndoReport, WriteDocument, literal,
+    RowDocument, RowValues, UndoOutcome, UndoReport, WriteDocument, literal, shortened,
+    whole_literal,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -84,7 +85,7 @@ pub(crate) fn change(row: &RowDocument) -> String {
     match (&row.before, &row.after) {
         (Some(before), Some(after)) => {
             let columns = before.iter().filter_map(|(name, old)| {
-                Some(format!("{name}: {} -> {}", literal(old), literal(after.get(name)?)))
+                Some(format!("{name}: {}", changed_value(old, after.get(name)?)))
             });
             columns.collect::<Vec<_>>().join(", ")
         }
@@ -92,6 +93,23 @@ pub(crate) fn change(row: &RowDocument) -> String {
         (None, Some(after)) => format!("inserted {}", values(after)),
         (None, None) => String::new(),
     }
+}
+
+/// Formats an old and a new value. Long values are shown from just before their first difference.
+pub(crate) fn changed_value(old: &serde_json::Value, new: &serde_json::Value) -> String {
+    const CONTEXT_CHARACTERS: usize = 20;
+    let texts = [old, new].map(whole_literal);
+    let common = texts[0].chars().zip(texts[1].chars()).take_while(|(old, new)| old == new).count();
+    let is_cut = texts.iter().any(|text| shortened(text) != *text);
+    let [old, new] = texts.map(|text| {
+        if is_cut && common > 2 * CONTEXT_CHARACTERS {
+            let rest: String = text.chars().skip(common - CONTEXT_CHARACTERS).collect();
+            format!("…{}", shortened(&rest))
+        } else {
+            shortened(&text)
+        }
+    });
+    format!("{old} -> {new}")
 }
 
 pub(crate) fn values(row: &RowValues) -> String {

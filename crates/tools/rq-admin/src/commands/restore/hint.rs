@@ -6,8 +6,13 @@ use crate::Context;
 
 /// `source` has the arguments that name exactly the chosen backup or restore point.
 pub(crate) fn diff_hint(context: &Context, source: &[String], tables: &[String]) -> String {
-    let mut words = vec!["diff"];
-    words.extend(source.iter().map(|word| if word == "cluster" { "./cluster" } else { word }));
+    // The cluster is the old side, so that the rows which the restore discards count as deleted.
+    let mut words = vec!["diff", "cluster"];
+    words.extend(source.iter().map(|word| match word.as_str() {
+        "cluster" => "./cluster",
+        "--at" => "--to-at",
+        word => word,
+    }));
     words.extend(tables.iter().flat_map(|table| ["--table", table]));
     format!("To see what would be lost: {}", context.command(&words))
 }
