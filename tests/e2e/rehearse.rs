@@ -5,7 +5,7 @@ use std::fs;
 use rq_tests::{Node, wait_until};
 use serde_json::{Value, json};
 
-use crate::desk::Desk;
+use crate::desk::{Desk, after};
 
 fn library() -> (Node, Desk) {
     let (node, mut desk) =
@@ -81,4 +81,76 @@ fn a_command_reaches_only_the_copy_which_is_removed_even_after_a_kill() {
         desk.ok("find . -path './rqctl-scratch*' -type f").is_empty()
     });
     assert_eq!(node.value("SELECT count(*) FROM book"), 3);
+}
+
+#[test]
+fn strict_fails_on_every_finding_until_it_is_allowed() {
+    let (_node, desk) = library();
+    desk.ok("echo 'ALTER TABLE author DROP name' >1.sql
+        echo 'ALTER TABLE author ADD name; CREATE VIEW v AS SELECT x FROM fan' >2.sql");
+    let example = "author.name became NULL in 2 rows, such as id 1: 'Ada' -> NULL";
+    let output = desk.expect("rqctl rehearse 1.sql 2.sql", 0, example);
+    assert!(
+        output.ends_with("empties author.name, breaks the view v, so it would fail with --strict"),
+        "{output}"
+    );
+    let strict = "rqctl rehearse --strict 1.sql 2.sql";
+    let output = desk.expect(strict, 8, "The view v is broken: no such column: x");
+    let allowed = format!("{strict} {} --rows -o json --quiet", after(&output, "intended, add "));
+    let report: Value = serde_json::from_str(&desk.ok(&allowed)).unwrap();
+    assert_eq!(report["rows"][1]["before"], json!({ "name": "Grace" }));
+    assert_eq!(report["lost_values"][0]["change"], "emptied");
+}
+
+#[test]
+fn the_report_says_whether_undo_could_revert_the_migration() {
+    let (_node, mut desk) = library();
+    let update = "echo 'UPDATE author SET name = 1' | rqctl rehearse";
+    desk.expect(update, 0, "Undo could revert");
+    desk.expect(
+        "echo 'CREATE VIRTUAL TABLE s USING fts5 (a)' | rqctl rehearse --strict",
+        0,
+        "Undo could not revert",
+    );
+    let forgetful = Node::builder().flags(["-history-keep", "0"]).start();
+    forgetful.execute(r#"["CREATE TABLE author AS SELECT 0 AS name"]"#);
+    desk.connect(&forgetful);
+    desk.expect(update, 0, "Undo could not revert this migration: the leader records no history");
+}
+
+#[test]
+fn a_piped_script_has_the_effect_that_load_would_have() {
+    let (_node, desk) = library();
+    desk.ok("echo 'BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM author; COMMIT' >late.sql");
+    desk.expect("rqctl rehearse <late.sql", 8, "book lost 2 rows");
+    let piped = r"printf '.read late.sql\nSELECT 6 * 7 AS answer' | rqctl rehearse";
+    assert!(desk.expect(piped, 8, "book lost 2 rows").contains("answer\n42"));
+    desk.expect("echo .tables | rqctl rehearse", 0, "book\nfan");
+    desk.expect("echo .connect $RQ_HOST | rqctl rehearse", 11, "names the real cluster");
+}
+
+#[test]
+fn an_error_that_a_tool_swallows_is_shown() {
+    let (_node, desk) = library();
+    let silent = r#"rqctl rehearse -- sh -c 'rqsh -c "UPDATE author SET nick = 1" 2>/dev/null'"#;
+    desk.expect(silent, 3, "SQL error: no such column: nick, in: UPDATE author");
+    let request =
+        json!({ "requests": [{ "type": "execute", "stmt": { "sql": "SELECT 1; SELECT 2" } }] });
+    let libsql =
+        format!("rqctl rehearse -- curl -so /dev/null {{url}}/v2/pipeline --json '{request}'");
+    desk.expect(&libsql, 0, "SQL error: the SQL text holds more than one statement");
+}
+
+#[test]
+fn a_tool_is_kept_from_the_cluster_or_else_reported() {
+    let (node, desk) = library();
+    // Like dotenv, the tool prefers a variable that is set to the one in its file.
+    desk.ok(r#"echo SHOP=http://$RQ_HOST >.env; echo sqlalchemy.url = $RQ_HOST >alembic.ini
+        echo '[ "$SHOP" ] || . ./.env; rqsh $SHOP -c "ALTER TABLE author DROP name"' >tool"#);
+    desk.expect("rqctl rehearse --strict -- sh tool", 8, "author.name was dropped");
+    desk.expect("rqctl rehearse -- alembic upgrade head", 11, "alembic.ini names the real cluster");
+    assert_eq!(node.value("SELECT count(name) FROM author"), 2);
+    let output = desk.expect("rqctl rehearse -- env -u SHOP sh tool", 3, "nothing was rehearsed");
+    assert!(output.contains("REAL cluster changed") && !output.contains("No diff"), "{output}");
+    desk.expect(after(&output, "for details, run: "), 0, "ALTER TABLE author DROP name");
 }

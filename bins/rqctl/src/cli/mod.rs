@@ -143,7 +143,8 @@ pub enum Command {
     Diff(Diff),
     /// Run a migration on a temporary copy, and show what it would change and lose
     ///
-    /// Exits with code 3 if the migration fails, and with 8 if it loses rows. See: rqctl manual diff
+    /// Exits with code 3 if the migration fails, and with 8 if it loses rows or, with --strict, loses or breaks
+    /// anything. See: rqctl manual diff
     Rehearse(Rehearse),
     /// Watch the nodes, the slowest statements, running reads and open transactions on one live screen
     ///

@@ -48,6 +48,7 @@ fn migration_limits(limits: &Limits) -> Value {
         "statements": limits.statements.unwrap_or_default(),
         "result-rows": limits.result_rows.unwrap_or_default(),
         "result-bytes": limits.result_bytes.unwrap_or_default(),
+        "history-bytes": limits.history_bytes,
         "write-steps": limits.write_steps.unwrap_or_default(),
         "write-pages": limits.write_pages.unwrap_or_default(),
         "write-memory": limits.write_memory,

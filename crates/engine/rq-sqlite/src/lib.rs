@@ -125,7 +125,10 @@ pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
 pub use copy::adopt::{AdoptError, adopt, mark_adopted, raise_schema_cookie, sync_adopted};
-pub use copy::diff::{Comparison, Damage, DiffError, Difference, SchemaChange, Violation};
+pub use copy::diff::{
+    BrokenObject, Comparison, Damage, DiffError, Difference, LostObject, LostValues,
+    LoweredCounter, SchemaChange, ValueChange, Violation,
+};
 pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
 pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};

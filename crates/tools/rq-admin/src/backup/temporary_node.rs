@@ -112,6 +112,11 @@ impl TemporaryNode {
         Ok(node)
     }
 
+    /// Waits for the next line of the node's log; `None` once the node has exited.
+    pub(crate) async fn next_log_line(&mut self) -> Option<String> {
+        self.log.recv().await
+    }
+
     /// Prints the node's log until the node exits.
     pub(crate) async fn relay_log(&mut self, rqd: &Path) -> Failure {
         while let Some(line) = self.log.recv().await {

@@ -35,17 +35,23 @@ pub struct Diff {
 /// The arguments of `rehearse`.
 #[derive(Args, Clone, Debug)]
 pub struct Rehearse {
-    /// SQL script to run on the copy, as for `load` [default: open rqsh on the copy]
-    #[arg(value_hint = ValueHint::FilePath, value_parser = place(), conflicts_with = "command")]
-    pub script: Option<PathBuf>,
+    /// SQL scripts to run on the copy in order, as for `load` [default: standard input; on a terminal, open rqsh]
+    #[arg(value_name = "SCRIPT", value_hint = ValueHint::FilePath, value_parser = place(), conflicts_with = "command")]
+    pub scripts: Vec<PathBuf>,
     /// Copy this backup or archive instead of the cluster's current database
     #[arg(long, value_name = "SOURCE", value_hint = ValueHint::FilePath, value_parser = place())]
     pub from: Option<PathBuf>,
     /// Copy the state at this time, from --from or else from the cluster's archive
     #[arg(long, value_name = "TIME")]
     pub at: Option<RecoveryTarget>,
-    /// Accept that this table loses rows; may be repeated
-    #[arg(long, value_name = "TABLE")]
+    /// Fail on any loss or breakage, and not only on lost rows
+    #[arg(long)]
+    pub strict: bool,
+    /// Show each row that differs
+    #[arg(long)]
+    pub rows: bool,
+    /// Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint; may be repeated
+    #[arg(long, value_name = "NAME")]
     pub allow_loss: Vec<String>,
     /// Enforce foreign keys, as rqd -fk does [default: as in the cluster]
     #[arg(long)]

@@ -1,4 +1,5 @@
-//! Finds the rows that a migration has lost, and the references that it has broken.
+//! Finds the rows that a migration has lost and the references that it has broken, and collects
+//! the findings of `lost_values`, `lost_objects` and `broken_objects`.
 //!
 //! A migration may rename a table, renumber its rows, or convert its keys. So a row counts as kept if the new table has
 //! its key, or else its other values.
@@ -6,16 +7,19 @@
 use std::collections::BTreeMap;
 
 use rq_history::document::RowCounts;
-use rq_sql::quote_identifier;
+use rq_sql::{quote_identifier, schema::is_migration_journal};
 
 use super::{
     Comparison, DiffError, Difference,
+    broken_objects::BrokenObject,
     file::{DatabaseFile, Table, position},
+    lost_objects::{KeptTable, LostObject},
+    lost_values::LostValues,
     merge::TablePair,
 };
 use crate::connection::name_at;
 
-/// What a migration has done to the existing data.
+/// What a migration has done to the existing data. The journals of migration tools are ignored.
 #[derive(Clone, Debug, Default)]
 pub struct Damage {
     /// The number of lost rows, by the old name of their table.
@@ -26,8 +30,31 @@ pub struct Damage {
     pub cleared_references: BTreeMap<String, u64>,
     /// The violations of foreign keys beyond those that existed before.
     pub violations: Vec<Violation>,
-    /// SQLite's messages about foreign keys that can no longer be checked.
-    pub invalid_keys: Vec<String>,
+    /// SQLite's messages about foreign keys that can no longer be checked, by table.
+    pub invalid_keys: BTreeMap<String, String>,
+    /// The values that were lost from the remaining rows.
+    pub lost_values: Vec<LostValues>,
+    /// For each column whose values have all moved, the column that has them, as `TABLE.COLUMN`.
+    pub renamed_columns: BTreeMap<String, String>,
+    /// The objects and constraints that were lost.
+    pub lost_objects: Vec<LostObject>,
+    /// The objects that have stopped working.
+    pub broken_objects: Vec<BrokenObject>,
+    /// The counters that would generate IDs which were used before.
+    pub lowered_counters: Vec<LoweredCounter>,
+}
+
+/// An `AUTOINCREMENT` counter that has decreased.
+#[derive(Clone, Debug)]
+pub struct LoweredCounter {
+    /// The old name of the table.
+    pub table: String,
+    /// The old name of the key column.
+    pub column: String,
+    /// The highest ID that had been used.
+    pub before: i64,
+    /// The highest ID that now counts as used.
+    pub after: i64,
 }
 
 /// Rows that refer to missing rows.
@@ -90,7 +117,53 @@ impl Comparison {
         if !difference.is_empty() {
             self.add_violations(&mut damage);
         }
+        damage.lost_rows.retain(|table, _| !is_migration_journal(table));
+        let kept = self.examine_kept_tables(difference, &mut damage)?;
+        if !difference.schema.is_empty() {
+            damage.lost_objects = self.lost_objects(&kept);
+            damage.broken_objects = self.broken_objects()?;
+        }
         Ok(damage)
+    }
+
+    /// Adds the lost values and lowered counters of the surviving tables, and returns those tables.
+    fn examine_kept_tables(
+        &self,
+        difference: &Difference,
+        damage: &mut Damage,
+    ) -> Result<Vec<KeptTable<'_>>, DiffError> {
+        let mut kept = Vec::new();
+        for old in self.before.tables.values().filter(|old| !is_migration_journal(&old.name)) {
+            let new_name = damage.renamed.get(&old.name).unwrap_or(&old.name);
+            let Some(new) = self.after.table(new_name) else { continue };
+            let mut table = KeptTable { old, new, renamed_columns: BTreeMap::new() };
+            let has_changed_rows = difference.tables.iter().any(|(name, counts)| {
+                name.eq_ignore_ascii_case(&old.name) && counts.updated + counts.deleted > 0
+            });
+            let is_comparable = old.obstacle.is_none() && new.obstacle.is_none();
+            if is_comparable && (has_changed_rows || !new.has_columns(&old.columns)) {
+                let lost_rows = damage.lost_rows.get(&old.name).copied().unwrap_or_default();
+                let outcome = self.compare_columns(old, new, lost_rows)?;
+                damage.lost_values.extend(outcome.losses);
+                for (source, target) in &outcome.renamed {
+                    damage
+                        .renamed_columns
+                        .insert(format!("{}.{source}", old.name), format!("{}.{target}", new.name));
+                }
+                table.renamed_columns = outcome.renamed;
+            }
+            damage.lowered_counters.extend(self.lowered_counter(old, new));
+            kept.push(table);
+        }
+        Ok(kept)
+    }
+
+    fn lowered_counter(&self, old: &Table, new: &Table) -> Option<LoweredCounter> {
+        let before = self.before.counter(old)?;
+        let after = self.after.counter(new).unwrap_or_default();
+        let column = old.definition.rowid_alias.clone()?;
+        let is_lowered = new.definition.has_autoincrement && after < before;
+        is_lowered.then(|| LoweredCounter { table: old.name.clone(), column, before, after })
     }
 
     /// The lost rows of a table that both sides have.
@@ -206,7 +279,9 @@ impl Comparison {
                     }
                 }
                 Err(error) => {
-                    damage.invalid_keys.extend(before().is_ok().then(|| error.to_string()));
+                    damage
+                        .invalid_keys
+                        .extend(before().is_ok().then(|| (table.name.clone(), error.to_string())));
                 }
             }
         }

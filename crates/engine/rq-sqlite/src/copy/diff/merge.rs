@@ -20,11 +20,22 @@ pub(super) struct TablePair<'a> {
     tables: [Option<&'a Table>; 2],
     /// For each side, the columns of the key. Without any, rows are matched by row ID.
     pub(super) keys: [Vec<String>; 2],
-    /// Whether only the key is read, and is matched as a migration may have converted it: `'1'` matches `1`, and NULL
-    /// matches NULL.
-    is_loose: bool,
+    matching: Matching,
+    reads_only_key: bool,
     /// The positions on each side of the columns that both have.
     common: Vec<[usize; 2]>,
+}
+
+/// When two rows are the same row.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Matching {
+    /// The keys are equal.
+    Exact,
+    /// The keys are equal as a migration may have converted them: `'1'` matches `1`, and NULL
+    /// matches NULL.
+    Converted,
+    /// The rows have the same position in the order of their keys.
+    Position,
 }
 
 /// A cursor, whose values are the key, the row ID and the columns.
@@ -62,7 +73,12 @@ impl<'a> TablePair<'a> {
                 columns.filter_map(|(old, name)| Some([old, position(&after.columns, name)?])),
             );
         }
-        Self { comparison, tables, keys, is_loose: false, common }
+        Self { comparison, tables, keys, matching: Matching::Exact, reads_only_key: false, common }
+    }
+
+    /// The same tables with another way to match their rows.
+    pub(super) fn matched_by(&self, matching: Matching, keys: [Vec<String>; 2]) -> Self {
+        Self { keys, matching, common: self.common.clone(), ..*self }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -72,17 +88,27 @@ impl<'a> TablePair<'a> {
     /// Counts the old rows that no new row matches in these columns, whatever their types.
     pub(super) fn count_missing(&self, keys: [Vec<String>; 2]) -> Result<u64, DiffError> {
         let mut missing = 0;
-        Self { keys, is_loose: true, common: Vec::new(), ..*self }.each_difference(
-            |_, after| {
-                missing += u64::from(after.is_none());
-                Ok(())
-            },
-        )?;
+        let pair = Self { reads_only_key: true, ..self.matched_by(Matching::Converted, keys) };
+        pair.each_row(|_, after| {
+            missing += u64::from(after.is_none());
+            Ok(())
+        })?;
         Ok(missing)
     }
 
     /// Passes the old and the new version of each row that differs.
     pub(super) fn each_difference(
+        &self,
+        mut visit: impl FnMut(Option<&Row<'_>>, Option<&Row<'_>>) -> io::Result<()>,
+    ) -> Result<(), DiffError> {
+        self.each_row(|old, new| match (old, new) {
+            (Some(old), Some(new)) if self.changed_columns(old, new).next().is_none() => Ok(()),
+            _ => visit(old, new),
+        })
+    }
+
+    /// Passes the old and the new version of every row.
+    pub(super) fn each_row(
         &self,
         mut visit: impl FnMut(Option<&Row<'_>>, Option<&Row<'_>>) -> io::Result<()>,
     ) -> Result<(), DiffError> {
@@ -95,16 +121,14 @@ impl<'a> TablePair<'a> {
                 (None, None) => return Ok(()),
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
+                _ if self.matching == Matching::Position => Ordering::Equal,
                 (Some(before), Some(after)) => self.compare_keys(before, after),
             };
             let (old, new) = (
                 before.as_ref().filter(|_| order.is_le()),
                 after.as_ref().filter(|_| order.is_ge()),
             );
-            if old.zip(new).is_none_or(|(old, new)| self.changed_columns(old, new).next().is_some())
-            {
-                visit(old, new)?;
-            }
+            visit(old, new)?;
             if order.is_le() {
                 advance(&mut before)?;
             }
@@ -162,7 +186,7 @@ impl<'a> TablePair<'a> {
         let key = &self.keys[side];
         let (mut values, mut order) = (Vec::new(), Vec::new());
         for mut value in key.iter().map(|name| quote_identifier(name)) {
-            if self.is_loose {
+            if self.matching == Matching::Converted {
                 value = format!(
                     "iif({value} COLLATE BINARY = CAST({value} AS NUMERIC), CAST({value} AS NUMERIC), {value})"
                 );
@@ -178,7 +202,11 @@ impl<'a> TablePair<'a> {
         values.push(table.rowid.clone().unwrap_or_else(|| "NULL".to_owned()));
         order.extend(table.rowid.clone());
         values.extend(
-            table.columns.iter().filter(|_| !self.is_loose).map(|name| quote_identifier(name)),
+            table
+                .columns
+                .iter()
+                .filter(|_| !self.reads_only_key)
+                .map(|name| quote_identifier(name)),
         );
         let order =
             if order.is_empty() { String::new() } else { format!("ORDER BY {}", order.join(", ")) };
@@ -195,7 +223,9 @@ impl<'a> TablePair<'a> {
         for part in 0..before.key.len() {
             let value = before.statement.value(part);
             match compare_values(value, after.statement.value(part)) {
-                Ordering::Equal => needs_rowid |= value == ValueRef::Null && !self.is_loose,
+                Ordering::Equal => {
+                    needs_rowid |= value == ValueRef::Null && self.matching == Matching::Exact
+                }
                 order => return order,
             }
         }
@@ -234,7 +264,7 @@ impl Row<'_> {
         }
     }
 
-    fn rowid(&self) -> ValueRef<'_> {
+    pub(super) fn rowid(&self) -> ValueRef<'_> {
         self.statement.value(self.key.len())
     }
 }

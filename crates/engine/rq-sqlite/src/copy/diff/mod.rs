@@ -1,10 +1,13 @@
 //! Compares two database files, which must not change meanwhile.
 //!
 //! Both tables are read in the order of their keys and merged (`merge`), so the memory depends only on the largest row.
-//! `script` writes the difference as SQL, and `damage` finds what a migration has lost.
+//! `script` writes the difference as SQL, and `damage` finds what a migration has lost or broken.
 
+mod broken_objects;
 mod damage;
 mod file;
+mod lost_objects;
+mod lost_values;
 mod merge;
 mod script;
 
@@ -14,7 +17,12 @@ use rq_history::document::{RowCounts, RowDocument};
 use rq_sql::schema::{ObjectChange, SchemaObject};
 use thiserror::Error;
 
-pub use self::damage::{Damage, Violation};
+pub use self::{
+    broken_objects::BrokenObject,
+    damage::{Damage, LoweredCounter, Violation},
+    lost_objects::LostObject,
+    lost_values::{LostValues, ValueChange},
+};
 use self::{
     file::{DatabaseFile, Table},
     merge::TablePair,

@@ -8,16 +8,15 @@ use std::{
     time::SystemTime,
 };
 
-use rq_history::document::RowDocument;
 use rq_sqlite::{Comparison, DiffError, Difference};
 use rq_terminal::{
     failure::{Exit, Failure},
-    report::{Format, versioned},
+    report::Format,
     terminal::{self, printable},
 };
 use serde_json::json;
 
-use super::report;
+use super::{report, rows};
 use crate::{
     Context,
     backup::{
@@ -26,7 +25,6 @@ use crate::{
     cli::{Diff, RecoveryTarget},
     commands::{
         archive::store::location,
-        history::text,
         restore::{fetch::fetch_database, source::RestoreSource},
     },
     signals::unless_stopped,
@@ -50,13 +48,8 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     if args.sql && format != Format::Table {
         return Err(Failure::new(Exit::Usage, "--sql prints a script, so it takes no --output"));
     }
-    if args.rows
-        && (matches!(format, Format::Yaml | Format::Name) || !context.global.fields.is_empty())
-    {
-        return Err(Failure::new(
-            Exit::Usage,
-            "--rows prints text, json or ndjson, and takes no --fields",
-        ));
+    if args.rows {
+        rows::check_format(context)?;
     }
     let default_after =
         if args.to_at.is_some() { args.before.as_deref() } else { Some(Path::new(CLUSTER)) };
@@ -93,10 +86,8 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
     summary.data["b"] = json!(after.description);
     if args.sql {
         report::not_compared(&difference).for_each(|line| terminal::warn(&line));
-    } else if args.rows && format == Format::Json {
-        // The rows have opened the object already.
-        let members = format!("{:#}\n", versioned(summary.data));
-        terminal::print(printable(&members[1..]).as_bytes())?;
+    } else if args.rows {
+        rows::print_summary(context, summary)?;
     } else {
         context.print(&summary)?;
     }
@@ -106,48 +97,14 @@ pub async fn run(context: &Context, args: &Diff) -> Result<(), Failure> {
 /// Compares, and prints the rows or the script as they are found, since there may be more than the memory holds.
 fn compare(comparison: &Comparison, args: &Diff, format: Format) -> Result<Difference, DiffError> {
     let mut out = BufWriter::new(io::stdout());
-    let difference = if args.rows {
-        print_rows(comparison, format, &mut out)?
-    } else {
-        comparison.compare(None)?
-    };
+    let difference =
+        if args.rows { rows::print(comparison, format)? } else { comparison.compare(None)? };
     if args.sql && io::stdout().is_terminal() {
         comparison.write_script(&difference, &mut Escaping(&mut out))?;
     } else if args.sql {
         comparison.write_script(&difference, &mut out)?;
     }
     out.flush()?;
-    Ok(difference)
-}
-
-fn print_rows(
-    comparison: &Comparison,
-    format: Format,
-    out: &mut impl Write,
-) -> Result<Difference, DiffError> {
-    if format == Format::Json {
-        write!(out, "{{\n  \"rows\": [")?;
-    }
-    let mut separator = "";
-    let difference = comparison.compare(Some(&mut |row: RowDocument| {
-        let line = match format {
-            Format::Json => {
-                format!("{}\n    {}", std::mem::replace(&mut separator, ","), json!(row))
-            }
-            Format::Ndjson => format!("{}\n", versioned(json!(row))),
-            _ => {
-                format!("{} {}: {}", row.table, text::values(&row.key), text::change(&row))
-                    .replace('\n', "\\n")
-                    + "\n"
-            }
-        };
-        out.write_all(printable(&line).as_bytes())
-    }))?;
-    match format {
-        Format::Json => write!(out, "\n  ],")?,
-        Format::Table if !difference.tables.is_empty() => writeln!(out)?,
-        _ => {}
-    }
     Ok(difference)
 }
 

@@ -123,7 +123,7 @@ async fn show(
     Ok(())
 }
 
-async fn fetch(
+pub(crate) async fn fetch(
     client: &Client,
     criteria: &Criteria,
     row: Option<&str>,

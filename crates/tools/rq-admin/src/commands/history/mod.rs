@@ -4,6 +4,7 @@ mod list;
 pub(super) mod text;
 mod undo;
 
+pub(crate) use self::{list::fetch as fetch_writes, undo::plan_undo};
 pub use self::{
     list::{list, run},
     undo::undo,

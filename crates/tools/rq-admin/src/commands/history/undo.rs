@@ -125,6 +125,16 @@ async fn send(
     })
 }
 
+/// Returns the plan of an undo, and changes nothing.
+pub(crate) async fn plan_undo(
+    context: &Context,
+    client: &Client,
+    request: UndoRequest,
+) -> Result<UndoReport, Failure> {
+    let request = UndoRequest { dry_run: true, ..request };
+    Ok(send(context, &context.without_default_timeout(client), &request).await?.report)
+}
+
 async fn exchange(client: &Client, request: Request) -> Result<Received, rq_client::Error> {
     let mut response = client.send(request).await?;
     let is_json = response

@@ -331,8 +331,11 @@ async fn run_script(
     let name = source.name.clone();
     let mut change = format!("This runs {} on {}", source.described(), client.preferred_host());
     if context.global.dry_run {
-        let rehearsal =
-            context.command(&["rehearse", if name == "standard input" { "-" } else { &name }]);
+        let rehearsal = context.command(&[
+            "rehearse",
+            if name == "standard input" { "-" } else { &name },
+            "--strict",
+        ]);
         change += &format!(
             "\nThis dry run has run none of the statements. To try them on a copy: {rehearsal}"
         );

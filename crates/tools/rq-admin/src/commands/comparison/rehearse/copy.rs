@@ -1,0 +1,114 @@
+//! Starts the temporary node, and observes what a migration does there.
+
+use std::{
+    cell::Cell,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use rq_api::{bodies::Statements, params::Params, paths, results::StatementResult};
+use rq_client::{Client, Request, Statement};
+use rq_terminal::failure::{Exit, Failure};
+use serde_json::Value;
+
+use super::setup::ClusterSetup;
+use crate::{
+    Context,
+    backup::{input::BackupInput, temporary_node::TemporaryNode},
+    commands::backup::load_into,
+};
+
+/// The pause between the empty writes that measure how long other writes wait.
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The empty write. The comment keeps it out of the statistics.
+const PROBE: &str = "/*rq*/SELECT 1";
+
+/// The beginning of the message with which a node logs a SQL error.
+const ERROR_PREFIX: &str = "statement failed: ";
+/// A missing column, whose error marks the end of the migration in the log.
+const END_MARKER: &str = "rq_end_of_rehearsal";
+/// How long to wait for the next line of the log. An older `rqd` never logs the marker.
+const LOG_TIMEOUT: Duration = Duration::from_secs(5);
+/// How many of the last errors are reported.
+const ERRORS_MAX: usize = 5;
+
+pub(super) async fn start(
+    context: &Context,
+    rqd: &Path,
+    setup: &ClusterSetup,
+    database: &Path,
+) -> Result<TemporaryNode, Failure> {
+    let input = BackupInput::examine(database, None, &context.identities()?)?;
+    if input.stores_directories {
+        return Err(Failure::new(
+            Exit::Refused,
+            "this database stores the directories of applications; export one with rqctl app export, and name its SQLite file with --from",
+        ));
+    }
+    let mut flags = vec!["-log-level=debug", "-log-format=json"];
+    flags.extend(setup.flags.iter().map(String::as_str));
+    let node = TemporaryNode::start(rqd, &flags).await?;
+    load_into(context, &node.client, input).await.map(|()| node)
+}
+
+/// Sends empty writes during `work`, and returns the longest time for which none succeeded. They also make the limits on
+/// the write lock apply, as the traffic of the real cluster would.
+pub(super) async fn with_longest_wait<T>(
+    client: &Client,
+    work: impl Future<Output = T>,
+) -> (T, Duration) {
+    let (waiting_since, longest) = (Cell::new(None), Cell::new(Duration::ZERO));
+    let end_wait = || {
+        if let Some(since) = waiting_since.take() {
+            longest.set(longest.get().max(Instant::elapsed(&since)));
+        }
+    };
+    let probing = async {
+        loop {
+            waiting_since.set(waiting_since.get().or(Some(Instant::now())));
+            let response = client.execute(&[Statement::new(PROBE)], &Params::default()).await;
+            if response.is_ok_and(|response| {
+                !matches!(response.results[..], [StatementResult::Error { .. }])
+            }) {
+                end_wait();
+            }
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
+    };
+    let result = tokio::select! {
+        result = work => result,
+        never = probing => never,
+    };
+    end_wait();
+    (result, longest.get())
+}
+
+/// The number of statements that clients have run on the node.
+pub(super) async fn count_statements(client: &Client) -> Result<u64, Failure> {
+    let body = client.send(Request::get(paths::STATEMENTS)).await?.accept().await?.bytes().await?;
+    let list: Statements = serde_json::from_slice(&body).map_err(|error| {
+        Failure::new(Exit::Failed, format!("the copy returned invalid statistics: {error}"))
+    })?;
+    Ok(list.statements.iter().map(|counts| counts.runs).sum())
+}
+
+/// The last SQL errors in the node's log, oldest first. Some tools do not print them.
+pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<Vec<String>, Failure> {
+    let marker = Statement::new(format!("/*rq*/SELECT {END_MARKER}"));
+    node.client.query(&[marker], &Params::default()).await?;
+    let mut errors = Vec::<String>::new();
+    while let Ok(Some(line)) = tokio::time::timeout(LOG_TIMEOUT, node.next_log_line()).await {
+        let event: Value = serde_json::from_str(&line).unwrap_or_default();
+        let message = event["message"].as_str().unwrap_or_default();
+        let Some(error) = message.strip_prefix(ERROR_PREFIX) else { continue };
+        if error.contains(END_MARKER) {
+            break;
+        }
+        // libSQL's protocol logs an error a second time, without the statement.
+        if errors.last().is_none_or(|last| !last.starts_with(error)) {
+            errors.push(error.to_owned());
+        }
+    }
+    Ok(errors.split_off(errors.len().saturating_sub(ERRORS_MAX)))
+}

@@ -1,0 +1,158 @@
+//! The forms in which a migration is given, and how each runs on the copy.
+
+use std::{
+    fs::File,
+    io::{self, IsTerminal as _},
+    path::PathBuf,
+    process::Stdio,
+};
+
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+
+use super::{migration_tool, piped::PipedScript};
+use crate::{
+    Context,
+    backup::{
+        catalog::unreadable,
+        input::BackupInput,
+        inspector::Kind,
+        integrity::scratch_error,
+        spool::in_thread,
+        temporary_node::{TemporaryNode, find_program},
+    },
+    cli::Rehearse,
+    commands::restore::replace::send_script,
+    signals::{stopped, unless_stopped},
+};
+
+pub(super) const INTERRUPTED: &str = "the copy was removed";
+
+const STANDARD_INPUT: &str = "standard input";
+
+pub(super) enum Migration {
+    /// Scripts, each of which runs as under `load`.
+    Scripts(Vec<BackupInput>),
+    /// The command line of a migration tool.
+    Tool(Vec<String>),
+    /// The shell, with its input unless that is a terminal.
+    Shell(PathBuf, Option<PipedScript>),
+}
+
+impl Migration {
+    /// Returns the migration. If the migration is a piped script with queries, also returns the
+    /// shell that prints their results, which must run on a copy of its own.
+    pub(super) async fn open(
+        context: &Context,
+        args: &Rehearse,
+    ) -> Result<(Self, Option<Self>), Failure> {
+        if !args.command.is_empty() {
+            return Ok((Self::Tool(args.command.clone()), None));
+        }
+        if !args.scripts.is_empty() {
+            let mut inputs = Vec::new();
+            for path in &args.scripts {
+                inputs.push(BackupInput::open(context, &context.locate(path)).await?);
+            }
+            return Ok((Self::scripts(inputs)?, None));
+        }
+        if io::stdin().is_terminal() || context.global.dry_run {
+            return Ok((Self::shell(None)?, None));
+        }
+        let reading = unless_stopped(in_thread(|_| PipedScript::read()), "nothing was rehearsed");
+        let script = reading.await?.map_err(|error| unreadable(STANDARD_INPUT, &error))?;
+        if !script.can_be_loaded() {
+            if !script.commands.is_empty() {
+                warn(
+                    "this script has dot commands, so it runs in rqsh; apply it with rqsh too, because rqctl load may have another effect",
+                );
+            }
+            return Ok((Self::shell(Some(script))?, None));
+        }
+        let input = BackupInput::examine(&script.sql(), None, &context.identities()?).map_err(
+            |failure| {
+                let message =
+                    failure.message.replace(&*script.sql().to_string_lossy(), STANDARD_INPUT);
+                Failure { message, ..failure }
+            },
+        )?;
+        let migration =
+            Self::scripts(vec![BackupInput { name: STANDARD_INPUT.to_owned(), ..input }])?;
+        let queries = if script.has_queries { Some(Self::shell(Some(script))?) } else { None };
+        Ok((migration, queries))
+    }
+
+    fn scripts(inputs: Vec<BackupInput>) -> Result<Self, Failure> {
+        if let Some(BackupInput { name, .. }) = inputs.iter().find(|input| input.kind != Kind::Sql)
+        {
+            let message = format!(
+                "{name} is a database, not a script; to rehearse on a copy of it, use --from"
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        Ok(Self::Scripts(inputs))
+    }
+
+    fn shell(script: Option<PipedScript>) -> Result<Self, Failure> {
+        let message = "rqsh is neither next to this program nor in PATH; name a script, or a command after --";
+        let program = find_program("rqsh").ok_or_else(|| Failure::new(Exit::NotFound, message))?;
+        Ok(Self::Shell(program, script))
+    }
+
+    /// Refuses a migration that evidently leads to the real cluster, which has these addresses.
+    pub(super) fn check_target(&self, addresses: &[String]) -> Result<(), Failure> {
+        match self {
+            Self::Tool(words) => migration_tool::check_command(words, addresses),
+            Self::Shell(_, Some(script)) => {
+                migration_tool::check_dot_commands(&script.commands, addresses)
+            }
+            Self::Scripts(_) | Self::Shell(_, None) => Ok(()),
+        }
+    }
+
+    pub(super) async fn run(
+        self,
+        context: &Context,
+        node: &TemporaryNode,
+        addresses: &[String],
+    ) -> Result<(), Failure> {
+        match self {
+            Self::Scripts(inputs) => {
+                for input in inputs {
+                    unless_stopped(send_script(context, &node.client, input, None), INTERRUPTED)
+                        .await?;
+                }
+                Ok(())
+            }
+            Self::Tool(words) => {
+                let running =
+                    migration_tool::run(context, &words, Stdio::inherit(), node, addresses);
+                unless_stopped(running, INTERRUPTED).await
+            }
+            Self::Shell(program, script) => {
+                let input = match &script {
+                    Some(script) => {
+                        File::open(script.original()).map_err(|error| scratch_error(&error))?.into()
+                    }
+                    None => Stdio::inherit(),
+                };
+                // At the prompt, Ctrl-C belongs to the shell, where it cancels a statement.
+                let terminated = async {
+                    loop {
+                        let exit = stopped().await.exit;
+                        if exit != Exit::Interrupted || script.is_some() {
+                            return Failure::new(exit, INTERRUPTED);
+                        }
+                    }
+                };
+                let words = [program.display().to_string()];
+                tokio::select! {
+                    result = migration_tool::run(context, &words, input, node, addresses) => result,
+                    failure = terminated => Err(failure),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! `rehearse`: runs a migration on a temporary copy of the database, and reports what it would do to the cluster.
+
+mod copy;
+mod environment;
+mod findings;
+mod migration;
+mod migration_tool;
+mod piped;
+mod setup;
+mod verdict;
+mod writes;
+
+use std::{path::PathBuf, time::Duration};
+
+use rq_sqlite::{Comparison, Damage, Difference};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+
+use self::{
+    migration::{INTERRUPTED, Migration},
+    setup::ClusterSetup,
+    verdict::{Observations, Rehearsal},
+    writes::{ClusterChange, HistoryMark, SchemaWatch},
+};
+use super::{report, rows};
+use crate::{
+    Context,
+    backup::{
+        integrity::scratch,
+        spool::in_thread,
+        temporary_node::{TemporaryNode, find_rqd},
+    },
+    cli::Rehearse,
+    commands::{backup::save_unchecked, restore::fetch::fetch_database},
+    signals::unless_stopped,
+};
+
+/// How long the check of the real cluster may delay the exit after an interruption.
+const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// `rehearse`.
+pub async fn run(context: &Context, args: &Rehearse) -> Result<(), Failure> {
+    if args.rows {
+        rows::check_format(context)?;
+    }
+    let (migration, queries) = Migration::open(context, args).await?;
+    let rqd = find_rqd(args.rqd.as_deref())?;
+    if !context.agree("This runs the migration on a temporary copy of the database", None, &[])? {
+        return Ok(());
+    }
+    let setup = ClusterSetup::query(context, args).await?;
+    migration.check_target(&setup.addresses)?;
+    let (_directory, before, source) =
+        Box::pin(fetch_database(context, args.from.as_deref(), args.at.as_ref())).await?;
+    context.say_despite_quiet(&format!("rehearsing on a temporary copy of {source}"));
+    let start_copy =
+        || Box::pin(unless_stopped(copy::start(context, &rqd, &setup, &before), INTERRUPTED));
+    if let Some(shell) = queries {
+        match Box::pin(shell.run(context, &start_copy().await?, &setup.addresses)).await {
+            Err(failure) if failure.exit != Exit::Sql => return Err(failure),
+            // The second run decides whether the script fails.
+            _ => {}
+        }
+    }
+    let mut node = start_copy().await?;
+    let mark = HistoryMark::take(&node.client).await;
+    let observed = Box::pin(observe(context, migration, &mut node, &setup)).await?;
+    let directory = scratch()?;
+    let after =
+        Box::pin(save_unchecked(context, &node.client, directory.path().to_owned())).await?;
+    let planning = async {
+        let planned = async { mark?.undo_obstacle(context, &node.client).await }.await;
+        Ok(planned.unwrap_or_else(|failure| Some(failure.message)))
+    };
+    let obstacle_on_copy = unless_stopped(Box::pin(planning), INTERRUPTED).await?;
+    drop(node);
+    let (difference, damage) = compare(context, args, [before, after], source).await?;
+    let undo_obstacle = if difference.is_empty() {
+        None
+    } else {
+        setup.undo_obstacle(&difference).or(obstacle_on_copy)
+    };
+    let (report, result) = Rehearsal { observed, difference, damage, undo_obstacle }.conclude(args);
+    if args.rows {
+        rows::print_summary(context, report)?;
+    } else {
+        context.print(&report)?;
+    }
+    result
+}
+
+/// Runs the migration, and watches both the copy and the real cluster.
+async fn observe(
+    context: &Context,
+    migration: Migration,
+    node: &mut TemporaryNode,
+    setup: &ClusterSetup,
+) -> Result<Observations, Failure> {
+    let is_script = matches!(migration, Migration::Scripts(_));
+    let is_tool = matches!(migration, Migration::Tool(_));
+    let watch = match setup.client.clone() {
+        Some(client) => Some(SchemaWatch::start(client).await),
+        None => None,
+    };
+    let earlier_statements = copy::count_statements(&node.client).await?;
+    let running = Box::pin(migration.run(context, node, &setup.addresses));
+    let (outcome, longest_wait) = copy::with_longest_wait(&node.client, running).await;
+    let checking = Box::pin(warn_of_cluster_change(context, watch));
+    let outcome = match outcome {
+        // A script that fails has changed nothing, but a tool may have stopped halfway.
+        Err(failure) if failure.exit != Exit::Sql || is_script => {
+            drop(tokio::time::timeout(LAST_CHECK_TIMEOUT, checking).await);
+            return Err(failure);
+        }
+        outcome => outcome,
+    };
+    Ok(Observations {
+        outcome,
+        longest_wait,
+        cluster_change: unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?,
+        has_run_statements: copy::count_statements(&node.client).await? != earlier_statements,
+        sql_errors: if is_tool { copy::sql_errors(node).await? } else { Vec::new() },
+    })
+}
+
+async fn warn_of_cluster_change(
+    context: &Context,
+    watch: Option<SchemaWatch>,
+) -> Option<ClusterChange> {
+    match watch?.change().await {
+        Ok(change) => change.inspect(|change| warn(&change.describe(context))),
+        Err(failure) => {
+            warn(&format!("cannot check that the real cluster is unchanged: {}", failure.message));
+            None
+        }
+    }
+}
+
+/// Compares the database before and after the migration, and prints the rows if they are requested.
+async fn compare(
+    context: &Context,
+    args: &Rehearse,
+    [before, after]: [PathBuf; 2],
+    source: String,
+) -> Result<(Difference, Damage), Failure> {
+    let (shows_rows, format) = (args.rows, context.global.output);
+    let comparing = in_thread(move |_| {
+        let comparison = Comparison::open((&before, &source), (&after, "the copy"), &[])?;
+        let difference = if shows_rows {
+            rows::print(&comparison, format)?
+        } else {
+            comparison.compare(None)?
+        };
+        comparison.damage(&difference).map(|damage| (difference, damage))
+    });
+    unless_stopped(comparing, INTERRUPTED).await?.map_err(|error| report::failure(&error))
+}

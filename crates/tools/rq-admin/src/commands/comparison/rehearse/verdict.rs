@@ -1,0 +1,171 @@
+//! Judges a finished rehearsal, and formats its report.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use rq_sqlite::{Damage, Difference};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    report::Report,
+};
+use serde_json::json;
+
+use super::{
+    findings::{self, Finding},
+    writes::ClusterChange,
+};
+use crate::{
+    cli::Rehearse,
+    command_line,
+    commands::{activity::format_seconds, comparison::report, history::text::quantity},
+};
+
+const NOT_REACHED: &str = "nothing was rehearsed, because the command ran no statement on the copy; \
+    make it use DATABASE_URL with DATABASE_AUTH_TOKEN, or pass {url}, or {host} with {token}";
+
+/// What was observed while the migration ran.
+pub(super) struct Observations {
+    /// How the migration has ended.
+    pub(super) outcome: Result<(), Failure>,
+    pub(super) longest_wait: Duration,
+    pub(super) has_run_statements: bool,
+    /// The last errors that the copy has returned to a tool.
+    pub(super) sql_errors: Vec<String>,
+    pub(super) cluster_change: Option<ClusterChange>,
+}
+
+/// The results of a rehearsal.
+pub(super) struct Rehearsal {
+    pub(super) observed: Observations,
+    pub(super) difference: Difference,
+    pub(super) damage: Damage,
+    /// Why `undo` could not revert the migration.
+    pub(super) undo_obstacle: Option<String>,
+}
+
+impl Rehearsal {
+    /// Returns the report, and the result of the command.
+    pub(super) fn conclude(&self, args: &Rehearse) -> (Report, Result<(), Failure>) {
+        let Self { observed, difference, damage, undo_obstacle } = self;
+        let findings = findings::list(damage);
+        let judgment = self.check_run(args).and_then(|()| self.judge_findings(&findings, args));
+        let verdict = match &judgment {
+            Ok(verdict) => verdict.clone(),
+            Err(_) if findings.is_empty() => "failed".to_owned(),
+            Err(_) => format!("failed, with {}", quantity(findings.len() as u64, "finding")),
+        };
+        let mut lines = self.lines(&findings, args);
+        lines.push(format!("Verdict: {verdict}"));
+        let mut report = report::summary(difference);
+        report.text.push('\n');
+        // Stored text must not begin a line of its own.
+        report.text.extend(lines.iter().map(|line| line.replace('\n', "\\n") + "\n"));
+        if self.has_missed_copy(args) {
+            report.text.clear();
+        }
+        let data = &mut report.data;
+        findings::add_to_json(damage, data);
+        data["wait_seconds"] = json!(observed.longest_wait.as_secs_f64());
+        data["sql_errors"] = json!(observed.sql_errors);
+        data["cannot_undo"] = json!(undo_obstacle);
+        let change = observed.cluster_change.as_ref();
+        data["cluster_change"] = json!(
+            change.map(|change| json!({ "objects": change.objects, "writes": change.writes }))
+        );
+        data["passed"] = json!(judgment.is_ok());
+        (report, judgment.map(drop))
+    }
+
+    fn lines(&self, findings: &[Finding], args: &Rehearse) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (noun, renamed) in
+            [("rows", &self.damage.renamed), ("values", &self.damage.renamed_columns)]
+        {
+            lines.extend(
+                renamed.iter().map(|(old, new)| format!("The {noun} of {old} are now in {new}")),
+            );
+        }
+        for finding in findings {
+            let remark = if finding.is_allowed(&args.allow_loss) { " (allowed)" } else { "" };
+            lines.push(format!("{}{remark}", finding.description));
+        }
+        lines.extend(self.observed.sql_errors.iter().map(|error| format!("SQL error: {error}")));
+        let wait = format_seconds(self.observed.longest_wait.as_secs_f64());
+        lines.push(format!("Other writes would have waited up to {wait}"));
+        if let Some(reason) = &self.undo_obstacle {
+            lines.push(format!("Undo could not revert this migration: {reason}"));
+        } else if !self.difference.is_empty() {
+            lines.push("Undo could revert this migration, unless later writes conflict".to_owned());
+        }
+        lines
+    }
+
+    fn has_missed_copy(&self, args: &Rehearse) -> bool {
+        !args.command.is_empty()
+            && !self.observed.has_run_statements
+            && self.observed.sql_errors.is_empty()
+            && self.difference.is_empty()
+    }
+
+    /// Fails unless the migration has run to its end, and only on the copy.
+    fn check_run(&self, args: &Rehearse) -> Result<(), Failure> {
+        let mut reasons = Vec::new();
+        if self.observed.cluster_change.is_some() && !args.command.is_empty() {
+            reasons.push(
+                "the schema of the real cluster has changed, so the command may have migrated it"
+                    .to_owned(),
+            );
+        }
+        if let Err(failure) = &self.observed.outcome {
+            reasons.push(failure.message.clone());
+            reasons.extend(
+                self.observed
+                    .sql_errors
+                    .last()
+                    .map(|error| format!("the last SQL error was: {error}")),
+            );
+        }
+        if self.has_missed_copy(args) {
+            reasons.push(NOT_REACHED.to_owned());
+        }
+        if reasons.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Sql, reasons.join("; "))) }
+    }
+
+    /// Returns the verdict if the rehearsal passes.
+    fn judge_findings(&self, findings: &[Finding], args: &Rehearse) -> Result<String, Failure> {
+        let open: Vec<_> =
+            findings.iter().filter(|finding| !finding.is_allowed(&args.allow_loss)).collect();
+        let summary = distinct(open.iter().map(|finding| finding.summary.as_str())).join(", ");
+        let fatal = open.iter().filter(|finding| args.strict || finding.is_loss_of_rows);
+        let mut flags = Vec::new();
+        for name in distinct(fatal.map(|finding| finding.names[0].as_str())) {
+            flags.extend(["--allow-loss", name]);
+        }
+        if !flags.is_empty() {
+            let message = format!(
+                "the migration {summary}; if that is intended, add {}",
+                command_line(&flags)
+            );
+            return Err(Failure::new(Exit::Invalid, message));
+        }
+        let mut verdict = if !open.is_empty() {
+            format!("the migration {summary}, so it would fail with --strict")
+        } else if findings.is_empty() {
+            "passed. No rows were lost, no values were changed, and nothing is broken".to_owned()
+        } else {
+            format!("passed, with {}", quantity(findings.len() as u64, "allowed finding"))
+        };
+        if !self.observed.sql_errors.is_empty() {
+            verdict += ". The command ignored the SQL errors above, so check that it has finished";
+        }
+        if self.observed.cluster_change.is_some() {
+            verdict += ". The real schema has changed meanwhile, so rehearse again";
+        }
+        Ok(verdict)
+    }
+}
+
+/// Removes repetitions, and keeps the order.
+fn distinct<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut seen = BTreeSet::new();
+    texts.filter(|text| seen.insert(*text)).collect()
+}
