@@ -169,6 +169,7 @@ fn a_constraint_is_lost_unless_it_has_an_equivalent() {
     let script = rebuild(respelled, "* FROM t")
         + "CREATE UNIQUE INDEX once ON t (name); ALTER TABLE p RENAME TO parent";
     assert_eq!(findings(&schema, &script), "");
+    assert_eq!(findings(&schema, "ALTER TABLE t ADD old; UPDATE t SET old = a, a = 1"), "");
     let used = schema + "; UPDATE sqlite_sequence SET seq = 9";
     assert_eq!(findings(&used, &rebuild(columns, "* FROM t")), "counter 9 to 1");
 }
@@ -198,4 +199,16 @@ fn lost_and_broken_objects_are_found() {
         assert_eq!(findings(schema, script), expected, "{script}");
     }
     assert_eq!(findings("CREATE VIEW v AS SELECT * FROM missing", "CREATE TABLE t (a)"), "");
+}
+
+#[test]
+fn renumbering_the_content_breaks_a_search_index() {
+    let reindex = "INSERT INTO search (search) VALUES ('rebuild')";
+    let schema = format!(
+        "CREATE TABLE t (a TEXT PRIMARY KEY); INSERT INTO t (rowid, a) VALUES (5, 'x');
+         CREATE VIRTUAL TABLE search USING fts5 (a, content=t); {reindex}"
+    );
+    let script = rebuild("a TEXT PRIMARY KEY", "a FROM t");
+    assert_eq!(findings(&schema, &script), "broken search");
+    assert_eq!(findings(&schema, &(script + reindex)), "");
 }

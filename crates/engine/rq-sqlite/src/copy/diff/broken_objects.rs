@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A view or trigger that does not compile, a table whose parent table is missing, or a full-text
-/// index that cannot read its content.
+/// index that no longer fits its content.
 #[derive(Clone, Debug)]
 pub struct BrokenObject {
     /// The type of the object.
@@ -42,7 +42,7 @@ impl Comparison {
             let old_results = old.map(|old| check(&self.before, &old_model, old));
             let error = match (old_results, results) {
                 (None | Some([Ok(()), _]), [Err(error), _]) => error,
-                // A column in double quotes has silently become a string.
+                // A column in double quotes has become a string, or an index has become stale.
                 (Some([_, Ok(())]), [_, Err(error)]) => error,
                 _ => continue,
             };
@@ -72,7 +72,17 @@ fn check(
     if content_table(&object.sql).is_none() {
         return model.check(object);
     }
-    let sql = format!("SELECT * FROM {} LIMIT 1", quote_identifier(&object.name));
-    let result = file.connection.prepare(&sql).and_then(|mut query| query.exists([]));
-    [result.map(drop).map_err(|error| SqliteError::from(error).message), Ok(())]
+    let finds_rows = |sql: String| file.connection.prepare(&sql)?.exists([]);
+    let index = quote_identifier(&object.name);
+    if let Err(error) = finds_rows(format!("SELECT * FROM {index} LIMIT 1")) {
+        let message = SqliteError::from(error).message;
+        return [Err(message.clone()), Err(message)];
+    }
+    // A rebuild may renumber the content. Some options omit the table that lists the documents.
+    let documents = quote_identifier(&format!("{}_docsize", object.name));
+    let orphans = format!("SELECT rowid FROM {documents} EXCEPT SELECT rowid FROM {index}");
+    if finds_rows(orphans).unwrap_or(false) {
+        return [Ok(()), Err("it indexes row IDs that its content lacks; rebuild it".to_owned())];
+    }
+    [Ok(()), Ok(())]
 }

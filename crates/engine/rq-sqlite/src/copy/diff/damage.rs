@@ -119,7 +119,7 @@ impl Comparison {
         }
         damage.lost_rows.retain(|table, _| !is_migration_journal(table));
         let kept = self.examine_kept_tables(difference, &mut damage)?;
-        if !difference.schema.is_empty() {
+        if !difference.is_empty() {
             damage.lost_objects = self.lost_objects(&kept);
             damage.broken_objects = self.broken_objects()?;
         }

@@ -151,7 +151,13 @@ impl KeptTable<'_> {
             }
         }
         for column in &old.columns {
-            for clause in self.lost_clauses(column) {
+            let Some(successor) = new.column(self.new_name(&column.name)) else { continue };
+            let mut clauses = self.lost_clauses(column, successor);
+            // A column that was copied before it was changed still has its own constraints.
+            if let Some(namesake) = new.column(&column.name) {
+                clauses.retain(|clause| self.lost_clauses(column, namesake).contains(clause));
+            }
+            for clause in clauses {
                 add(None, vec![column.name.clone()], format!("{} {clause}", column.name));
             }
         }
@@ -165,10 +171,9 @@ impl KeptTable<'_> {
     }
 
     /// The clauses that the successor of a column lacks. A clause with another value is not lost.
-    fn lost_clauses(&self, old: &ColumnDefinition) -> Vec<String> {
+    fn lost_clauses(&self, old: &ColumnDefinition, new: &ColumnDefinition) -> Vec<String> {
         let table = &self.new.definition;
         let mut clauses = Vec::new();
-        let Some(new) = table.column(self.new_name(&old.name)) else { return clauses };
         if old.is_not_null && allows_null(table, new) {
             clauses.push("NOT NULL".to_owned());
         }
@@ -251,9 +256,12 @@ impl KeptTable<'_> {
         columns.iter().all(|column| self.new.definition.column(self.new_name(column)).is_some())
     }
 
+    fn is_same_name(&self, old: &str, new: &str) -> bool {
+        old.eq_ignore_ascii_case(new) || self.new_name(old).eq_ignore_ascii_case(new)
+    }
+
     fn are_same_columns(&self, old: &[String], new: &[String]) -> bool {
-        old.len() == new.len()
-            && old.iter().zip(new).all(|(old, new)| self.new_name(old).eq_ignore_ascii_case(new))
+        old.len() == new.len() && old.iter().zip(new).all(|(old, new)| self.is_same_name(old, new))
     }
 
     /// The old columns that an expression names.
@@ -268,9 +276,7 @@ impl KeptTable<'_> {
         let (old, new) = (essential_tokens(old), essential_tokens(new));
         old.len() == new.len()
             && old.iter().zip(&new).all(|(old, new)| match (identifier(old), identifier(new)) {
-                (Some(old), Some(new)) => {
-                    old.eq_ignore_ascii_case(&new) || self.new_name(&old).eq_ignore_ascii_case(&new)
-                }
+                (Some(old), Some(new)) => self.is_same_name(&old, &new),
                 // `ALTER TABLE` rewrites strings in double quotes.
                 _ => old.text == new.text || (old.name().is_some() && old.name() == new.name()),
             })

@@ -95,18 +95,23 @@ pub async fn plan(client: &Client, sql: &str) -> Result<Vec<String>, Failure> {
         format!("/*rq*/EXPLAIN QUERY PLAN {}", parts.concat()),
         parts.contains(&"?1").then_some(Value::Null),
     );
+    let rows = first_rows(client.query(&[statement], &Params::default()).await?)?;
+    Ok(plan_lines(&rows, parts.contains(&"?1")))
+}
+
+fn plan_lines(rows: &[Vec<Cell>], has_parameters: bool) -> Vec<String> {
     let (mut depths, mut lines) = (HashMap::new(), Vec::new());
-    for row in first_rows(client.query(&[statement], &Params::default()).await?)? {
+    for row in rows {
         if let [Cell::Integer(id), Cell::Integer(parent), _, Cell::Text(detail)] = &row[..] {
             let depth = depths.get(parent).map_or(0, |depth| depth + 1);
             depths.insert(*id, depth);
             lines.push("  ".repeat(depth) + detail);
         }
     }
-    if parts.contains(&"?1") && !lines.is_empty() {
+    if has_parameters && !lines.is_empty() {
         lines.insert(0, WITHOUT_VALUES.to_owned());
     }
-    Ok(lines)
+    lines
 }
 
 fn mean_seconds(counts: &StatementCounts) -> f64 {
@@ -116,6 +121,14 @@ fn mean_seconds(counts: &StatementCounts) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_plan_says_when_it_was_made_without_the_values() {
+        let rows =
+            [vec![Cell::Integer(2), Cell::Integer(0), Cell::Null, Cell::Text("SCAN t".into())]];
+        assert_eq!(plan_lines(&rows, true), [WITHOUT_VALUES, "SCAN t"]);
+        assert_eq!(plan_lines(&rows, false), ["SCAN t"]);
+    }
 
     #[test]
     fn an_increase_survives_a_reset() {

@@ -62,7 +62,12 @@ impl Migration {
             return Ok((Self::shell(None)?, None));
         }
         let reading = unless_stopped(in_thread(|_| PipedScript::read()), "nothing was rehearsed");
-        let script = reading.await?.map_err(|error| unreadable(STANDARD_INPUT, &error))?;
+        let script = reading.await?.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => {
+                Failure::new(Exit::Invalid, format!("{STANDARD_INPUT}: {error}"))
+            }
+            _ => unreadable(STANDARD_INPUT, &error),
+        })?;
         if !script.can_be_loaded() {
             if !script.commands.is_empty() {
                 warn(
