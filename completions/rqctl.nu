@@ -2696,7 +2696,9 @@ module completions {
   export extern "rqctl rehearse" [
     --from: path              # Copy this backup or archive instead of the cluster's current database
     --at: string              # Copy the state at this time, from --from or else from the cluster's archive
-    --allow-loss: string      # Accept that this table loses rows; may be repeated
+    --strict                  # Fail on any loss or breakage, and not only on lost rows
+    --rows                    # Show each row that differs
+    --allow-loss: string      # Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint; may be repeated
     --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
@@ -2725,7 +2727,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    script?: path             # SQL script to run on the copy, as for `load` [default: open rqsh on the copy]
+    ...scripts: path          # SQL scripts to run on the copy in order, as for `load` [default: standard input; on a terminal, open rqsh]
   ]
 
   def "nu-complete rqctl top tls" [] {

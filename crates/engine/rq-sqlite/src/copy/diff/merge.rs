@@ -224,7 +224,7 @@ impl<'a> TablePair<'a> {
             let value = before.statement.value(part);
             match compare_values(value, after.statement.value(part)) {
                 Ordering::Equal => {
-                    needs_rowid |= value == ValueRef::Null && self.matching == Matching::Exact
+                    needs_rowid |= value == ValueRef::Null && self.matching == Matching::Exact;
                 }
                 order => return order,
             }

@@ -115,7 +115,7 @@ pub(super) fn redirections(
         variables.push((name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned()));
     }
     for text in dotenv_files(words).iter().filter_map(|path| read_configuration(path)) {
-        variables.extend(text.lines().filter_map(parse_assignment));
+        variables.extend(text.split(['\n', '\r']).filter_map(parse_assignment));
     }
     redirect(variables, addresses, copy)
 }
@@ -182,7 +182,8 @@ pub(super) fn read_configuration(path: &Path) -> Option<String> {
     if !metadata.is_file() || metadata.len() > FILE_BYTES_MAX {
         return None;
     }
-    Some(String::from_utf8_lossy(&fs::read(path).ok()?).replace(['\0', '\u{feff}'], ""))
+    // This removes byte order marks, and leaves the ASCII characters of UTF-16.
+    Some(String::from_utf8_lossy(&fs::read(path).ok()?).replace(['\0', '\u{feff}', '\u{fffd}'], ""))
 }
 
 /// Parses a line leniently, because the loaders of `.env` files differ in their syntax.

@@ -61,6 +61,9 @@ impl Rehearsal {
         report.text.extend(lines.iter().map(|line| line.replace('\n', "\\n") + "\n"));
         if self.has_missed_copy(args) {
             report.text.clear();
+        } else if !args.command.is_empty() {
+            // A tool may not end its last line.
+            report.text.insert(0, '\n');
         }
         let data = &mut report.data;
         findings::add_to_json(damage, data);

@@ -81,9 +81,12 @@ impl HistoryMark {
         let mut reasons = Vec::from_iter(report.refusal.map(|refusal| refusal.message));
         reasons.extend(report.conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.hidden.into_iter().chain(report.warnings));
-        // Further lines are advice with IDs that exist only on the copy.
+        // The ID before the cause, and the advice on further lines, apply only to the copy.
         let reason = reasons.first().and_then(|reason| reason.lines().next());
-        Ok(Some(reason.unwrap_or("the history has nothing to revert").to_owned()))
+        let reason = reason.unwrap_or("the history has nothing to revert");
+        let cause =
+            reason.split_once("cannot be undone, because ").map_or(reason, |(_, cause)| cause);
+        Ok(Some(cause.to_owned()))
     }
 }
 
