@@ -513,7 +513,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     commit_a_row(&cluster, 0);
     cluster.wait("the old rules still apply", || {
         let metadata = fs::read_to_string(cluster.directory(1).join("raft/database.json")).ok()?;
-        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":6"#)).then_some(())
+        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":8"#)).then_some(())
     });
     cluster.wait_settled();
     cluster.stop(1);
@@ -523,7 +523,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let mut refusing = Process::start_command(command);
     let status = refusing.wait(Duration::from_secs(60));
     let log = refusing.stderr().join("\n");
-    assert!(!status.success() && log.contains("rules 6"), "{status}: {log}");
+    assert!(!status.success() && log.contains("rules 8"), "{status}: {log}");
 
     // The attempt has not damaged the member.
     cluster.launch_again(1);

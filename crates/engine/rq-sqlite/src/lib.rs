@@ -134,7 +134,7 @@ pub use copy::exclude::{ExcludeError, exclude};
 pub use copy::export::{Export, ExportError, Journal};
 pub use copy::integrity::CheckReport;
 pub use copy::missing::{Missing, missing_in_schema, needs_extension};
-pub use copy::script::{ScriptError, run_script};
+pub use copy::script::{ScriptError, run_script, run_script_within};
 pub use copy::stored_state::stored_state;
 pub use copy::survey::{
     TableRows, check_file, checkpoint_file, count_rows, examine_file, list_definitions,
@@ -179,6 +179,7 @@ pub use read::readers::snapshot::{ReadLimits, Snapshot};
 pub use read::readers::{CancelFlag, QueryError, Readers, ReadersStatus};
 pub use rules::{
     EXTENSIONS, NEWEST_RULES, OLDEST_RULES, RULES_5, RULES_6, RULES_8, SESSIONS, UNDO,
+    statement_rules,
 };
 pub use statement::pragma::{ends_with_request, is_true};
 pub use transcript::{RecordedStep, Transcript};

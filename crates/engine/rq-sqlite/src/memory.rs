@@ -89,6 +89,8 @@ pub(crate) enum Charge {
     Requested {
         /// The limit in bytes.
         max_bytes: u64,
+        /// The bytes that each new allocation is charged in addition to its size.
+        overhead: usize,
     },
     /// Large values that are held.
     Values {
@@ -99,6 +101,11 @@ pub(crate) enum Charge {
     },
     /// Everything that is held, up to [`READ_BYTES_MAX`], and up to [`ALL_READS_BYTES_MAX`] for all such accounts together.
     Held,
+    /// Like [`Self::Held`], with another limit for this account and for all such accounts together.
+    HeldUpTo {
+        /// The limit in bytes.
+        max_bytes: u64,
+    },
 }
 
 impl Charge {
@@ -122,7 +129,9 @@ impl Account {
             ledger.charged.set(0);
             ledger.peak.set(0);
             ledger.max_bytes.set(match charge {
-                Charge::Requested { max_bytes } | Charge::Values { max_bytes, .. } => max_bytes,
+                Charge::Requested { max_bytes, .. }
+                | Charge::HeldUpTo { max_bytes }
+                | Charge::Values { max_bytes, .. } => max_bytes,
                 Charge::Held => READ_BYTES_MAX,
             });
             ledger.has_refused.set(false);
@@ -265,7 +274,12 @@ impl Ledger {
         let charged = self.charged.get().saturating_sub(freed_bytes as u64);
         let charged = charged.saturating_add(new as u64);
         let is_too_much = new > freed_bytes && charged > self.max_bytes.get();
-        if is_too_much || (charge == Charge::Held && !self.share(charged)) {
+        let total_max = match charge {
+            Charge::Held => Some(ALL_READS_BYTES_MAX.load(Ordering::Relaxed)),
+            Charge::HeldUpTo { max_bytes } => Some(max_bytes),
+            Charge::Requested { .. } | Charge::Values { .. } => None,
+        };
+        if is_too_much || total_max.is_some_and(|total_max| !self.share(charged, total_max)) {
             self.has_refused.set(true);
             return false;
         }
@@ -275,16 +289,14 @@ impl Ledger {
     }
 
     /// Updates the total of all reads with what this one holds now; false if that exceeds their limit.
-    fn share(&self, charged: u64) -> bool {
+    fn share(&self, charged: u64, total_max: u64) -> bool {
         let (shared, portions) = (self.shared.get(), charged - charged % READS_ACCOUNTING_UNIT);
         if portions == shared {
             return true;
         }
         if portions > shared {
             let more = portions - shared;
-            if READS_HELD.fetch_add(more, Ordering::Relaxed).saturating_add(more)
-                > ALL_READS_BYTES_MAX.load(Ordering::Relaxed)
-            {
+            if READS_HELD.fetch_add(more, Ordering::Relaxed).saturating_add(more) > total_max {
                 READS_HELD.fetch_sub(more, Ordering::Relaxed);
                 return false;
             }
@@ -424,6 +436,9 @@ fn charge(old: c_int, new: c_int) -> bool {
         Some(charge @ Charge::Values { large, .. }) => {
             let is_counted = bytes_of(new) >= large && !ledger.is_benign.get();
             ledger.charge(charge, bytes_of(old), if is_counted { bytes_of(new) } else { 0 })
+        }
+        Some(charge @ Charge::Requested { overhead, .. }) if old == 0 => {
+            ledger.charge(charge, 0, bytes_of(new) + overhead)
         }
         Some(charge) => ledger.charge(charge, bytes_of(old), bytes_of(new)),
     })

@@ -12,6 +12,7 @@
 //! | 5 | SQLite 3.55.0, page entries, allow-lists (`apply/allowed.rs`) and limits of the compiler (`meter`); stamped on every entry once all members know them |
 //! | 6 | the entry names the SQLite version under which it was proposed; the work within steps is charged (`cost`); each request flushes its full-text rows, and fails alone; a PRAGMA with a syntax error has no effect; FTS5 cursors and the connecting of virtual tables are independent of earlier requests |
 //! | 7 | the undo of writes (`apply/undo`); only stamped on its entries |
+//! | 8 | the entry's memory limit also bounds the compiler, and counts the statement's own text and parameters (`statement/complexity.rs`); stamped on every entry once all members know them |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;
@@ -30,6 +31,11 @@ pub const RULES_6: u32 = 6;
 
 /// The rules of version 0.3.0.
 pub const RULES_5: u32 = 5;
+
+/// The rules of a statement's entry, in a cluster whose members all know `rules`, which are 5 or newer.
+pub fn statement_rules(rules: u32) -> u32 {
+    if rules == UNDO { RULES_6 } else { rules }
+}
 
 /// The first rules with sessions and interactive transactions. Other entries keep older rules.
 pub const SESSIONS: u32 = 4;

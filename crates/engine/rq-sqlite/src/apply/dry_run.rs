@@ -28,7 +28,7 @@ use crate::{
     },
     error::{LocalError, SqliteError},
     read::readers::CancelFlag,
-    rules::{PLAIN_SQL, RULES_5, RULES_6},
+    rules::{PLAIN_SQL, RULES_5, RULES_6, statement_rules},
     transcript::{RecordedStep, Transcript},
     vfs::disk_full,
 };
@@ -111,7 +111,7 @@ impl Writer {
     /// otherwise an empty batch must be applied first.
     pub fn can_dry_run(&self, rules: u32, extensions: &[String]) -> bool {
         // Statements behave alike under rules 2 to 4, and under rules 6 and 7.
-        self.session.rules() >= (if rules >= RULES_5 { rules.min(RULES_6) } else { PLAIN_SQL })
+        self.session.rules() >= (if rules >= RULES_5 { statement_rules(rules) } else { PLAIN_SQL })
             && !self.has_state_table()
             && self.session.extensions() == extensions
     }

@@ -35,6 +35,7 @@ use crate::{
     meter::Meter,
     rules::PLAIN_SQL,
     statement::bind::Arguments,
+    statement::complexity::values_memory_limit,
     statement::pragma::{self, Setting},
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
@@ -61,6 +62,8 @@ pub(crate) struct Execution<'a> {
     transaction: ClientTransaction,
     /// The offset of the last statement within its statement string.
     statement_offset: usize,
+    /// The memory limit for the values of the current statement.
+    values_memory: u64,
     /// Whether the last statement failed and may have left partial changes.
     has_partial_changes: bool,
     /// Whether the request has used `PRAGMA writable_schema`.
@@ -106,6 +109,7 @@ impl<'a> Execution<'a> {
             compile_steps_left: settings.budget.steps,
             transaction: ClientTransaction::new(request.transaction),
             statement_offset: 0,
+            values_memory: settings.budget.memory,
             has_partial_changes: false,
             writes_schema: false,
             error_code: 0,
@@ -262,6 +266,8 @@ impl<'a> Execution<'a> {
         };
         let mut text = SqlText::new(&statement.sql);
         let mut begins_with_read = None;
+        self.values_memory =
+            values_memory_limit(statement, self.session.rules(), self.settings.budget.memory);
         let is_old = self.session.rules() < PLAIN_SQL;
         loop {
             let rest = text.rest();
@@ -273,7 +279,7 @@ impl<'a> Execution<'a> {
             {
                 return Ok(Err(error));
             }
-            let compiled = self.session.compile(&mut text);
+            let compiled = self.session.compile_within(&mut text, self.settings.budget.memory);
             self.compile_steps_left =
                 self.compile_steps_left.saturating_sub(self.session.compile_work());
             let mut compiled = match compiled {
@@ -534,7 +540,7 @@ impl<'a> Execution<'a> {
         let changes_before = self.session.connection().total_changes();
         // Charged in pages of the default size, regardless of the database's page size.
         let spill = Allowance::of(budget.pages.saturating_mul(SPILL_PAGE_BYTES));
-        let charge = self.session.values_charge(budget.memory);
+        let charge = self.session.values_charge(self.values_memory);
         let guards = (self.session.make_random_deterministic(), memory::Account::open(charge));
         let meter = Meter::start(self.session.connection(), self.session.rules(), 0);
         let collected = collect(prepared, step_mode, self.collector.as_deref_mut());

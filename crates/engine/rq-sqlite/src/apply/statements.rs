@@ -18,7 +18,7 @@ use crate::{
     error::SqliteError,
     memory::{self, Account, Charge},
     meter::{Meter, WORK_MAX},
-    statement::complexity::{compile_memory_limit, too_complex},
+    statement::complexity::{CompileLimit, too_complex},
     statement::prepared::{CompiledStatement, PreparedStatement},
     statement::text::SqlText,
 };
@@ -86,6 +86,7 @@ impl ClientStatements {
         writer: &Connection,
         authorizer: &Authorizer,
         text: &mut SqlText<'_>,
+        limit: CompileLimit,
     ) -> Result<ClientStatement, CompileError> {
         let sql = text.rest();
         self.last_work = 0;
@@ -95,7 +96,7 @@ impl ClientStatements {
             return Ok(ClientStatement { text: Some(text), ..entry.statement });
         }
         let CompileAttempt { compiled, observations, work } =
-            CompileAttempt::new(writer, authorizer, text);
+            CompileAttempt::new(writer, authorizer, text, limit);
         self.last_work = work.min(WORK_MAX).saturating_sub(FREE_WORK);
         let pragma = observations.facts.pragma;
         let mut compiled = compiled.map_err(|error| CompileError {
@@ -182,13 +183,17 @@ struct CompileAttempt {
 
 impl CompileAttempt {
     /// Compiles under limits of memory and work that are reached at the same place on all nodes.
-    fn new(writer: &Connection, authorizer: &Authorizer, text: &mut SqlText<'_>) -> Self {
-        let max_bytes = compile_memory_limit(text);
+    fn new(
+        writer: &Connection,
+        authorizer: &Authorizer,
+        text: &mut SqlText<'_>,
+        limit: CompileLimit,
+    ) -> Self {
+        let first_limit = CompileLimit { max_bytes: limit.max_bytes + FIRST_USE_BYTES, ..limit };
         let meter = Meter::start(writer, authorizer.rules(), FIRST_USE_WORK);
-        let (attempt, requested_bytes) =
-            Self::with(writer, authorizer, text, max_bytes + FIRST_USE_BYTES, meter);
+        let (attempt, requested_bytes) = Self::with(writer, authorizer, text, first_limit, meter);
         let is_clear = attempt.work <= FREE_WORK || attempt.work > WORK_MAX + FIRST_USE_WORK;
-        if requested_bytes <= max_bytes && is_clear {
+        if requested_bytes <= limit.max_bytes && is_clear {
             return attempt;
         }
         // The first attempt also counted one-time initialization of the connection. That is done now, as far as it
@@ -196,8 +201,7 @@ impl CompileAttempt {
         drop(attempt);
         memory::trim_heap();
         drop(PreparedStatement::internal(writer, "SELECT 1 FROM sqlite_schema"));
-        Self::with(writer, authorizer, text, max_bytes, Meter::start(writer, authorizer.rules(), 0))
-            .0
+        Self::with(writer, authorizer, text, limit, Meter::start(writer, authorizer.rules(), 0)).0
     }
 
     /// Compiles the statement under the given limits, and also returns how many bytes of memory it requested.
@@ -205,12 +209,12 @@ impl CompileAttempt {
         writer: &Connection,
         authorizer: &Authorizer,
         text: &mut SqlText<'_>,
-        max_bytes: u64,
+        CompileLimit { max_bytes, overhead }: CompileLimit,
         meter: Meter,
     ) -> (Self, u64) {
         authorizer.begin(Phase::Compile);
         let failed_allocations = memory::failed_allocations();
-        let account = Account::open(Charge::Requested { max_bytes });
+        let account = Account::open(Charge::Requested { max_bytes, overhead });
         let compiled = CompiledStatement::new(writer, text);
         let (requested_bytes, has_refused) = (memory::charged(), memory::has_refused());
         let work = meter.work();
@@ -271,7 +275,7 @@ mod tests {
             &parts.writer.connection,
             authorizer,
             &mut SqlText::new(sql),
-            max_bytes,
+            CompileLimit { max_bytes, overhead: 64 },
             Meter::start(&parts.writer.connection, crate::NEWEST_RULES, 0),
         );
         (attempt.compiled.is_ok(), asked)

@@ -3,7 +3,7 @@
 //! The script is read in chunks, so it takes only as much memory as its longest statement. Nothing is synced or rolled
 //! back: discard a file on which a script has failed. Removing the file interrupts a running statement.
 
-use std::{io::Read, path::Path};
+use std::{io::Read, path::Path, sync::Mutex};
 
 use rq_sql::{
     classify::{Kind, kind},
@@ -26,6 +26,7 @@ use crate::{
     hooks,
     library::prepare_library,
     limits::{LONGEST_TEXT, LONGEST_VALUE},
+    memory::{self, Account, Charge, DEFAULT_MEMORY},
 };
 
 /// The script is read in chunks of this many bytes.
@@ -36,6 +37,11 @@ const LONGEST_STATEMENT: usize = 2 * LONGEST_TEXT + (1 << 20);
 const STEPS_BETWEEN_CHECKS: i32 = 1_000_000;
 /// How much of a statement an error shows, in characters.
 const EXCERPT_CHARACTERS: usize = 80;
+
+const MEMORY_ADVICE: &str = " (-limit-write-memory): split the statement, or load a SQLite file";
+
+/// Held by the script that has long statements, so that only one buffer is large.
+static LONG_STATEMENTS: Mutex<()> = Mutex::new(());
 
 /// Why a script did not run to completion.
 #[derive(Debug, Error)]
@@ -102,14 +108,50 @@ pub fn run_script(
     foreign_keys: bool,
     text: &mut dyn Read,
 ) -> Result<(), ScriptError> {
-    let result = run_all(database, foreign_keys, text);
+    run_and_clean_up(database, foreign_keys, text, LONGEST_STATEMENT)
+}
+
+/// Like [`run_script`], but a statement fails if the scripts and reads of this process would hold
+/// more than `memory` bytes together; 0 means the default.
+///
+/// # Errors
+/// See [`ScriptError`].
+pub fn run_script_within(
+    database: &Path,
+    foreign_keys: bool,
+    text: &mut dyn Read,
+    memory: u64,
+) -> Result<(), ScriptError> {
+    let max_bytes = if memory == 0 { DEFAULT_MEMORY } else { memory };
+    // SQLite holds a long literal four times.
+    let longest = usize::try_from(max_bytes / 4).unwrap_or(LONGEST_STATEMENT) + CHUNK_BYTES;
+    let account = Account::open(Charge::HeldUpTo { max_bytes });
+    let result = run_and_clean_up(database, foreign_keys, text, longest.min(LONGEST_STATEMENT));
+    drop(account);
+    memory::trim_heap();
+    result
+}
+
+fn run_and_clean_up(
+    database: &Path,
+    foreign_keys: bool,
+    text: &mut dyn Read,
+    longest_statement: usize,
+) -> Result<(), ScriptError> {
+    let result = run_all(database, foreign_keys, text, longest_statement);
     let mut journal = database.as_os_str().to_owned();
     journal.push("-journal");
     drop(std::fs::remove_file(journal));
     result
 }
 
-fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(), ScriptError> {
+fn run_all(
+    database: &Path,
+    foreign_keys: bool,
+    text: &mut dyn Read,
+    longest_statement: usize,
+) -> Result<(), ScriptError> {
+    let mut long_statement_permit = None;
     let connection = open(database, foreign_keys)?;
     let mut position =
         ScriptPosition { lines: 0, is_rolled_back: false, keys: PostponedKeys::new(foreign_keys) };
@@ -149,9 +191,11 @@ fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(
         while let Some(statement) = splitter.next_segment() {
             run(&connection, &statement, &mut position)?;
         }
-        if splitter.pending_bytes() > LONGEST_STATEMENT {
-            let reason = format!("a statement is longer than {} MiB", LONGEST_STATEMENT >> 20);
-            return Err(ScriptError::Read(reason));
+        if splitter.pending_bytes() > longest_statement {
+            return Err(statement_too_long(longest_statement));
+        }
+        if splitter.pending_bytes() > longest_statement / 16 && long_statement_permit.is_none() {
+            long_statement_permit = Some(rq_sync::lock(&LONG_STATEMENTS));
         }
         rest = left;
         if count == 0 {
@@ -162,6 +206,11 @@ fn run_all(database: &Path, foreign_keys: bool, text: &mut dyn Read) -> Result<(
         run(&connection, &statement, &mut position)?;
     }
     finish(&connection, database, position)
+}
+
+fn statement_too_long(longest: usize) -> ScriptError {
+    let advice = if longest < LONGEST_STATEMENT { MEMORY_ADVICE } else { "" };
+    ScriptError::Read(format!("a statement is longer than {} MiB{advice}", longest >> 20))
 }
 
 /// Checks the state in which the script has left the database.
@@ -236,6 +285,9 @@ fn run(
             Some(LocalKind::Io | LocalKind::Sync) => {
                 let path = Path::new(connection.path().unwrap_or_default());
                 error.into_open_error(path, &format!("running line {line}")).into()
+            }
+            _ if error.primary() == rusqlite::ffi::SQLITE_NOMEM && memory::has_refused() => {
+                ScriptError::in_statement(line, statement.text, error.message + MEMORY_ADVICE)
             }
             _ => ScriptError::in_statement(line, statement.text, error.message),
         });

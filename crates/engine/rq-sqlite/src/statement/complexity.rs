@@ -1,8 +1,9 @@
-//! Limits the memory that compiling one statement may take.
+//! Limits the memory that one statement may take.
 
+use rq_sql::{Statement, Value};
 use rusqlite::ffi;
 
-use crate::{error::SqliteError, statement::text::SqlText};
+use crate::{error::SqliteError, memory::DEFAULT_MEMORY, rules::RULES_8, statement::text::SqlText};
 
 /// The maximum memory in bytes that compiling one statement may allocate, in addition to the allowance for its text;
 /// freed memory counts too. Subqueries whose expressions are substituted into each other double their memory with each
@@ -15,6 +16,46 @@ const COMPILE_BYTES_PER_SQL_BYTE: u64 = 64;
 
 /// The maximum additional allowance for the text.
 const COMPILE_BYTES_FOR_SQL_MAX: u64 = 896 << 20;
+
+/// The least that an entry's limit leaves to the compiler. A cached statement is not charged, and
+/// needs far less.
+const COMPILE_BYTES_MIN: u64 = 64 << 20;
+
+/// What an allocation costs beyond its size. A list of values consists of very small allocations.
+const ALLOCATION_OVERHEAD_BYTES: usize = 64;
+
+/// The memory that the writer's compiler may request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CompileLimit {
+    pub(crate) max_bytes: u64,
+    /// The bytes that each allocation is charged in addition to its size.
+    pub(crate) overhead: usize,
+}
+
+impl CompileLimit {
+    /// The limit for the next statement of `text`, in an entry with these rules and this memory limit.
+    pub(crate) fn new(text: &SqlText<'_>, rules: u32, memory: u64) -> Self {
+        let max_bytes = compile_memory_limit(text);
+        if rules < RULES_8 || memory == 0 || max_bytes <= memory {
+            return Self { max_bytes, overhead: 0 };
+        }
+        Self { max_bytes: memory.max(COMPILE_BYTES_MIN), overhead: ALLOCATION_OVERHEAD_BYTES }
+    }
+}
+
+/// The memory for the values that a statement computes, in an entry with these rules and this memory
+/// limit. Under a lowered limit, the copies of the statement itself take up to half.
+pub(crate) fn values_memory_limit(statement: &Statement, rules: u32, memory: u64) -> u64 {
+    if rules < RULES_8 || memory >= DEFAULT_MEMORY {
+        return memory;
+    }
+    let parameters = statement.parameters.iter().map(|parameter| match &parameter.value {
+        Value::Text(bytes) | Value::Blob(bytes) => bytes.len(),
+        Value::Null | Value::Integer(_) | Value::Real(_) => 0,
+    });
+    let copies = 2 * statement.sql.len() + parameters.sum::<usize>();
+    memory - (copies as u64).min(memory / 2)
+}
 
 /// The maximum memory that compiling the first statement of the rest of `text` may request, in bytes.
 pub(crate) fn compile_memory_limit(text: &SqlText<'_>) -> u64 {

@@ -158,6 +158,20 @@ fn values_take_the_memory_that_their_entry_allows() {
     assert_eq!(count(&mut engine), Value::Integer(2));
 }
 
+#[test]
+fn from_rules_8_on_the_memory_of_an_entry_also_limits_the_compiler_and_counts_the_text() {
+    let list = format!("DELETE FROM t WHERE 1 IN ({}1)", "1,".repeat(600_000));
+    let padded =
+        format!("INSERT INTO t VALUES (length(randomblob(60e6))) --{}", " ".repeat(5 << 20));
+    for (rules, is_refused) in [(rq_sqlite::RULES_6, false), (rq_sqlite::RULES_8, true)] {
+        let mut item = Item::requests(vec![execute(&["CREATE TABLE t (a)", &list, &padded])]);
+        (item.rules, item.settings.budget.memory) = (rules, 64 << 20);
+        for result in &Engine::new().apply(&item).requests[0].results[1..] {
+            assert_eq!(matches!(result.outcome, Outcome::Error(_)), is_refused, "{result:?}");
+        }
+    }
+}
+
 /// SQLite searches all parameter names for each lookup.
 #[test]
 fn tier2_very_many_named_parameters_are_bound() {

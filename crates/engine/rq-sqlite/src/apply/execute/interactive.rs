@@ -151,7 +151,8 @@ impl Execution<'_> {
         const IS_HIDDEN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = ?1 AND rootpage \
              AND (NOT EXISTS (SELECT 1 FROM pragma_table_info(?1, 'main') WHERE pk) \
              OR EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk'))";
-        let statement = self.session.compile(&mut SqlText::new(sql)).ok();
+        let statement =
+            self.session.compile_within(&mut SqlText::new(sql), self.settings.budget.memory).ok();
         let Some(insert) = statement.and_then(|it| it.facts.insert).filter(|it| !it.temporary)
         else {
             return Ok(false);
@@ -164,7 +165,10 @@ impl Execution<'_> {
     /// effect when they are compiled.
     pub(crate) fn describe(&mut self, sql: &str) -> Result<TimedOutcome, Interruption> {
         self.error_code = 0;
-        let described = match self.session.compile(&mut SqlText::new(sql)) {
+        let described = match self
+            .session
+            .compile_within(&mut SqlText::new(sql), self.settings.budget.memory)
+        {
             Ok(mut statement) => {
                 let prepared = statement.compiled.statement.as_mut();
                 let columns = prepared.map(|it| it.columns().to_vec()).unwrap_or_default();

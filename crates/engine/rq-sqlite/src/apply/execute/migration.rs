@@ -51,7 +51,8 @@ impl Execution<'_> {
             return Ok(Some(error));
         }
         let copy = with_backticks(sql);
-        let result = self.session.compile(&mut SqlText::new(&copy));
+        let result =
+            self.session.compile_within(&mut SqlText::new(&copy), self.settings.budget.memory);
         self.compile_steps_left =
             self.compile_steps_left.saturating_sub(self.session.compile_work());
         match result {

@@ -19,6 +19,7 @@ use crate::{
     memory::{self, Charge},
     prng::DeterministicRandom,
     rules::RULES_6,
+    statement::complexity::CompileLimit,
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
 };
@@ -58,7 +59,17 @@ impl WriterConnection {
         &mut self,
         text: &mut SqlText<'_>,
     ) -> Result<ClientStatement, CompileError> {
-        let compiled = self.statements.take(&self.connection, &self.authorizer, text);
+        self.compile_within(text, 0)
+    }
+
+    /// Like [`Self::compile`], under an entry's memory limit; 0 means the default.
+    pub(crate) fn compile_within(
+        &mut self,
+        text: &mut SqlText<'_>,
+        memory: u64,
+    ) -> Result<ClientStatement, CompileError> {
+        let limit = CompileLimit::new(text, self.rules, memory);
+        let compiled = self.statements.take(&self.connection, &self.authorizer, text, limit);
         // A PRAGMA takes effect as it is compiled, even if a syntax error follows or it is never run.
         let pragma =
             compiled.as_ref().map_or_else(|error| error.pragma, |statement| statement.facts.pragma);

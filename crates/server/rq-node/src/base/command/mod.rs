@@ -44,8 +44,8 @@ use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Statement, Value};
 use rq_sqlite::{
     Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, Maintenance, Mode,
-    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5, RULES_6, SESSIONS,
-    Settings, UNDO, WalSize, versioned_extensions,
+    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5, SESSIONS, Settings,
+    UNDO, WalSize, statement_rules, versioned_extensions,
 };
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
@@ -244,10 +244,10 @@ impl Stamper {
         }
         let extensions =
             if rules < EXTENSIONS { Vec::new() } else { versioned_extensions().to_vec() };
-        // Except for rules 5 and 6, a database stays readable by older programs until it uses what they lack.
+        // Except for rules 5, 6 and 8, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
             _ if matches!(work, Work::Undo(_)) => UNDO,
-            _ if rules >= RULES_5 => rules.min(RULES_6),
+            _ if rules >= RULES_5 => statement_rules(rules),
             (true, _) => SESSIONS,
             (false, false) => EXTENSIONS,
             (false, true) => rules.min(EXTENSIONS - 1),

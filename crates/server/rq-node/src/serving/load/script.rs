@@ -64,7 +64,10 @@ impl Loads {
             copy: path.clone(),
         };
         let foreign_keys = self.base.options.foreign_keys;
-        let run = spawn_blocking(move || rq_sqlite::run_script(&path, foreign_keys, &mut text));
+        let memory = self.base.options.budget.memory;
+        let run = spawn_blocking(move || {
+            rq_sqlite::run_script_within(&path, foreign_keys, &mut text, memory)
+        });
         Ok(ScriptRun { mark, copy, is_complete, run })
     }
 

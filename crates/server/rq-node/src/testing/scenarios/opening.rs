@@ -81,7 +81,7 @@ async fn a_program_too_old_for_its_database_names_the_one_it_needs() {
     let notes = directory.path().join("raft/database.json");
     let written = fs::read_to_string(&notes).unwrap();
     let newer = written
-        .replace(&format!("\"rules\":{}", rq_sqlite::RULES_6), "\"rules\":98")
+        .replace(&format!("\"rules\":{}", rq_sqlite::NEWEST_RULES), "\"rules\":98")
         .replace(env!("CARGO_PKG_VERSION"), "5.6.7");
     assert_ne!(written, newer);
     fs::write(&notes, newer).unwrap();
