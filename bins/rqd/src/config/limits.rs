@@ -25,6 +25,10 @@ const VALUES_MIN: u64 = 64 << 20;
 /// The node's resource limits; `None` means unlimited. Each flag's help says what happens at its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
+    /// The memory of the machine or container.
+    pub memory: Option<u64>,
+    /// The maximum number of parameters of one request.
+    pub parameters: usize,
     /// The maximum size of a request's line and headers; at least 8192.
     pub header_bytes: usize,
     /// The maximum size of a request's body.
@@ -92,11 +96,11 @@ impl Limits {
             _ => flag,
         };
         // One value alone may be as large as a body, and is held more than once.
-        let half = |name: &str, flag: u64, default: u64| match memory {
+        let values = |name: &str, flag: u64, default: u64, divisor: u64| match memory {
             _ if flag < VALUES_MIN => {
                 Err(ConfigError::fatal(format!("-{name} must be at least {}MiB", VALUES_MIN >> 20)))
             }
-            Some(memory) if flag == default => Ok(flag.min(memory / 2).max(VALUES_MIN)),
+            Some(memory) if flag == default => Ok(flag.min(memory / divisor).max(VALUES_MIN)),
             _ => Ok(flag),
         };
         let header_bytes = match number(flags.limit_header_bytes) {
@@ -109,9 +113,11 @@ impl Limits {
             }
         };
         Ok(Self {
+            memory,
+            parameters: parameters(memory),
             header_bytes,
             body_bytes: amount(share(flags.limit_body_bytes, 1 << 30)),
-            all_bodies_bytes: amount(share(flags.limit_all_bodies_bytes, 2 << 30)),
+            all_bodies_bytes: amount(all_bodies_bytes(flags, memory)),
             statements: number(flags.limit_statements),
             concurrent_requests: number(flags.limit_concurrent_requests),
             connections: number(flags.limit_connections),
@@ -123,10 +129,10 @@ impl Limits {
             result_bytes: amount(share(flags.limit_result_bytes, 256 << 20)),
             all_results_bytes: amount(share(flags.limit_all_results_bytes, 1 << 30)),
             query_time: duration_or_never("limit-query-time", flags.limit_query_time)?,
-            query_memory: half("limit-query-memory", flags.limit_query_memory, 2 << 30)?,
+            query_memory: values("limit-query-memory", flags.limit_query_memory, 2 << 30, 4)?,
             write_steps: amount(flags.limit_write_steps),
             write_pages: amount(flags.limit_write_pages),
-            write_memory: half("limit-write-memory", flags.limit_write_memory, 1 << 30)?,
+            write_memory: values("limit-write-memory", flags.limit_write_memory, 1 << 30, 2)?,
             write_backlog_bytes: amount(share(flags.limit_write_backlog_bytes, 64 << 20)),
             transfer_rate: flags.limit_transfer_rate,
             history_bytes: amount(flags.limit_history_bytes).unwrap_or(u64::MAX),
@@ -137,6 +143,25 @@ impl Limits {
             transactions: transaction_limits(flags)?,
         })
     }
+}
+
+/// By default, the largest body leaves space only for much smaller ones.
+fn all_bodies_bytes(flags: &OwnFlags, memory: Option<u64>) -> u64 {
+    let flag = flags.limit_all_bodies_bytes;
+    match memory {
+        Some(memory) if flag == 2 << 30 => {
+            let chosen_body =
+                if flags.limit_body_bytes == 1 << 30 { 0 } else { flags.limit_body_bytes };
+            flag.min(chosen_body.clamp(memory / 32 * 5, memory / 4)).max(SHARE_MIN)
+        }
+        _ => flag,
+    }
+}
+
+/// A decoded parameter takes about 64 bytes, and the parameters may take as much as a body.
+fn parameters(memory: Option<u64>) -> usize {
+    let affordable = memory.and_then(|memory| number(memory / 8 / 64));
+    affordable.unwrap_or(usize::MAX).min(rq_http::Limits::default().parameters_max)
 }
 
 fn transaction_limits(flags: &OwnFlags) -> Result<TransactionLimits, ConfigError> {

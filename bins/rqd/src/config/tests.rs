@@ -288,11 +288,11 @@ fn default_limits_scale_with_the_available_memory() {
         goflag::parse(args.iter().chain(&["data"]).map(OsString::from)).unwrap().own
     };
     let limits = |args, memory| Limits::check(&cli(args), memory).unwrap();
-    assert_eq!(limits(&[], None), limits(&[], Some(64 << 30)));
+    assert_eq!(limits(&[], None), Limits { memory: None, ..limits(&[], Some(64 << 30)) });
     let small = limits(&[], Some(512 << 20));
-    assert_eq!((small.body_bytes, small.all_bodies_bytes), (Some(64 << 20), Some(128 << 20)));
+    assert_eq!((small.body_bytes, small.all_bodies_bytes), (Some(64 << 20), Some(80 << 20)));
     assert_eq!((small.result_bytes, small.write_backlog_bytes), (Some(16 << 20), Some(4 << 20)));
-    assert_eq!((small.write_memory, small.query_memory), (256 << 20, 256 << 20));
+    assert_eq!((small.write_memory, small.query_memory), (256 << 20, 128 << 20));
     // An explicit value is not scaled down.
     let asked = limits(&["-limit-body-bytes=1GB"], Some(512 << 20));
     assert_eq!(asked.body_bytes, Some(1_000_000_000));

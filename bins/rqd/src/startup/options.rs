@@ -64,6 +64,7 @@ pub(crate) fn http_options(
             body_bytes_max: limits.body_bytes.unwrap_or_default(),
             bodies_bytes_max: limits.all_bodies_bytes.unwrap_or_default(),
             statements_max: limits.statements.unwrap_or_default(),
+            parameters_max: limits.parameters,
             result_rows_max: limits.result_rows.unwrap_or_default(),
             result_bytes_max: saturated(limits.result_bytes),
             results_bytes_max: saturated(limits.all_results_bytes),
@@ -126,7 +127,8 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
         },
         limits: rq_node::Limits {
             statements_max: limits.statements.unwrap_or(usize::MAX),
-            parameters_max: rq_http::Limits::default().parameters_max,
+            parameters_max: limits.parameters,
+            memory_bytes: limits.memory.unwrap_or(u64::MAX),
             request_bytes_max: match saturated(limits.body_bytes) {
                 0 => WRITE_BYTES_MAX,
                 // Short values take more space decoded than in the body.

@@ -9,8 +9,6 @@ use crate::{
     row::Change,
 };
 
-/// The estimated memory of a list after which further rows and writes are omitted.
-const LIST_BYTES_MAX: usize = 64 << 20;
 /// The estimated memory of a value in a document, without its content.
 const VALUE_BYTES: usize = 256;
 
@@ -24,6 +22,11 @@ pub trait Visitor {
 
     /// Begins a write, and returns whether its rows are needed. `Break` ends the search.
     fn write(&mut self, write: &Write) -> ControlFlow<(), bool>;
+
+    /// Whether to read the next chunk of the last write, which has this many bytes.
+    fn accepts_chunk(&mut self, _length: u64) -> bool {
+        true
+    }
 
     /// Receives encoded changes of the last write, and returns whether more are needed.
     ///
@@ -80,11 +83,18 @@ pub struct Listing {
     coverage: Coverage,
     list: WriteList,
     bytes: usize,
+    /// The estimated memory of the list after which further rows and writes are omitted.
+    bytes_max: usize,
 }
 
 impl Listing {
     /// Begins a search. `shape` is that of the write which the criteria name as `like`.
-    pub fn new(request: HistoryRequest, shape: Option<u64>, viewer: Viewer) -> Self {
+    pub fn new(
+        request: HistoryRequest,
+        shape: Option<u64>,
+        viewer: Viewer,
+        bytes_max: usize,
+    ) -> Self {
         let mut filter = Filter { row: request.row.clone(), ..request.criteria.filter(shape) };
         let mut list = WriteList::default();
         if !viewer.sees_all {
@@ -95,7 +105,7 @@ impl Listing {
             );
         }
         let (landmarks, coverage) = Default::default();
-        Self { filter, request, viewer, landmarks, coverage, list, bytes: 0 }
+        Self { filter, request, viewer, landmarks, coverage, list, bytes: 0, bytes_max }
     }
 
     /// Ends the search.
@@ -127,7 +137,7 @@ impl Visitor for Listing {
         if is_too_new || !self.viewer.may_see(write) {
             return ControlFlow::Continue(false);
         }
-        if self.list.writes.len() >= self.request.limit || self.bytes > LIST_BYTES_MAX {
+        if self.list.writes.len() >= self.request.limit || self.bytes > self.bytes_max {
             self.list.more = true;
             return ControlFlow::Break(());
         }
@@ -137,6 +147,21 @@ impl Visitor for Listing {
             + (document.tables.len() + 4) * VALUE_BYTES;
         self.list.writes.push(document);
         ControlFlow::Continue(self.request.rows > 0 || self.filter.row.is_some())
+    }
+
+    fn accepts_chunk(&mut self, length: u64) -> bool {
+        if length <= self.bytes_max as u64 {
+            return true;
+        }
+        if let Some(document) = self.list.writes.last_mut() {
+            document.more_rows = true;
+            let warning =
+                format!("write {} has rows that are too large to show or search", document.id);
+            if self.list.warnings.last() != Some(&warning) {
+                self.list.warnings.push(warning);
+            }
+        }
+        false
     }
 
     fn rows(&mut self, write: &Write, mut bytes: &[u8]) -> Result<bool, Damaged> {
@@ -149,7 +174,7 @@ impl Visitor for Listing {
             if write.tables[change.table].is_index || !self.filter.matches_change(table, &change) {
                 continue;
             }
-            if document.rows.len() >= self.request.rows || self.bytes > LIST_BYTES_MAX {
+            if document.rows.len() >= self.request.rows || self.bytes > self.bytes_max {
                 document.more_rows = true;
                 return Ok(false);
             }

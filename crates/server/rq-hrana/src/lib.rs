@@ -39,6 +39,7 @@ mod v1;
 pub use cursor::Chunks;
 pub use decode::check_request;
 pub use failure::{Rejection, error_body};
+pub use memory::charge;
 pub use request::Form;
 pub use service::{Body, Hrana, HranaRequest, Limits};
 pub use streams::StreamCounters;

@@ -39,7 +39,7 @@ pub(crate) fn allowance(limit: usize, may_write: bool) -> usize {
 }
 
 /// Counts a response against the budget until the response is dropped; `None` if it does not fit.
-pub(crate) fn charge(bytes: Bytes, budget: &Arc<MemoryBudget>) -> Option<Bytes> {
+pub fn charge(bytes: Bytes, budget: &Arc<MemoryBudget>) -> Option<Bytes> {
     let mut share = Share::new(Arc::clone(budget));
     share.hold(bytes.len()).then(|| Bytes::from_owner(ChargedBytes { bytes, _share: share }))
 }

@@ -53,6 +53,14 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// The maximum total size of the statements in the write queue.
+    pub(crate) fn queue_bytes_max(&self) -> usize {
+        match usize::try_from(self.bodies_bytes_max / 8) {
+            Ok(0) | Err(_) => QUEUE_BYTES,
+            Ok(share) => share.clamp(1 << 20, QUEUE_BYTES),
+        }
+    }
+
     /// The size of the largest SQL script that runs as one write. A larger one runs on a copy of the database.
     pub(crate) fn text_bytes_max(&self) -> u64 {
         let longest = LONGEST_TEXT as u64;
@@ -87,6 +95,10 @@ impl Default for Limits {
 /// sum.
 pub(crate) const SMALL_BODY_BYTES: u64 = 64 << 10;
 
+/// The maximum size of a body that only names a node or an entry. Its JSON is decoded to a tree,
+/// which can be dozens of times as large.
+pub(crate) const CONTROL_BODY_BYTES: u64 = 1 << 20;
+
 /// How long a client that has half-closed its connection can still get a response. After that its request is cancelled,
 /// because the client has most likely disconnected. (The two cases cannot be distinguished without sending.)
 pub(crate) const HALF_CLOSED_GRACE: Duration = Duration::from_secs(1);
@@ -108,4 +120,4 @@ pub(crate) const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(20);
 pub(crate) const HEAD_BYTES_MIN: usize = 8 << 10;
 
 /// Maximum total size of the statements in the write queue. Further clients wait.
-pub(crate) const QUEUE_BYTES: usize = 64 << 20;
+const QUEUE_BYTES: usize = 64 << 20;

@@ -77,6 +77,7 @@ pub use api::session::{AtomicOutcome, Intent, Session, SessionStatement};
 pub use base::client_scope::ClientScope;
 pub use base::environment::{Clock, Entropy, Environment, SystemClock, SystemEntropy};
 pub use base::error::{EffectKnown, Error, OpenError};
+pub use base::memory::decoded_bytes;
 pub use base::observe::clients::{client_address, with_client_address};
 pub use base::observe::histogram::{Histogram, Times};
 pub use base::observe::metrics::{Counter, TransactionCounters};

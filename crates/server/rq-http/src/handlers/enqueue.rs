@@ -24,6 +24,12 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
         Ok(received) => received,
         Err(refusal) => return refusal,
     };
+    // A queued write is acknowledged early, so it must be able to reach any later leader.
+    if service.slot.get().is_some_and(|node| received.bytes > node.forwarded_bytes_max()) {
+        return error::too_large(
+            "the request is too large for the queue; split it, or send it without queue",
+        );
+    }
     service.metrics.queued.increment();
     service.metrics.queued_statements.add(received.statements.len() as u64);
     service.metrics.queue_received.increment();

@@ -30,9 +30,9 @@ pub(crate) async fn history(call: &HttpCall<'_>) -> Reply {
     };
     match list {
         Ok(list) if call.params.pretty => {
-            Reply::json(serde_json::to_vec_pretty(&list).unwrap_or_default())
+            call.counted_json(serde_json::to_vec_pretty(&list).unwrap_or_default())
         }
-        Ok(list) => Reply::json(serde_json::to_vec(&list).unwrap_or_default()),
+        Ok(list) => call.counted_json(serde_json::to_vec(&list).unwrap_or_default()),
         Err(error) => failure(call, &error),
     }
 }

@@ -18,6 +18,9 @@ use crate::server::{
 /// The content type of responses. JavaScript clients read an error only if the type has no charset.
 const JSON: &str = "application/json";
 
+/// The estimated memory of a decoded element of a body, without its content.
+const VALUE_BYTES: usize = 32;
+
 /// The headers that a browser may send.
 pub(crate) const CORS: &[(&str, &str)] = &[(
     "access-control-allow-headers",
@@ -94,6 +97,8 @@ async fn receive<'a>(
 ) -> Result<(&'a Hrana, rq_hrana::HranaRequest), Reply> {
     let (service, headers) = (call.service, &call.head.headers);
     let body = call.read_body().await?;
+    let values = body.iter().filter(|byte| **byte == b',').count();
+    call.reserve((body.len() + values * VALUE_BYTES) as u64).map_err(|refusal| *refusal)?;
     let node = service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
     let invalid = |problem: String| error::bad_request(&problem);
     check_unsupported(headers).map_err(invalid)?;

@@ -94,7 +94,7 @@ async fn target(call: &mut HttpCall<'_>) -> Result<Option<String>, Reply> {
     if !is_json || length == 0 {
         return Ok(None);
     }
-    let body = call.read_body().await?;
+    let body = call.read_control_body().await?;
     let value: Value = serde_json::from_slice(rq_text::without_mark(&body))
         .map_err(|problem| error::bad_request(&format!("invalid JSON: {problem}")))?;
     let named = match value.get("id") {

@@ -55,6 +55,9 @@ pub(crate) async fn load(call: &mut HttpCall<'_>) -> Reply {
     };
     let limit = call.service.limits().text_bytes_max();
     if early.is_none() && !is_sqlite(&body.beginning) && is_one_write(&node, body.bytes, limit) {
+        if let Err(refusal) = call.reserve(body.bytes) {
+            return *refusal;
+        }
         match one_transaction(call, &body) {
             // A failed write would invalidate the mark, so the script could not be repeated on a copy.
             Ok(Some(script)) if mark.is_some() && script.creates_child_tables() => {}
@@ -85,7 +88,11 @@ fn load_reply(call: &HttpCall<'_>, replaced: Result<ExecutionSummary, Replacemen
 /// Whether a script runs as one write, which needs several times its size in memory, rather than on a copy of the
 /// database. Copying an empty database costs nothing.
 fn is_one_write(node: &Node, bytes: u64, bytes_max: u64) -> bool {
-    bytes <= bytes_max && (bytes <= FIRST_SCRIPT_BYTES || !node.is_untouched().unwrap_or(false))
+    // The margin is for the framing of the request.
+    let reaches_leader = node.is_leader() || bytes + 1024 <= node.forwarded_bytes_max() as u64;
+    reaches_leader
+        && bytes <= bytes_max
+        && (bytes <= FIRST_SCRIPT_BYTES || !node.is_untouched().unwrap_or(false))
 }
 
 /// Rejects a file whose first bytes show that it cannot be loaded.

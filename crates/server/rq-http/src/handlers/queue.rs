@@ -27,9 +27,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::{
-    limits::QUEUE_BYTES, observe::metrics::Metrics, options::QueueOptions, slot::NodeSlot,
-};
+use crate::{observe::metrics::Metrics, options::QueueOptions, slot::NodeSlot};
 
 /// How long the queue waits before it tries a batch again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -60,6 +58,7 @@ pub(crate) struct Queue {
     sender: mpsc::Sender<QueuedRequest>,
     /// Free capacity, in units of [`SHARE_BYTES`].
     capacity: Arc<Semaphore>,
+    bytes_max: usize,
     sequence: Mutex<u64>,
     processed: Arc<AtomicU64>,
     mode: watch::Sender<Mode>,
@@ -171,6 +170,7 @@ impl Queue {
     /// Creates a queue whose first sequence number follows `epoch`, and its worker, which the caller must run.
     pub(crate) fn new(
         options: QueueOptions,
+        bytes_max: usize,
         epoch: u64,
         slot: NodeSlot,
         metrics: Arc<Metrics>,
@@ -180,7 +180,8 @@ impl Queue {
         let processed = Arc::new(AtomicU64::new(0));
         let queue = Self {
             sender,
-            capacity: Arc::new(Semaphore::new(QUEUE_BYTES / SHARE_BYTES)),
+            capacity: Arc::new(Semaphore::new(bytes_max / SHARE_BYTES)),
+            bytes_max,
             sequence: Mutex::new(epoch),
             processed: Arc::clone(&processed),
             mode,
@@ -208,7 +209,7 @@ impl Queue {
         credentials: Option<Credentials>,
     ) -> Result<Ticket, Error> {
         // A request larger than the whole queue takes all of its capacity.
-        let shares = (bytes / SHARE_BYTES + 1).min(QUEUE_BYTES / SHARE_BYTES);
+        let shares = (bytes / SHARE_BYTES + 1).min(self.bytes_max / SHARE_BYTES);
         let shares = u32::try_from(shares).unwrap_or(u32::MAX);
         let closed = |_| Error::ShuttingDown;
         let capacity = Arc::clone(&self.capacity).acquire_many_owned(shares).await;

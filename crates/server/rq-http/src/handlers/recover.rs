@@ -32,14 +32,14 @@ pub(crate) async fn apply(call: &mut HttpCall<'_>) -> Reply {
 }
 
 async fn entry_index(call: &mut HttpCall<'_>) -> Result<u64, Reply> {
-    let body = call.read_body().await?;
+    let body = call.read_control_body().await?;
     let body = serde_json::from_slice::<Value>(rq_text::without_mark(&body)).unwrap_or_default();
     body["index"].as_u64().ok_or_else(|| invalid_body_reply(r#"{"index": NUMBER}"#))
 }
 
 /// Fetches the database of the member that the body `{"id": ID}` names.
 pub(crate) async fn repair(call: &mut HttpCall<'_>) -> Reply {
-    let body = match call.read_body().await {
+    let body = match call.read_control_body().await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };

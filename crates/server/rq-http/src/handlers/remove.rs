@@ -18,7 +18,7 @@ const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// `/remove`. Removing an unknown node ID succeeds.
 pub(crate) async fn remove(call: &mut HttpCall<'_>) -> Reply {
-    let body = match call.read_body().await {
+    let body = match call.read_control_body().await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };

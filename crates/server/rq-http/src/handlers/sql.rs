@@ -28,8 +28,13 @@ pub(crate) async fn sql(call: &mut HttpCall<'_>) -> Reply {
             Err(refusal) => return refusal,
         }
     };
+    // The response has each statement twice.
+    let limit = call.service.limits().result_bytes_max / 2;
+    if limit > 0 && statements.iter().map(|statement| statement.sql.len()).sum::<usize>() > limit {
+        return error::too_large("the response would exceed -limit-result-bytes; send less SQL");
+    }
     match analyze(call, &statements).await {
-        Ok(body) => Reply::json(body),
+        Ok(body) => call.counted_json(body),
         Err(error) => error::json_reply(call, &error),
     }
 }

@@ -10,7 +10,7 @@ use crate::server::{error, respond::Reply, service::HttpCall};
 pub(crate) struct ReceivedStatements {
     /// The statements, none of them empty.
     pub(crate) statements: Vec<Statement>,
-    /// The size of the request body.
+    /// The estimated memory of the statements.
     pub(crate) bytes: usize,
 }
 
@@ -23,7 +23,6 @@ pub(crate) async fn read(
     takes_text: bool,
 ) -> Result<ReceivedStatements, Reply> {
     let body = call.read_body().await?;
-    let bytes = body.len();
     let statements = if takes_text && is_text(call) {
         decode_text(&body)
     } else {
@@ -32,7 +31,7 @@ pub(crate) async fn read(
     match statements {
         Ok(statements) => {
             call.statements = statements.len();
-            Ok(ReceivedStatements { statements, bytes })
+            admit(call, statements).map_err(|refusal| *refusal)
         }
         Err(problem) => Err(error::bad_body(&problem)),
     }
@@ -45,7 +44,8 @@ pub(crate) async fn read(
 pub(crate) async fn read_all(call: &mut HttpCall<'_>) -> Result<Vec<Statement>, Reply> {
     let body = call.read_body().await?;
     let options = DecodeOptions { keep_empty: true, ..options(call) };
-    decode(&body, &options).map_err(|problem| error::bad_body(&problem))
+    let statements = decode(&body, &options).map_err(|problem| error::bad_body(&problem))?;
+    Ok(admit(call, statements).map_err(|refusal| *refusal)?.statements)
 }
 
 /// Reads the statements of a body that is always JSON, for the queue, where an empty list can have a meaning.
@@ -54,14 +54,23 @@ pub(crate) async fn read_all(call: &mut HttpCall<'_>) -> Result<Vec<Statement>, 
 /// The reply to send instead.
 pub(crate) async fn read_queued(call: &mut HttpCall<'_>) -> Result<ReceivedStatements, Reply> {
     let body = call.read_body().await?;
-    let bytes = body.len();
     match decode(&body, &options(call)) {
-        Ok(statements) => Ok(ReceivedStatements { statements, bytes }),
+        Ok(statements) => admit(call, statements).map_err(|refusal| *refusal),
         Err(DecodeError::NoStatements) if call.params.wait => {
-            Ok(ReceivedStatements { statements: Vec::new(), bytes })
+            Ok(ReceivedStatements { statements: Vec::new(), bytes: 0 })
         }
         Err(problem) => Err(error::bad_body(&problem)),
     }
+}
+
+/// Reserves the memory of decoded statements.
+fn admit(
+    call: &mut HttpCall<'_>,
+    statements: Vec<Statement>,
+) -> Result<ReceivedStatements, Box<Reply>> {
+    let bytes = rq_node::decoded_bytes(&statements);
+    call.reserve(bytes as u64)?;
+    Ok(ReceivedStatements { statements, bytes })
 }
 
 fn options(call: &HttpCall<'_>) -> DecodeOptions {

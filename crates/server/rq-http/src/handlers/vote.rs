@@ -13,7 +13,7 @@ use crate::{
 
 /// Promotes or demotes a member. The body is as for `/remove`. If the member already has the role, nothing changes.
 pub(crate) async fn vote(call: &mut HttpCall<'_>, votes: bool) -> Reply {
-    let body = match call.read_body().await {
+    let body = match call.read_control_body().await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };

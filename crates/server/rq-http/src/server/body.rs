@@ -93,9 +93,11 @@ pub(crate) async fn read<'a>(
     inbound: &mut RequestBody,
     activity: Option<&Activity>,
     service: &'a Service,
+    endpoint_limit: u64,
 ) -> Result<Body<'a>, BodyError> {
     let limits = service.limits();
     let limit = if limits.body_bytes_max == 0 { u64::MAX } else { limits.body_bytes_max };
+    let limit = limit.min(endpoint_limit);
     if inbound.incoming.size_hint().lower() > limit {
         return Err(BodyError::TooLarge { limit });
     }
@@ -195,7 +197,7 @@ pub(crate) struct BodyReservation<'a> {
 }
 
 /// Sets the share to `bytes`, unless the body is small or the limit is reached.
-fn take_share<'a>(
+pub(super) fn take_share<'a>(
     share: &mut Option<BodyReservation<'a>>,
     service: &'a Service,
     bytes: u64,

@@ -120,7 +120,13 @@ impl Bound {
         let metrics = Arc::new(Metrics::default());
         let started_at = Timestamp::now();
         let epoch = u64::try_from(started_at.as_nanosecond()).unwrap_or_default();
-        let (queue, worker) = Queue::new(options.queue, epoch, slot.clone(), Arc::clone(&metrics));
+        let (queue, worker) = Queue::new(
+            options.queue,
+            options.limits.queue_bytes_max(),
+            epoch,
+            slot.clone(),
+            Arc::clone(&metrics),
+        );
         let response_memory = MemoryBudget::new(options.limits.results_bytes_max);
         let service = Arc::new(Service {
             options,

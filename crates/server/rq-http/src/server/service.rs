@@ -40,7 +40,7 @@ use crate::{
         nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running,
         snapshot, sql, transactions, vote,
     },
-    limits::Limits,
+    limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
     options::Options,
     server::{
@@ -382,9 +382,41 @@ impl HttpCall<'_> {
     /// # Errors
     /// The reply to send instead: 413, 503, or 400.
     pub(crate) async fn read_body(&mut self) -> Result<Bytes, Reply> {
+        self.read_body_up_to(u64::MAX).await
+    }
+
+    /// Like [`Self::read_body`], for an endpoint whose body only names a node or an entry.
+    pub(crate) async fn read_control_body(&mut self) -> Result<Bytes, Reply> {
+        self.read_body_up_to(CONTROL_BODY_BYTES).await
+    }
+
+    /// Counts the body as at least `bytes`, which it takes once it is decoded. Returns the reply to
+    /// send if other requests hold too much memory.
+    pub(crate) fn reserve(&mut self, bytes: u64) -> Result<(), Box<Reply>> {
+        let limit = self.service.limits().bodies_bytes_max;
+        body::take_share(&mut self.share, self.service, bytes.min(limit))
+            .map_err(|_| Box::new(self.too_many_bodies()))
+    }
+
+    /// A reply whose body counts towards the limit for all responses until it is sent.
+    pub(crate) fn counted_json(&self, body: Vec<u8>) -> Reply {
+        match rq_hrana::charge(body.into(), &self.service.response_memory) {
+            Some(body) => Reply::json(body),
+            None => error::overloaded(
+                "too much memory is in use for responses; request less, or try again later",
+            ),
+        }
+    }
+
+    fn too_many_bodies(&self) -> Reply {
+        self.service.metrics.overloads.increment();
+        error::overloaded("too much memory is in use for request bodies; try again later")
+    }
+
+    async fn read_body_up_to(&mut self, limit: u64) -> Result<Bytes, Reply> {
         // A client that sends slowly, or nothing, uses a connection and nothing else.
         self.admission.release();
-        let body = body::read(self.body, self.activity, self.service).await;
+        let body = body::read(self.body, self.activity, self.service, limit).await;
         if let Some(activity) = self.activity {
             activity.body_read();
         }
@@ -398,12 +430,7 @@ impl HttpCall<'_> {
                 Ok(body.bytes)
             }
             Err(BodyError::TooLarge { limit }) => Err(error::body_too_large(limit)),
-            Err(BodyError::Overloaded) => {
-                self.service.metrics.overloads.increment();
-                Err(error::overloaded(
-                    "too much memory is in use for request bodies; try again later",
-                ))
-            }
+            Err(BodyError::Overloaded) => Err(self.too_many_bodies()),
             Err(BodyError::Slow) => {
                 self.service.metrics.timeouts.increment();
                 Err(error::body_pause(self.service.limits()))

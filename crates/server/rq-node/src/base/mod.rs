@@ -9,6 +9,7 @@ pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod identity;
 pub(crate) mod log_limit;
+pub(crate) mod memory;
 pub(crate) mod observe;
 pub(crate) mod options;
 pub(crate) mod protobuf;
@@ -25,6 +26,7 @@ pub(crate) struct BaseLayer {
     pub(crate) options: Arc<options::Options>,
     pub(crate) environment: environment::Environment,
     pub(crate) identity: Arc<identity::LocalIdentity>,
+    pub(crate) memory: memory::NodeMemory,
     pub(crate) metrics: Arc<observe::metrics::Metrics>,
     pub(crate) log_limit: Arc<log_limit::LogLimit>,
     pub(crate) archived: archiving::ArchivePosition,

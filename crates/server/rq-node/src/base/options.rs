@@ -130,6 +130,8 @@ pub struct Limits {
     pub query_time_max: Duration,
     /// Bytes of memory that all reads of this process may hold together while they run.
     pub query_memory_max: u64,
+    /// The memory of the machine or container in bytes, of which requests and results get shares.
+    pub memory_bytes: u64,
     /// Maximum bytes of queued proposals. Further writes wait for `enqueue_timeout`, then fail.
     pub backlog_bytes_max: u64,
     /// How long a write may wait for capacity in the proposal queue (`-raft-apply-timeout`).

@@ -32,6 +32,7 @@ pub(crate) async fn open(directory: &Path, adjust: impl FnOnce(&mut Options)) ->
             result_bytes_max: 64 << 20,
             query_time_max: Duration::from_secs(60),
             query_memory_max: 2 << 30,
+            memory_bytes: u64::MAX,
             backlog_bytes_max: 64 << 20,
             enqueue_timeout: Duration::from_secs(10),
             free_bytes_min: 0,

@@ -29,6 +29,7 @@ use crate::{
             step::{ReplacementStep, StepMessage},
             tag::Tag,
         },
+        memory::decoded_bytes,
         observe::metrics::Metrics,
     },
     control::{ControlLayer, cluster::membership::JoinPermission},
@@ -92,6 +93,8 @@ impl Handler for Service {
             SERVICE => {
                 let inner = self.inner.upgrade();
                 Box::pin(async move {
+                    let results =
+                        inner.as_ref().map(|inner| Arc::clone(&inner.base.memory.results));
                     let mut scope = ClientScope::default();
                     let response = match (inner, Envelope::decode(request)) {
                         (_, Err(reason)) => malformed_request(&reason).into(),
@@ -102,7 +105,11 @@ impl Handler for Service {
                             response.unwrap_or_else(RpcResponse::from)
                         }
                     };
-                    response.encode_with(scope.writes())
+                    let bytes = response.encode_with(scope.writes());
+                    match results {
+                        Some(results) => results.track(bytes),
+                        None => bytes,
+                    }
                 })
             }
             _ => Box::pin(std::future::ready(Bytes::new())),
@@ -269,9 +276,12 @@ impl Node {
         let limits = &inner.base.options.limits;
         let most =
             RequestLimits { statements: limits.statements_max, parameters: limits.parameters_max };
+        // Decoding copies the request.
+        drop(inner.base.memory.admit(bytes.len())?);
         let mut request = EncodedRequest { kind, bytes }
             .decode(most)
             .map_err(|reason| malformed_request(&reason))?;
+        let _reservation = inner.base.memory.admit(decoded_bytes(&request.statements))?;
         if request.kind != RequestKind::Query {
             // A write must not be proposed after its sender has given up.
             request.timeout = request.timeout.into_iter().chain(time_left).min();

@@ -213,6 +213,7 @@ impl LowerLayers {
             environment: environment.clone(),
             identity: cluster,
             metrics,
+            memory: crate::base::memory::NodeMemory::new(options.limits.memory_bytes),
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });

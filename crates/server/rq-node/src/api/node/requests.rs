@@ -11,6 +11,7 @@ use crate::{
     api::node::Inner,
     base::{
         command::tag::Tag,
+        memory::decoded_bytes,
         request::{reads_pages, refuse_disallowed},
     },
     replication::rpc::{
@@ -240,6 +241,7 @@ impl Inner {
         leader: &Member,
         attempt: &Attempt<'_>,
     ) -> Result<AcceptedRequest<'_>, Error> {
+        self.base.memory.check_forwardable(&request.statements)?;
         let encoded = EncodedRequest::new(request);
         let unified = request.kind == RequestKind::Unified;
         let operation = match tag {
@@ -307,12 +309,22 @@ impl Node {
             ControlFlow::Break(accepted) => return Ok(accepted),
             ControlFlow::Continue(request) => request,
         };
-        if inner.replication.consensus.is_alone() {
+        let (memory, consensus) = (&inner.base.memory, &inner.replication.consensus);
+        let bytes = decoded_bytes(&request.statements);
+        let leads = consensus.leads();
+        let _reservation = memory.admit(if leads { bytes } else { 2 * bytes })?;
+        if consensus.is_alone() || (leads && memory.check_forwardable(&request.statements).is_err())
+        {
             // No second attempt is possible, so the request need not be copied.
             let tag = inner.can_tag(&request).then(|| inner.tag_for_status(route));
             return inner.run_here(request, tag, ROUND_TIMEOUT).await;
         }
         inner.run_on_leader(&request, route).await
+    }
+
+    /// The size of the largest request that this node has the memory to forward to the leader.
+    pub fn forwarded_bytes_max(&self) -> usize {
+        self.inner().base.memory.forwarded_bytes_max()
     }
 
     /// The long-running reads on this node.

@@ -270,6 +270,17 @@ impl Payload {
         &self.bytes
     }
 
+    /// The length of the command before compression, on which the memory of the decoded one depends.
+    pub(crate) fn plain_length(&self) -> usize {
+        if let [_, ZSTD, rest @ ..] = &self.bytes[..]
+            && let Some(length) = rest.first_chunk()
+        {
+            let length = u64::from_le_bytes(*length).min(PLAIN_BYTES_MAX);
+            return usize::try_from(length).unwrap_or(usize::MAX);
+        }
+        self.bytes.len()
+    }
+
     /// The command. A payload made from bytes is decoded at every call.
     pub(crate) fn command(&self) -> Result<Arc<Command>, CommandError> {
         match &self.command {
@@ -573,6 +584,7 @@ mod tests {
         let command = command(Work::Batch(vec![request]));
         let bytes = command.encode();
         assert!(bytes.len() < 10_000, "{} bytes", bytes.len());
+        assert!(Payload::from_bytes(bytes.clone()).plain_length() > 1_000_000);
         assert_eq!(Command::decode(&bytes), Ok(command));
     }
 

@@ -83,7 +83,7 @@ impl UnappliedPayloads {
     /// Caches the payload of the newest entry, unless the cache is full.
     fn keep(&mut self, index: u64, payload: &Payload) {
         if self.payloads.len() < UNAPPLIED_MAX && self.bytes < UNAPPLIED_BYTES_MAX {
-            self.bytes += payload.bytes().len();
+            self.bytes += payload.plain_length();
             self.payloads.push_back((index, payload.clone()));
         }
     }
@@ -93,7 +93,7 @@ impl UnappliedPayloads {
         while let Some((index, payload)) = self.payloads.front()
             && *index <= applied
         {
-            self.bytes -= payload.bytes().len();
+            self.bytes -= payload.plain_length();
             self.payloads.pop_front();
         }
     }
@@ -103,7 +103,7 @@ impl UnappliedPayloads {
         while let Some((index, payload)) = self.payloads.back()
             && last.is_none_or(|last| *index > last)
         {
-            self.bytes -= payload.bytes().len();
+            self.bytes -= payload.plain_length();
             self.payloads.pop_back();
         }
     }

@@ -66,6 +66,8 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(3);
 const LOADING_PAUSE: Duration = Duration::from_millis(500);
 /// Append requests in flight to one follower. The bytes of each are bounded by the log's reader.
 const APPENDS_IN_FLIGHT: usize = 8;
+/// No further request is sent while this much is in flight, because one entry can exceed that bound.
+const BYTES_IN_FLIGHT_MAX: u64 = 32 << 20;
 /// The limit instead of [`APPENDS_IN_FLIGHT`] while the requests in flight have less than [`SMALL_APPENDS_BYTES`]
 /// together. Each entry of a full write pipeline can take two requests: one carries it, and one reports its commit.
 const SMALL_APPENDS_IN_FLIGHT: usize = 32;
@@ -540,9 +542,12 @@ where
             return None;
         }
         loop {
-            let are_small = self.bytes.iter().sum::<u64>() < SMALL_APPENDS_BYTES;
+            let bytes: u64 = self.bytes.iter().sum();
+            let are_small = bytes < SMALL_APPENDS_BYTES;
             let limit = if are_small { SMALL_APPENDS_IN_FLIGHT } else { APPENDS_IN_FLIGHT };
-            let has_capacity = self.in_flight.len() < limit && !self.input.is_done();
+            let has_capacity = self.in_flight.len() < limit
+                && bytes < BYTES_IN_FLIGHT_MAX
+                && !self.input.is_done();
             if self.in_flight.is_empty() && !has_capacity {
                 return None;
             }

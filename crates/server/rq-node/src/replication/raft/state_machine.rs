@@ -223,12 +223,17 @@ where
     while run.len() < RUN_ENTRIES_MAX && bytes < RUN_BYTES_MAX {
         let Some(item) = entries.next().await else { break };
         let (entry, responder) = item?;
-        if let EntryPayload::Normal(payload) = &entry.payload {
-            bytes += payload.bytes().len();
-        }
+        bytes += plain_length(&entry);
         run.push((entry, responder));
     }
     Ok(run)
+}
+
+fn plain_length(entry: &EntryOf<TypeConfig>) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(payload) => payload.plain_length(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
 }
 
 /// Converts an entry for the applier. A membership is also stored in `memberships`.
@@ -294,11 +299,16 @@ impl DeferredEntries for DeferredRange {
         }
         let some = last.min(next + RUN_ENTRIES_MAX as u64 - 1);
         let entries = self.log.read_chunk(next, some).map_err(|error| error.to_string())?;
-        let jobs = entries.into_iter().map(|entry| {
+        let (mut jobs, mut bytes) = (Vec::new(), 0);
+        for entry in entries {
+            bytes += plain_length(&entry);
             let id = entry_id(&entry.log_id);
-            content(entry, &self.memberships).map(|content| Job { id, content, respond: None })
-        });
-        let jobs = jobs.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+            let content = content(entry, &self.memberships).map_err(|error| error.to_string())?;
+            jobs.push(Job { id, content, respond: None });
+            if bytes >= RUN_BYTES_MAX {
+                break;
+            }
+        }
         let reached = jobs.last().ok_or_else(|| format!("entry {next} is not in the log"))?;
         lock(&self.remaining).next = reached.id.index + 1;
         Ok(jobs)

@@ -54,7 +54,9 @@ impl<'a> Search<'a> {
         let is_current = self.reads.sync(CATCH_UP_TIMEOUT).await.is_ok();
         let shape = self.shape(&request.criteria, &viewer).await?;
         let range = self.range(&request.criteria);
-        let listing = Box::new(Listing::new(request, shape, viewer));
+        let memory = &self.reads.base.memory;
+        let _permit = memory.list_permits.acquire().await;
+        let listing = Box::new(Listing::new(request, shape, viewer, memory.list_bytes_max));
         let mut list = self.scan(listing.filter.clone(), range, listing).await?.finish();
         if !is_current {
             list.warnings.push(
@@ -142,6 +144,9 @@ impl<'a> Search<'a> {
         for number in 0..=write.chunks.len() {
             let query =
                 write.chunks.get(number).map(|chunk| ChunkQuery { write: write.id, chunk: *chunk });
+            if query.is_some_and(|query| !visitor.accepts_chunk(query.chunk.length)) {
+                continue;
+            }
             let changes = match (query, member) {
                 (None, _) => write.rows.clone(),
                 (Some(query), None) => self.local_chunk(query).await?,

@@ -6,7 +6,10 @@ use rq_sql::{
     Column, End, ErrorKind, Origin, Outcome, ResultSink, Rows, SinkError, SqlError, Value, ValueRef,
 };
 
-use crate::{Limits, TimedOutcome};
+use crate::{Limits, TimedOutcome, base::memory::Reservation};
+
+/// The memory of a row or a value beyond its counted size.
+const OVERHEAD_BYTES: u64 = 32;
 
 /// Collects results. A statement that exceeds the limits ends with an error, but its effects remain.
 #[derive(Debug)]
@@ -18,6 +21,9 @@ pub(crate) struct ResultCollector {
     bytes: u64,
     rows_max: u64,
     bytes_max: u64,
+    /// The memory of the rows, and its reservation if the node limits it.
+    memory: u64,
+    reservation: Option<Reservation>,
 }
 
 impl ResultCollector {
@@ -29,7 +35,14 @@ impl ResultCollector {
             bytes: 0,
             rows_max: limits.result_rows_max,
             bytes_max: limits.result_bytes_max,
+            memory: 0,
+            reservation: None,
         }
+    }
+
+    /// Makes a statement fail if its rows do not fit into the pool of this reservation.
+    pub(crate) fn within(self, reservation: Reservation) -> Self {
+        Self { reservation: Some(reservation), ..self }
     }
 }
 
@@ -39,16 +52,23 @@ impl ResultSink for ResultCollector {
     }
 
     fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
-        let values: Vec<Value> = row.iter().copied().map(ValueRef::to_owned).collect();
+        let row_bytes = row.iter().map(size).sum::<u64>();
         self.rows += 1;
-        self.bytes += values.iter().map(size).sum::<u64>();
+        self.bytes += row_bytes;
         if self.rows > self.rows_max || self.bytes > self.bytes_max {
             let (rows, bytes) = (self.rows_max, self.bytes_max);
             let message = format!("result too large: more than {rows} rows or {bytes} bytes");
             return Err(SinkError { kind: ErrorKind::ResultTooLarge, message });
         }
+        self.memory += row_bytes + (row.len() as u64 + 1) * OVERHEAD_BYTES;
+        if let Some(reservation) = &mut self.reservation
+            && !reservation.grow_to(usize::try_from(self.memory).unwrap_or(usize::MAX))
+        {
+            let message = "result too large for the memory that is free now: try again later, or select fewer rows";
+            return Err(SinkError { kind: ErrorKind::ResultTooLarge, message: message.to_owned() });
+        }
         if let Some(open) = &mut self.open {
-            open.rows.push(values);
+            open.rows.push(row.iter().copied().map(ValueRef::to_owned).collect());
         }
         Ok(())
     }
@@ -74,14 +94,14 @@ impl ResultSink for ResultCollector {
     fn reset(&mut self) {
         self.outcomes.clear();
         self.open = None;
-        (self.rows, self.bytes) = (0, 0);
+        (self.rows, self.bytes, self.memory) = (0, 0, 0);
     }
 }
 
-fn size(value: &Value) -> u64 {
+fn size(value: &ValueRef<'_>) -> u64 {
     match value {
-        Value::Text(bytes) | Value::Blob(bytes) => bytes.len() as u64 + 8,
-        Value::Null | Value::Integer(_) | Value::Real(_) => 8,
+        ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes.len() as u64 + 8,
+        ValueRef::Null | ValueRef::Integer(_) | ValueRef::Real(_) => 8,
     }
 }
 

@@ -288,7 +288,8 @@ impl Reads {
 
     /// Runs the query on a reader connection to its end, and returns its results.
     pub(crate) async fn collect(&self, read: Request) -> Result<Vec<TimedOutcome>, Error> {
-        let mut gather = ResultCollector::new(&self.base.options.limits);
+        let mut gather = ResultCollector::new(&self.base.options.limits)
+            .within(self.base.memory.results.reservation());
         if let Some(long) = self.start(read, &mut gather).await? {
             gather = long.finish(gather).await?;
         }

@@ -34,6 +34,7 @@ pub(crate) fn limits() -> Limits {
         result_bytes_max: 1 << 20,
         query_time_max: Duration::ZERO,
         query_memory_max: 2 << 30,
+        memory_bytes: u64::MAX,
         backlog_bytes_max: 64 << 20,
         enqueue_timeout: Duration::from_secs(10),
         free_bytes_min: 1,

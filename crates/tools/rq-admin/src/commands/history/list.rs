@@ -110,6 +110,7 @@ async fn show(
     }
     context.print(&Report { data: json!(write), names: vec![id.to_string()], text })?;
     if write.more_rows {
+        found.warnings.iter().for_each(|warning| terminal::warn(warning));
         let cause = if write.rows.len() < rows {
             "a response holds no more"
         } else {

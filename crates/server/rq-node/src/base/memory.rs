@@ -1,0 +1,172 @@
+//! Divides the node's memory among the requests in progress, whichever member has received them.
+//!
+//! Nothing waits for a pool, because a waiting request would keep its memory.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use bytes::Bytes;
+use rq_sql::{Parameter, Statement};
+use tokio::sync::Semaphore;
+
+use crate::{Error, base::command};
+
+/// Reservations up to this size are not counted: the number of requests bounds their sum.
+const SMALL_BYTES: usize = 64 << 10;
+/// The memory of a statement and of its result, without their contents.
+const STATEMENT_BYTES: usize = 256;
+/// The size of the largest list of writes, and the multiple of its size that the node must have.
+const LIST_BYTES_MAX: usize = 64 << 20;
+const MEMORY_PER_LIST_BYTE: usize = 64;
+const CONCURRENT_LISTS: usize = 2;
+
+/// The shares of a node's memory.
+pub(crate) struct NodeMemory {
+    /// Decoded requests. A write is held about seven times while it runs.
+    requests: Arc<MemoryPool>,
+    /// Results that are collected before they are sent.
+    pub(crate) results: Arc<MemoryPool>,
+    /// The size at which a list of the history ends.
+    pub(crate) list_bytes_max: usize,
+    /// Permits for building lists of the history.
+    pub(crate) list_permits: Semaphore,
+}
+
+/// A limit on the sum of some reservations.
+#[derive(Debug)]
+pub(crate) struct MemoryPool {
+    limit: usize,
+    reserved: AtomicUsize,
+}
+
+/// A part of a pool, which is released when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    pool: Arc<MemoryPool>,
+    bytes: usize,
+}
+
+struct ReservedBytes {
+    bytes: Bytes,
+    _reservation: Reservation,
+}
+
+/// Estimates the memory of decoded statements, which is many times the size of short values.
+pub fn decoded_bytes(statements: &[Statement]) -> usize {
+    let sizes = statements.iter().map(|statement| {
+        let names = statement.parameters.iter().filter_map(|parameter| parameter.name.as_ref());
+        STATEMENT_BYTES
+            + command::size(statement)
+            + statement.parameters.capacity() * size_of::<Parameter>()
+            + names.map(String::len).sum::<usize>()
+    });
+    sizes.sum()
+}
+
+impl NodeMemory {
+    /// Divides this many bytes.
+    pub(crate) fn new(total: u64) -> Self {
+        let total = usize::try_from(total).unwrap_or(usize::MAX);
+        let pool = |limit| Arc::new(MemoryPool { limit, reserved: AtomicUsize::new(0) });
+        Self {
+            requests: pool(total / 32 * 5),
+            results: pool(total / 4),
+            list_bytes_max: LIST_BYTES_MAX.min(total / MEMORY_PER_LIST_BYTE),
+            list_permits: Semaphore::new(CONCURRENT_LISTS),
+        }
+    }
+
+    /// The size of the largest request that is forwarded. Its sender keeps it while applying the entry.
+    pub(crate) fn forwarded_bytes_max(&self) -> usize {
+        self.requests.limit / 2
+    }
+
+    /// Checks that a request is small enough to be forwarded.
+    pub(crate) fn check_forwardable(&self, statements: &[Statement]) -> Result<(), Error> {
+        let limit = self.forwarded_bytes_max();
+        if statements.iter().map(command::size).sum::<usize>() <= limit {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "request too large: this node has the memory to forward at most {} MiB; split the \
+             request, or send it to the leader",
+            limit >> 20
+        )))
+    }
+
+    /// Reserves memory for a request, unless it is small. A request that is alone is always admitted.
+    pub(crate) fn admit(&self, bytes: usize) -> Result<Option<Reservation>, Error> {
+        if bytes <= SMALL_BYTES {
+            return Ok(None);
+        }
+        let mut reservation = self.requests.reservation();
+        if reservation.grow_to(bytes.min(self.requests.limit)) {
+            Ok(Some(reservation))
+        } else {
+            Err(Error::Overloaded)
+        }
+    }
+}
+
+impl MemoryPool {
+    /// An empty reservation.
+    pub(crate) fn reservation(self: &Arc<Self>) -> Reservation {
+        Reservation { pool: Arc::clone(self), bytes: 0 }
+    }
+
+    /// Counts a finished response until it is sent, even beyond the limit.
+    pub(crate) fn track(self: &Arc<Self>, bytes: Bytes) -> Bytes {
+        if bytes.len() <= SMALL_BYTES {
+            return bytes;
+        }
+        self.reserved.fetch_add(bytes.len(), Ordering::Relaxed);
+        let reservation = Reservation { pool: Arc::clone(self), bytes: bytes.len() };
+        Bytes::from_owner(ReservedBytes { bytes, _reservation: reservation })
+    }
+}
+
+impl Reservation {
+    /// Grows the reservation to `bytes`, unless that would exceed the limit of the pool.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> bool {
+        // Small steps are postponed, so that rows rarely touch the shared counter.
+        let more = bytes.saturating_sub(self.bytes);
+        if more <= SMALL_BYTES {
+            return true;
+        }
+        if self.pool.reserved.fetch_add(more, Ordering::Relaxed) + more > self.pool.limit {
+            self.pool.reserved.fetch_sub(more, Ordering::Relaxed);
+            return false;
+        }
+        self.bytes = bytes;
+        true
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.pool.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+impl AsRef<[u8]> for ReservedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_request_excludes_other_large_ones_until_it_ends() {
+        let memory = NodeMemory::new(512 << 20);
+        let first = memory.admit(1 << 30).unwrap();
+        memory.admit(1 << 20).unwrap_err();
+        memory.admit(SMALL_BYTES).unwrap();
+        drop(first);
+        memory.admit(64 << 20).unwrap();
+    }
+}
