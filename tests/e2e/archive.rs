@@ -379,7 +379,7 @@ fn interrupted_restores_into_a_node_or_a_cluster_resume() {
     ];
     for place in &places {
         fs::DirBuilder::new().mode(0o700).create(place).unwrap();
-        let interrupt = &mut |_| assert!(!place.join("database.partial.json").exists());
+        let interrupt = &mut |_| assert!(!place.join("database.rq.partial.json").exists());
         let restore = || catalog.restore(txid, &place.join("database"), Pace::Fast, interrupt);
         catch_unwind(AssertUnwindSafe(restore)).unwrap_err();
     }

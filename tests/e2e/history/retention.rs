@@ -102,3 +102,33 @@ fn long_values_are_recorded_whole_unless_they_exceed_the_limit() {
     let id = write(&node, oversized);
     assert!(listed(&node, &id)["cannot_undo"].to_string().contains("too large"));
 }
+
+#[test]
+fn an_operators_files_survive_in_every_directory_that_a_node_cleans() {
+    let mut node = Node::start();
+    write(&node, "CREATE TABLE t AS SELECT 1 AS a");
+    node.stop();
+    fs::remove_dir_all(node.directory().join("history")).unwrap();
+    let mut paths = Vec::new();
+    for directory in ["history", "scratch", "incoming", "changes", "restoring", "rebuilt"] {
+        for name in ["export.csv", "2026-11", "db.sqlite", "backup-202611/notes"] {
+            let path = node.directory().join(directory).join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(&path, "mine").unwrap();
+            paths.push(path);
+        }
+    }
+    for keep in ["7d", "7d", "0"] {
+        node.restart_with(&["-record-changes", "-history-keep", keep]);
+        let id = write(&node, "UPDATE t SET a = a + 1");
+        assert_eq!(listed(&node, &id).is_null(), keep == "0");
+        node.stop();
+        for path in &paths {
+            assert!(fs::read(path).is_ok_and(|content| content == b"mine"), "{}", path.display());
+        }
+    }
+    fs::write(node.directory().join("history/2026.journal"), "mine").unwrap();
+    node.restart_with(&["-history-keep", "7d"]);
+    let mut directories = fs::read_dir(node.directory()).unwrap().flatten();
+    assert!(directories.any(|directory| directory.path().join("2026.journal").exists()));
+}

@@ -17,7 +17,7 @@ use crate::config::Config;
 /// A message that says which path or extension cannot be used.
 pub(super) fn load(config: &Config) -> Result<(), String> {
     let root = config.data_directory.join("extensions");
-    let (directory, kept) = (root.join("used"), root.join("kept"));
+    let (directory, kept) = (root.join("rq-used"), root.join("kept"));
     let failed = |error: io::Error| format!("{}: {error}", directory.display());
     if config.extension_paths.is_empty() && !kept.exists() {
         return Ok(());

@@ -17,6 +17,8 @@ use crate::config::Forming;
 /// The parts of the data directory to move aside. The move is unfinished while the last one is still in place.
 const PARTS: [&str; 5] = ["db.sqlite-shm", "db.sqlite-wal", "db.sqlite", "raft", IDENTITY];
 const IDENTITY: &str = "node.json";
+/// This file is never set aside, so it identifies an operator's copy of a whole data directory.
+const LOCK: &str = "node.lock";
 /// The delay between join attempts, for a node that is configured to bootstrap.
 const JOIN_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,20 +32,39 @@ impl SetAsideData {
     /// Finds set-aside data in a data directory, and completes a move that a crash interrupted.
     pub(super) fn of(directory: &Path) -> io::Result<Self> {
         let this = Self { directory: directory.to_owned(), path: directory.join("rebuilt") };
-        if this.path.exists() && !this.exists() {
-            this.fill()?;
+        if this.is_interrupted() {
+            this.move_parts()?;
         }
         Ok(this)
     }
 
     /// Whether set-aside data exists.
     pub(super) fn exists(&self) -> bool {
-        self.path.join(IDENTITY).exists()
+        self.path.join(IDENTITY).exists() && !self.path.join(LOCK).exists()
+    }
+
+    /// Whether some parts were moved, and the last was not. A part that is in both places is a file of
+    /// the operator.
+    fn is_interrupted(&self) -> bool {
+        let moved: Vec<_> = PARTS.iter().filter(|part| self.path.join(part).exists()).collect();
+        !moved.is_empty()
+            && self.directory.join(IDENTITY).exists()
+            && moved.iter().all(|part| !self.directory.join(part).exists())
     }
 
     /// Sets the data aside.
     pub(super) fn fill(&self) -> io::Result<()> {
         fs::create_dir_all(&self.path)?;
+        if fs::read_dir(&self.path)?.next().is_some() {
+            return Err(io::Error::other(format!(
+                "{} is not empty; move it away",
+                self.path.display()
+            )));
+        }
+        self.move_parts()
+    }
+
+    fn move_parts(&self) -> io::Result<()> {
         File::open(&self.directory)?.sync_all()?;
         for part in PARTS {
             match fs::rename(self.directory.join(part), self.path.join(part)) {
@@ -95,7 +116,12 @@ impl SetAsideData {
         if !self.exists() {
             return;
         }
-        match fs::remove_dir_all(&self.path) {
+        let parts = PARTS.iter().map(|part| self.path.join(part));
+        let removed = parts.filter(|path| path.exists()).try_for_each(|path| {
+            if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
+        });
+        drop(fs::remove_dir(&self.path));
+        match removed {
             Ok(()) => tracing::info!("the former data of this node is removed"),
             Err(error) => tracing::warn!(
                 "the former data of this node cannot be removed: {}: {error}",

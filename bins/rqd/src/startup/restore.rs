@@ -69,7 +69,19 @@ fn restoring(node: &Node) -> std::path::PathBuf {
 
 /// Removes what an interrupted restore has fetched.
 pub(super) fn remove_interrupted(node: &Node) {
-    drop(fs::remove_dir_all(restoring(node)));
+    let directory = restoring(node);
+    // Releases up to 0.6.0 used the last two names.
+    let names = [
+        "database",
+        "database.rq.partial",
+        "database.rq.partial.json",
+        "database.partial",
+        "database.partial.json",
+    ];
+    for name in names {
+        drop(fs::remove_file(directory.join(name)));
+    }
+    drop(fs::remove_dir(directory));
 }
 
 /// Restores a point from an archive, unless this node's database already has data.
@@ -125,9 +137,8 @@ pub(super) async fn from_archive(
         Ok(Err(objection)) => Ok(Some(Restore::refused(node, format!("{archive}: {objection}")))),
         Ok(Ok((catalog, txid, path))) => {
             let file = node.scratch_file();
-            fs::rename(path, file.path())
-                .and_then(|()| fs::remove_dir_all(&directory))
-                .map_err(failed)?;
+            fs::rename(path, file.path()).map_err(failed)?;
+            remove_interrupted(node);
             Ok(Some(Restore {
                 objection: None,
                 file,

@@ -1,6 +1,6 @@
 //! Restores a point into a file.
 //!
-//! The file is built as `NAME.partial`. It is synced periodically, and `NAME.partial.json` records the progress. An
+//! The file is built as `NAME.rq.partial`. It is synced periodically, and `NAME.rq.partial.json` records the progress. An
 //! interrupted restore resumes from there, which is safe because writing pages is idempotent.
 
 use std::{
@@ -149,7 +149,7 @@ struct PartialFile {
 
 impl PartialFile {
     fn open(to: &Path, pace: Pace) -> Result<Self, Error> {
-        let path = to.with_added_extension("partial");
+        let path = to.with_added_extension("rq.partial");
         let mut options = fs::File::options();
         let file =
             options.read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);

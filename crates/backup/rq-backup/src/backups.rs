@@ -368,7 +368,7 @@ impl<D: Database> Backups<D> {
         &self,
         stop: &mut Stop,
     ) -> Result<(rq_storage::Disposable, tempfile::TempDir), Error> {
-        let directory = tempfile::Builder::new().prefix("backup-").tempdir_in(&self.scratch);
+        let directory = tempfile::Builder::new().prefix("rq-backup-").tempdir_in(&self.scratch);
         let directory = directory.map_err(Error::file(&self.scratch))?;
         let copy = directory.path().join("copy.sqlite");
         let removed = rq_storage::Disposable(copy.clone());

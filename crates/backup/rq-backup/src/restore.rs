@@ -34,7 +34,7 @@ pub struct Downloaded {
 pub async fn download(config: &RestoreConfig, path: &Path) -> Result<Downloaded, Error> {
     let directory = path.parent().unwrap_or(Path::new("."));
     let temporary = || {
-        let file = tempfile::Builder::new().prefix("restore-").tempfile_in(directory);
+        let file = tempfile::Builder::new().prefix("rq-restore-").tempfile_in(directory);
         file.map_err(Error::file(directory))
     };
     let (downloaded, uncompressed) = (temporary()?, temporary()?);

@@ -15,7 +15,7 @@
 //! | `raft/` | the log and the incarnation |
 //! | `incoming/` | databases that are being loaded; not touched here |
 //! | `changes/` | recorded changes of rows; not touched here |
-//! | `scratch/` | emptied at start |
+//! | `scratch/` | temporary files, which are removed at start |
 //!
 //! Anything else is left alone. Until it is certain that opening succeeds, nothing is changed, except that
 //! directories and the lock file are created.
@@ -161,7 +161,7 @@ impl DataDirectory {
             sync_ancestors(&*files, &raft)?;
         }
         let directory = Self { files, root: root.to_owned(), identity, _lock: lock };
-        directory.empty_scratch()?;
+        directory.remove_temporary_files()?;
         Ok(directory)
     }
 
@@ -208,19 +208,19 @@ impl DataDirectory {
         raft_path(&self.root)
     }
 
-    /// Returns the directory for temporary files; it exists, and was emptied at start.
+    /// Returns the directory for temporary files; it exists, and has none from before the start.
     pub fn scratch(&self) -> PathBuf {
         self.root.join("scratch")
     }
 
-    fn empty_scratch(&self) -> Result<(), Error> {
+    fn remove_temporary_files(&self) -> Result<(), Error> {
         let scratch = self.scratch();
         if create_directory(&*self.files, &scratch)? {
             return Ok(());
         }
         let entries =
             self.files.list(&scratch).map_err(|error| Error::io("list", &scratch, error))?;
-        for entry in entries {
+        for entry in entries.iter().filter(|entry| crate::scratch::is_temporary(&entry.name)) {
             let removed = if entry.is_directory {
                 self.files.remove_tree(&entry.path)
             } else {

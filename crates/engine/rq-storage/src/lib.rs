@@ -51,6 +51,7 @@
 
 mod files;
 mod removal;
+mod scratch;
 
 #[cfg(feature = "testing")]
 mod faults;

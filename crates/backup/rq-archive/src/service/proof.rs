@@ -157,8 +157,10 @@ fn claim_and_attempt(
 fn attempt(shared: &ServiceState, mut proof: Proof) {
     let (archive, scratch) = (&shared.archive, &shared.settings.scratch);
     proof.wrong_txid = None;
-    let directory =
-        tempfile::Builder::new().prefix("proof-").tempdir_in(scratch).map_err(Error::file(scratch));
+    let directory = tempfile::Builder::new()
+        .prefix("rq-proof-")
+        .tempdir_in(scratch)
+        .map_err(Error::file(scratch));
     let result = directory.and_then(|directory| {
         restore_and_compare(shared, &mut proof, &directory.path().join("db.sqlite"))
     });

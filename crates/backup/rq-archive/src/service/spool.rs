@@ -53,7 +53,7 @@ impl FilePlan {
         let header = Header { page_size, page_count, min, max, time, checksum: sums.total() };
         let failed = Error::file(scratch);
         let create = |path: &Path| PacedFile::create(path, CACHED_BYTES);
-        let made = tempfile::Builder::new().prefix("archive-").make_in(scratch, create);
+        let made = tempfile::Builder::new().prefix("rq-archive-").make_in(scratch, create);
         let (out, path) = made.and_then(|made| Ok(made.keep()?)).map_err(failed)?;
         let path = Disposable(path);
         let out = recipients.encrypt(BufWriter::with_capacity(256 << 10, out)).map_err(failed)?;

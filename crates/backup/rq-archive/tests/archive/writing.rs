@@ -278,7 +278,7 @@ fn resume_and_view(fixture: &Fixture) {
     let counted = Arc::clone(&reads);
     let interrupted = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         fixture.catalog().restore(txid, &file, Pace::Fast, &mut |_| {
-            assert!(!fixture.path("large.db.partial.json").exists());
+            assert!(!fixture.path("large.db.rq.partial.json").exists());
         })
     }));
     assert!(interrupted.is_err() && !file.exists());
@@ -290,8 +290,8 @@ fn resume_and_view(fixture: &Fixture) {
     assert!(reads.swap(0, SeqCst) < 10, "the whole file has 20 chunks");
     assert_eq!(content_of(&file), content(&fixture.program));
     assert!(
-        !fixture.path("large.db.partial").exists()
-            && !fixture.path("large.db.partial.json").exists()
+        !fixture.path("large.db.rq.partial").exists()
+            && !fixture.path("large.db.rq.partial.json").exists()
     );
 
     let (_, readers) = catalog.view(At::Latest, fixture.folder.path()).unwrap();
@@ -335,5 +335,5 @@ fn a_file_that_appears_during_a_restore_is_not_replaced() {
     let mut create = |_| fs::write(&file, "of the application").unwrap();
     assert!(fixture.catalog().restore_new(txid, &file, &mut create).is_err());
     assert_eq!(fs::read(&file).unwrap(), b"of the application");
-    assert!(!fixture.path("new.db.partial").exists());
+    assert!(!fixture.path("new.db.rq.partial").exists());
 }

@@ -155,12 +155,12 @@ fn a_changed_byte_of_the_incarnation_is_never_another_incarnation() {
 fn a_locked_directory_is_refused_with_the_pid() {
     let root = started();
     let held = open(root.path(), None).unwrap();
-    fs::write(held.scratch().join("in use"), "").unwrap();
+    fs::write(held.scratch().join("copy-1.sqlite"), "").unwrap();
     let error = open(root.path(), None).unwrap_err();
     let pid = std::process::id();
     assert!(matches!(error, Error::Locked { pid: Some(found), .. } if found == pid), "{error}");
     assert!(error.to_string().contains(&pid.to_string()), "{error}");
-    assert!(held.scratch().join("in use").exists(), "nothing was changed");
+    assert!(held.scratch().join("copy-1.sqlite").exists(), "nothing was changed");
     drop(held);
     open(root.path(), None).unwrap();
 }
@@ -177,12 +177,12 @@ fn unusable_files_are_named_and_left_unchanged() {
         let root = started();
         let path = root.path().join("node.json");
         fs::write(&path, text).unwrap();
-        fs::write(root.path().join("scratch/left"), "").unwrap();
+        fs::write(root.path().join("scratch/copy-1.sqlite"), "").unwrap();
         let error = open(root.path(), None).unwrap_err();
         assert!(expected(&error), "{text}: {error}");
         assert!(error.to_string().contains(path.to_str().unwrap()), "{error}");
         assert_eq!(fs::read_to_string(&path).unwrap(), text);
-        assert!(root.path().join("scratch/left").exists());
+        assert!(root.path().join("scratch/copy-1.sqlite").exists());
     }
     let root = started();
     let path = root.path().join("node.json");
@@ -217,12 +217,12 @@ fn a_full_disk_and_missing_permissions_have_clear_errors() {
 }
 
 #[test]
-fn scratch_is_emptied_and_everything_else_left() {
+fn temporary_files_are_removed_and_everything_else_left() {
     let root = started();
     let scratch = root.path().join("scratch");
-    fs::create_dir_all(scratch.join("deep/er")).unwrap();
-    fs::write(scratch.join("deep/er/file"), "x").unwrap();
-    fs::write(scratch.join("file"), "x").unwrap();
+    fs::create_dir_all(scratch.join("rq-proof-a1B2c3/deep")).unwrap();
+    fs::write(scratch.join("rq-proof-a1B2c3/deep/file"), "x").unwrap();
+    fs::write(scratch.join("copy-1.sqlite-wal"), "x").unwrap();
     fs::write(root.path().join("foreign"), "x").unwrap();
     let directory = open(root.path(), None).unwrap();
     assert_eq!(fs::read_dir(directory.scratch()).unwrap().count(), 0);

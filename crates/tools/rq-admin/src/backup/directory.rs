@@ -20,7 +20,7 @@ pub fn copy(from: &Path, to: &Path, progress: &mut Progress) -> io::Result<()> {
         return Err(io::ErrorKind::AlreadyExists.into());
     }
     let mut partial = OsString::from(to);
-    partial.push(".partial");
+    partial.push(".rq.partial");
     let partial = Path::new(&partial);
     // Remove the remains of an interrupted copy.
     match fs::remove_dir_all(partial) {

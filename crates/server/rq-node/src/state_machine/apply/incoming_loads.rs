@@ -94,6 +94,10 @@ pub(crate) enum StepOutcome {
     Unknown,
 }
 
+fn file_name(load: u64, first_index: u64) -> String {
+    format!("{load:016x}-{first_index}")
+}
+
 impl IncomingLoads {
     /// Finds the files left from before a restart.
     ///
@@ -109,6 +113,9 @@ impl IncomingLoads {
                 else {
                     continue;
                 };
+                if entry.name != file_name(load, first_index) {
+                    continue;
+                }
                 let file = Some(files.open(&entry.path)?);
                 let (path, last_step_at) = (entry.path, Instant::now());
                 open.insert(
@@ -223,7 +230,7 @@ impl IncomingLoads {
         if !self.files.exists(&self.directory).map_err(failed)? {
             self.files.create_directory(&self.directory).map_err(failed)?;
         }
-        let path = self.directory.join(format!("{load:016x}-{index}"));
+        let path = self.directory.join(file_name(load, index));
         // This entry may have been tried before.
         remove(&*self.files, &path).map_err(failed)?;
         // Some file systems have no hard links.

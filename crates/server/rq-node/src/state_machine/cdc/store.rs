@@ -69,6 +69,10 @@ pub(super) enum NextRecord {
     End,
 }
 
+fn file_name(after: u64, end_before: u64) -> String {
+    format!("{after:020}-{end_before}")
+}
+
 impl Store {
     /// Opens the existing files, and drops the records of entries after `applied`, which will be applied again.
     pub(super) fn open(
@@ -83,6 +87,9 @@ impl Store {
                 let numbers =
                     numbers.and_then(|(after, end)| after.parse().ok().zip(end.parse().ok()));
                 let Some((after, end_before)) = numbers else { continue };
+                if entry.name != file_name(after, end_before) {
+                    continue;
+                }
                 if let Some(before) = segments.back_mut() {
                     before.is_truncated = before.end < end_before;
                 }
@@ -128,7 +135,7 @@ impl Store {
     /// Begins a file for the entries after this one.
     pub(super) fn begin_file(&mut self, after: u64) -> io::Result<()> {
         let end = self.segments.back().map_or(0, |segment| segment.end);
-        let path = self.directory.join(format!("{after:020}-{end}"));
+        let path = self.directory.join(file_name(after, end));
         let file = self.files.create(&path)?;
         self.segments.push_back(Segment { after, path, file, end: 0, is_truncated: false });
         self.last = None;

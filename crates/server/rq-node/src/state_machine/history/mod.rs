@@ -11,6 +11,7 @@
 //! - No failure here reaches the write.
 
 mod format;
+mod opening;
 pub(crate) mod reading;
 mod recording;
 mod retention;
@@ -116,45 +117,6 @@ impl History {
             self.warn(&error);
         }
         self.enforce_limit();
-    }
-
-    fn list_files(&self, raft_id: u64, applied: u64) -> io::Result<()> {
-        let marker = self.directory.join(format!("{raft_id:016x}.member"));
-        if !self.is_enabled() || !self.files.exists(&marker)? {
-            if self.files.exists(&self.directory)? {
-                self.files.remove_tree(&self.directory)?;
-            }
-            if self.is_enabled() {
-                self.files.create_directory(&self.directory)?;
-                self.files.create(&marker)?;
-            }
-            return Ok(());
-        }
-        let mut state = lock(&self.state);
-        for entry in
-            self.files.list(&self.directory)?.into_iter().filter(|entry| entry.path != marker)
-        {
-            let (stem, extension) = entry.name.rsplit_once('.').unwrap_or_default();
-            let first = stem.parse().ok().filter(|first| *first <= applied);
-            let id = stem.parse().ok().filter(|id: &WriteId| id.index <= applied);
-            let length = || self.files.open(&entry.path)?.length();
-            match (extension, first, id) {
-                ("journal" | "segment", Some(first), _) => {
-                    // If both files exist, sealing was interrupted, and is repeated.
-                    let segment = state
-                        .segments
-                        .entry(first)
-                        .or_insert(Segment { is_sealed: true, ..Segment::default() });
-                    segment.is_sealed &= extension == "segment";
-                    segment.bytes += length()?;
-                }
-                ("rows", _, Some(id)) => {
-                    state.large_writes.insert(id, length()?);
-                }
-                _ => self.remove(&entry.path),
-            }
-        }
-        Ok(())
     }
 
     fn path(&self, stem: impl std::fmt::Display, extension: &str) -> PathBuf {
