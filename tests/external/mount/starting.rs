@@ -180,7 +180,7 @@ pub(super) fn bound_files_cannot_be_replaced() {
     assert_eq!(mount.stop(), Some(0));
     assert!(mount_table(&mount).is_empty());
     assert!(!mount.path("my data.db-wal").exists());
-    assert_fails(shell(&bound, "CREATE TABLE local (x)"), "not a database");
+    assert_fails(shell(&bound, "CREATE TABLE local (x)"), "unable to open database");
 }
 
 pub(super) fn a_local_database_never_goes_unnoticed() {
@@ -193,7 +193,7 @@ pub(super) fn a_local_database_never_goes_unnoticed() {
         assert_eq!(mount.wait(), Some(1));
         mount.wait_for(cause);
         fs::remove_dir_all(mount.path(&format!("{moved}.old"))).unwrap();
-        assert_fails(shell(&mount.database(), "CREATE TABLE late (x)"), "not a database");
+        assert_fails(shell(&mount.database(), "CREATE TABLE late (x)"), "unable to open database");
     }
     node.process().signal(Signal::STOP);
     mount.launch().agent();

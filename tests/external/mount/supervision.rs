@@ -134,7 +134,7 @@ pub(super) fn no_local_database_appears_between_mounts() {
             let mut application = Command::new("sh");
             application.args(["-c", "mkdir -p mnt && sqlite3 mnt/app.db 'CREATE TABLE t (x)'"]);
             application.current_dir(mount.path("")).uid(user).gid(user);
-            assert_fails(text_of(&application.output().unwrap()), "not a database");
+            assert_fails(text_of(&application.output().unwrap()), "unable to open database");
         }
         // The documented probes check for this file.
         assert!(!mount.path("mnt/app.db-shm").exists());

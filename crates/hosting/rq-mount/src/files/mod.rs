@@ -103,7 +103,7 @@ impl FileServer {
     pub(crate) fn stop(&self) {
         lock(&self.0).observe(Event::Stopping);
         let deadline = clock::now() + STOP_GRACE;
-        while lock(&self.0).rules.is_committing() && clock::now() < deadline {
+        while lock(&self.0).rules.has_unfinished_commit() && clock::now() < deadline {
             thread::sleep(Duration::from_millis(2));
         }
         lock(&self.0).observe(Event::Stopped);

@@ -74,8 +74,12 @@ impl AgentProcess {
     }
 
     /// Whether the agent has exited, and all its reports have been passed on.
+    pub(super) fn is_finished(&self) -> bool {
+        self.has_exited && self.reader.is_finished()
+    }
+
     pub(super) fn is_due_for_restart(&self) -> bool {
-        self.has_exited && self.reader.is_finished() && self.start.elapsed() >= RESTART_INTERVAL
+        self.is_finished() && self.start.elapsed() >= RESTART_INTERVAL
     }
 
     pub(super) fn kill(&self) {

@@ -219,7 +219,7 @@ impl MountHost {
             // A container runtime may kill this process before the agent has finished. The agent's files stay usable.
             drop(mount_points);
             let deadline = Instant::now() + AGENT_GRACE;
-            while !self.agent.has_exited && Instant::now() < deadline {
+            while !self.agent.is_finished() && Instant::now() < deadline {
                 sleep(Duration::from_millis(2)).await;
                 self.reap();
             }

@@ -104,8 +104,8 @@ pub(super) fn mount(
     // The placeholder is written beneath the mount, so a script that waits for a first mount never finds it.
     let beneath =
         PathBuf::from(format!("/proc/self/fd/{}/{}", covered.as_raw_fd(), plan.files.name));
-    if !is_placeholder(&beneath)
-        && let Err(error) = placeholder::create(&beneath, MOUNT_NOTICE)
+    if let Err(error) = placeholder::create(&beneath, MOUNT_NOTICE)
+        && !is_placeholder(&beneath)
         && error.kind() != io::ErrorKind::ReadOnlyFilesystem
     {
         let message = format!(
@@ -128,7 +128,11 @@ pub(super) fn mount(
 }
 
 fn bind(source: &Path, target: &Path, is_database: bool) -> io::Result<()> {
-    let file = placeholder::create(target, if is_database { BIND_NOTICE } else { "" })?;
+    let file = if is_database {
+        placeholder::create(target, BIND_NOTICE)?
+    } else {
+        placeholder::create_file(target, "")?
+    };
     // The directory belongs to the application, which could replace the name with a link meanwhile.
     Ok(mount_bind(source, format!("/proc/self/fd/{}", file.as_raw_fd()))?)
 }
@@ -147,7 +151,7 @@ pub(super) fn check_bind(path: &Path, stale: StaleMounts) -> Result<(), Error> {
             continue;
         }
         let Ok(metadata) = fs::symlink_metadata(&file) else { continue };
-        let message = if !metadata.is_file() {
+        let message = if !metadata.is_file() && !is_placeholder(&file) {
             format!(
                 "{} is a link or a directory; --bind needs a path for the database file",
                 file.display()

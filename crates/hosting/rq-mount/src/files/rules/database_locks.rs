@@ -47,6 +47,7 @@ impl Rules {
         self.handles.entry(holder.handle).and_modify(|it| it.is_incomplete_copy = false);
         match kind {
             LockKind::Shared if self.database_users.contains_key(&holder.owner) => {}
+            LockKind::Shared if self.is_stopping => return Verdict::Refuse(libc::EIO),
             LockKind::Shared if lacks_companions => {
                 self.warn(Warning::MissingCompanions(
                     "was denied access, because its commits would not be replicated",

@@ -173,7 +173,7 @@ impl Rules {
             Event::Invalidated(overwrite) => self.finish_invalidation(overwrite),
             Event::CommitNotStored => self.fail_after_commit(),
             Event::Stopping => self.stop(),
-            Event::Stopped => self.fail_transaction("the mount was stopped"),
+            Event::Stopped => self.abandon_commit(),
         }
         self.assert_invariants();
     }
@@ -189,6 +189,10 @@ impl Rules {
 
     fn open(&mut self, id: u64, file: FileKind, handle: Handle) -> Verdict {
         let is_restricted = !handle.is_agent && file == FileKind::Database;
+        // The connection would look for the WAL after the unmount.
+        if is_restricted && self.is_stopping {
+            return Verdict::Refuse(libc::EIO);
+        }
         // SQLite then opens the file read-only, and reports writes as SQLITE_READONLY.
         if is_restricted && self.policy.read_only && handle.access != Access::Read {
             return Verdict::Refuse(libc::EROFS);

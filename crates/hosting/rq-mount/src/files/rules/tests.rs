@@ -119,6 +119,24 @@ fn a_wait_ends_when_its_process_obstructs_the_agent() {
 }
 
 #[test]
+fn a_stop_waits_until_the_application_has_finished_an_accepted_commit() {
+    for finishes in [true, false] {
+        let mut mount = Fixture::writing();
+        let transaction = ticket(mount.commit(APPLICATION));
+        mount.observe(Event::Stopping);
+        mount.observe(Event::Agent(AgentResponse::Commit { transaction, errno: None }));
+        if finishes {
+            mount.hold(APPLICATION, WRITER, Unlock);
+        }
+        assert_eq!(mount.0.has_unfinished_commit(), !finishes);
+        mount.observe(Event::Stopped);
+        let is_report =
+            |effect: &Effect| matches!(effect, Effect::Warn(Warning::UnknownOutcome { .. }));
+        assert_eq!(mount.0.effects.iter().any(is_report), !finishes);
+    }
+}
+
+#[test]
 fn a_commit_that_the_agent_did_not_decide_is_logged_as_unknown() {
     let exits: [fn(&mut Fixture); 6] = [
         |mount| mount.wait(151),

@@ -58,8 +58,23 @@ enum CommitOutcome {
 }
 
 impl Rules {
-    pub(crate) fn is_committing(&self) -> bool {
+    pub(super) fn is_committing(&self) -> bool {
         matches!(self.phase(), Some(Phase::Committing { .. }))
+    }
+
+    /// Whether an application's `COMMIT` has yet to return. After the cluster has accepted a commit,
+    /// SQLite still writes the WAL and its index, and reports a failure there.
+    pub(crate) fn has_unfinished_commit(&self) -> bool {
+        matches!(self.phase(), Some(Phase::Committing { .. } | Phase::Committed))
+    }
+
+    /// Ends the wait for an unfinished commit, because the file server is about to exit.
+    pub(super) fn abandon_commit(&mut self) {
+        if let Some(WriteTransaction { id, phase: Phase::Committed, .. }) = self.transaction {
+            let cause = "the cluster has accepted the commit, but the mount was stopped before the application finished it";
+            self.warn(Warning::UnknownOutcome { transaction: id, cause });
+        }
+        self.fail_transaction("the mount was stopped");
     }
 
     pub(super) fn phase(&self) -> Option<Phase> {
