@@ -61,6 +61,9 @@ pub struct WriteList {
     pub writes: Vec<WriteDocument>,
     /// Whether older writes match too.
     pub more: bool,
+    /// The time of the oldest write that a reachable member has, unless the request names writes.
+    #[serde(default)]
+    pub oldest: Option<Timestamp>,
     /// The searched log entries that no reachable member has recorded.
     pub gaps: Vec<Gap>,
     /// Sentences that say what the search could not see, including the gaps.
@@ -290,7 +293,7 @@ impl fmt::Display for Gap {
         write!(f, "the history has a gap: no reachable member has log entries {first} to {last}")?;
         if *first <= 1 {
             f.write_str(
-                ", which have expired or were not recorded (-history-keep, -limit-history-bytes)",
+                ", which have expired, were forgotten or were not recorded (-history-keep, -limit-history-bytes)",
             )?;
         }
         Ok(())

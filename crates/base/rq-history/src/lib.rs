@@ -15,6 +15,7 @@ mod landmarks;
 pub mod listing;
 pub mod row;
 mod search;
+pub mod status;
 pub mod undo;
 mod viewer;
 mod write;

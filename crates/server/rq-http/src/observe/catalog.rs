@@ -148,6 +148,10 @@ metrics! {
         "Size of the SQLite WAL.";
     LOG_BYTES: Gauge "rq_log_bytes"
         "Size of the Raft log.";
+    HISTORY_BYTES: Gauge "rq_history_bytes"
+        "Size of the history of writes.";
+    HISTORY_OLDEST_TIMESTAMP_SECONDS: Gauge "rq_history_oldest_timestamp_seconds"
+        "Time of the oldest write in this node's history.";
     DISK_FREE_BYTES: Gauge "rq_disk_free_bytes"
         "Free space on the file system of the data directory.";
     DISK_TEMPORARY_BYTES: Gauge "rq_disk_temporary_bytes"

@@ -51,6 +51,7 @@ pub(crate) fn collect(service: &Service) -> Vec<Family> {
         mounts(&mut out, node);
         applications(&mut out, node);
         storage(&mut out, status);
+        history(&mut out, node);
         impairments(&mut out, status);
         for (phase, times) in node.write_times() {
             out.add(catalog::WRITE_DURATION_SECONDS, &[("phase", phase)], times);
@@ -244,6 +245,14 @@ fn archive(out: &mut Families, service: &Service) {
     out.set(catalog::ARCHIVE_LOST_WINDOWS, archive.lost.len());
     out.set(catalog::ARCHIVE_PROVED_TIMESTAMP_SECONDS, seconds(archive.proof.time));
     out.set(catalog::ARCHIVE_PROOF_FAILED, archive.proof.error.is_some());
+}
+
+fn history(out: &mut Families, node: &Node) {
+    let history = node.history_status();
+    out.set(catalog::HISTORY_BYTES, history.bytes);
+    if let Some(oldest) = history.oldest {
+        out.set(catalog::HISTORY_OLDEST_TIMESTAMP_SECONDS, oldest);
+    }
 }
 
 /// Change data capture, if it is configured. Only the leader delivers changes.

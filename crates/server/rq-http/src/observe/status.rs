@@ -126,6 +126,7 @@ fn full_status(service: &Service) -> shown::Status {
     }));
     if let Some((node, status)) = slot.get().zip(status.as_ref()) {
         other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
+        other.insert("history".to_owned(), json!(node.history_status()));
         if let Some(hold) = node.write_hold() {
             let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });
             other.insert("write_hold".to_owned(), hold);

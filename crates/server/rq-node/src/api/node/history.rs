@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use rq_history::{
     Viewer,
     document::{HistoryRequest, UndoOutcome, UndoReport, UndoRequest, WriteList},
+    status::HistoryStatus,
 };
 use rq_security::{AccessDecision, Credentials, Permission};
 use rq_sqlite::UNDO;
@@ -43,6 +44,11 @@ impl Node {
             ));
         }
         Search::new(&inner.serving.reads, credentials).list(request, viewer).await
+    }
+
+    /// The extent of this node's history.
+    pub fn history_status(&self) -> HistoryStatus {
+        self.inner.state.history.status()
     }
 
     /// Checks that the caller may undo at least some writes.

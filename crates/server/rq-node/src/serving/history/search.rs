@@ -14,6 +14,7 @@ use rq_history::{
     Damaged, Filter, Page, Viewer, Write,
     document::{Criteria, HistoryRequest, WriteList},
     listing::{Listing, ShapeLookup, Visitor},
+    status::timestamp,
 };
 use rq_security::Credentials;
 use rq_storage::Execution;
@@ -29,6 +30,8 @@ use crate::{
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node waits for the latest entries before it searches what it has.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a list waits to learn how far back the other members reach.
+const REACH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The searches of one request.
 pub(crate) struct Search<'a> {
@@ -54,10 +57,18 @@ impl<'a> Search<'a> {
         let is_current = self.reads.sync(CATCH_UP_TIMEOUT).await.is_ok();
         let shape = self.shape(&request.criteria, &viewer).await?;
         let range = self.range(&request.criteria);
+        let names_writes = !request.criteria.ids.is_empty();
         let memory = &self.reads.base.memory;
-        let _permit = memory.list_permits.acquire().await;
+        let permit = memory.list_permits.acquire().await;
         let listing = Box::new(Listing::new(request, shape, viewer, memory.list_bytes_max));
         let mut list = self.scan(listing.filter.clone(), range, listing).await?.finish();
+        drop(permit);
+        if !names_writes {
+            list.oldest = match tokio::time::timeout(REACH_TIMEOUT, self.oldest_time_ms()).await {
+                Ok(time_ms) => time_ms?.and_then(timestamp),
+                Err(_) => self.reads.state.history.status().oldest,
+            };
+        }
         if !is_current {
             list.warnings.push(
                 "this node is not in step with a leader, so the latest writes may be missing"
@@ -69,6 +80,22 @@ impl<'a> Search<'a> {
                 .push("this node records no history, because -history-keep is 0".to_owned());
         }
         Ok(list)
+    }
+
+    /// The time of the oldest write that any reachable member has.
+    async fn oldest_time_ms(&mut self) -> Result<Option<i64>, Error> {
+        let last = self.reads.state.progress.applied().index;
+        // No write matches, so summaries suffice.
+        let filter = Filter { since_ms: Some(i64::MAX), ..Filter::default() };
+        let mut query = PageQuery { first: 1, last, is_backward: false, filter };
+        while query.first <= last {
+            let (page, _) = self.page(&query).await?;
+            if page.oldest_ms.is_some() {
+                return Ok(page.oldest_ms);
+            }
+            query.first = page.last + 1;
+        }
+        Ok(None)
     }
 
     /// The entries to search for some writes, and for the later ones that affect them.

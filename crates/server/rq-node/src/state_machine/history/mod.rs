@@ -15,6 +15,7 @@ mod opening;
 pub(crate) mod reading;
 mod recording;
 mod retention;
+mod status;
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +27,7 @@ use std::{
     },
 };
 
-use rq_history::WriteId;
+use rq_history::{WriteId, status::HistoryStatus};
 use rq_storage::{File, Files};
 use rq_sync::lock;
 
@@ -41,6 +42,7 @@ pub(crate) struct History {
     /// The free space below which writes are refused.
     free_bytes_min: u64,
     state: Mutex<State>,
+    last_status: Mutex<HistoryStatus>,
     /// Held while segments are sealed or removed.
     maintenance: Mutex<()>,
     /// The current limit in bytes; 0 while nothing is recorded.
@@ -61,6 +63,12 @@ struct State {
     /// The file of the last segment, while entries are appended to it.
     journal: Option<Journal>,
     applied: u64,
+    /// The applied index when the limit was last set.
+    applied_at_last_limit: u64,
+    /// The limit while removing the history would not free enough space for writes.
+    limit_on_full_disk: Option<u64>,
+    /// The cause of the latest removal, unless that was the age of the records.
+    shrink_cause: Option<&'static str>,
     /// The files of the large writes in the entry that is being applied.
     open_files: BTreeMap<WriteId, Arc<dyn File>>,
 }
@@ -71,6 +79,9 @@ struct Segment {
     is_sealed: bool,
     /// The time of a sealed segment's newest write, or when the maintenance first saw a journal; `None` until needed.
     time_ms: Option<i64>,
+    /// The index of the last entry, and the time of the first write; `None` until they are known.
+    last: Option<u64>,
+    oldest_ms: Option<i64>,
 }
 
 #[derive(Debug)]
@@ -98,6 +109,7 @@ impl History {
             options,
             free_bytes_min,
             state: Mutex::default(),
+            last_status: Mutex::default(),
             maintenance: Mutex::default(),
             limit: AtomicU64::new(0),
             used_bytes: Arc::default(),
@@ -112,11 +124,11 @@ impl History {
 
     /// Finds the stored records, and discards those that do not belong to the database of the member `raft_id`.
     pub(crate) fn resume(&self, raft_id: u64, applied: u64) {
-        lock(&self.state).applied = applied;
+        *lock(&self.state) = State { applied, applied_at_last_limit: applied, ..State::default() };
         if let Err(error) = self.list_files(raft_id, applied) {
             self.warn(&error);
         }
-        self.enforce_limit();
+        self.update_limit(false);
     }
 
     fn path(&self, stem: impl std::fmt::Display, extension: &str) -> PathBuf {

@@ -81,7 +81,9 @@ impl History {
             {
                 journal.length += length;
                 journal.next_index += 1;
-                state.segments.entry(journal.first).or_default().bytes = journal.length;
+                let segment = state.segments.entry(journal.first).or_default();
+                segment.bytes = journal.length;
+                segment.last = Some(index);
                 let has_capacity =
                     large_writes.is_empty() && journal.length < self.share_of_limit(JOURNAL_BYTES);
                 state.journal = has_capacity.then_some(journal);
@@ -138,6 +140,9 @@ impl History {
         }
         let frame = Frame::encode(index, &payload)?;
         journal.file.write_at(&frame, journal.length)?;
+        if let Some(write) = writes.first() {
+            state.segments.entry(journal.first).or_default().oldest_ms.get_or_insert(write.time_ms);
+        }
         let large_writes =
             writes.iter().filter_map(|write| Some((write.id, write.chunks.last()?.end)));
         journal.pending = Some((frame.len() as u64, large_writes.collect()));

@@ -17,6 +17,14 @@ const JOURNAL_AGE_MAX_MS: i64 = 60 * 60 * 1000;
 const DISK_DIVISOR: u64 = 10;
 /// How many journals are sealed before the limit is checked again.
 const SEALS_PER_ROUND: usize = 16;
+/// How many summaries are read before the limit is checked again.
+const SUMMARIES_PER_ROUND: usize = 1024;
+/// How much the history may grow on a full disk, so that a brief shortage leaves no gap.
+const GROWTH_ON_FULL_DISK_BYTES: u64 = 256 << 10;
+
+/// The causes of an early removal.
+const SHORT_OF_SPACE: &str = "the disk has little free space";
+const AT_LIMIT: &str = "the history has reached -limit-history-bytes, or a tenth of the disk";
 
 impl History {
     /// Runs several times a second.
@@ -27,33 +35,69 @@ impl History {
         let keep_ms = i64::try_from(self.options.history_keep.as_millis()).unwrap_or(i64::MAX);
         for first in self.closed_journals(now_ms, JOURNAL_AGE_MAX_MS.min(keep_ms / 16)) {
             if let Err(error) = self.seal(first, now_ms) {
-                self.remove(&self.path(first, "partial"));
                 self.warn(&error);
             }
         }
-        self.remove_oldest_while(|| {
-            self.oldest_time_ms().is_some_and(|time_ms| now_ms.saturating_sub(time_ms) > keep_ms)
+        self.read_summaries();
+        let has_expired = self.remove_oldest_while(|| {
+            let time_ms =
+                lock(&self.state).segments.values().next().and_then(|oldest| oldest.time_ms);
+            time_ms.is_some_and(|time_ms| now_ms.saturating_sub(time_ms) > keep_ms)
         });
-        self.enforce_limit();
+        if has_expired {
+            lock(&self.state).shrink_cause = None;
+        }
+        self.update_limit(false);
+        self.update_status();
     }
 
-    /// Sets the limit from the state of the disk, and removes what exceeds it. The history never takes more than it
-    /// leaves free above the minimum, so it is gone before a write is refused.
+    /// Gives up space for a write that would otherwise be refused, if that can help.
     pub(crate) fn enforce_limit(&self) {
+        self.update_limit(true);
+    }
+
+    /// Sets the limit from the state of the disk, and removes what exceeds it. While there are writes,
+    /// the history takes no more than it leaves free above the minimum. If writes would be refused even
+    /// without the history, it only stops growing.
+    pub(super) fn update_limit(&self, is_write_waiting: bool) {
         if !self.is_enabled() {
             return;
         }
-        let used_bytes = || lock(&self.state).used_bytes();
-        let spare =
-            self.free_bytes().saturating_add(used_bytes()).saturating_sub(self.free_bytes_min);
+        if self.stores_directories.load(Ordering::Relaxed) {
+            self.limit.store(0, Ordering::Relaxed);
+            return self.discard();
+        }
         let disk = self.files.total_space(&self.directory).unwrap_or(u64::MAX);
-        let limit = if self.stores_directories.load(Ordering::Relaxed) {
-            0
+        let free = self.free_bytes();
+        let mut state = lock(&self.state);
+        let has_writes = is_write_waiting || state.applied != state.applied_at_last_limit;
+        state.applied_at_last_limit = state.applied;
+        let used = state.used_bytes();
+        let spare = free.saturating_add(used).saturating_sub(self.free_bytes_min);
+        let affordable = if spare == 0 {
+            *state.limit_on_full_disk.get_or_insert(used + GROWTH_ON_FULL_DISK_BYTES)
         } else {
-            self.options.history_bytes_max.min(disk / DISK_DIVISOR).min(spare / 2)
+            state.limit_on_full_disk = None;
+            if has_writes { spare / 2 } else { (spare / 2).max(used + GROWTH_ON_FULL_DISK_BYTES) }
         };
+        drop(state);
+        let configured = self.options.history_bytes_max.min(disk / DISK_DIVISOR);
+        let limit = configured.min(affordable);
         self.limit.store(limit, Ordering::Relaxed);
-        self.remove_oldest_while(|| used_bytes() > limit);
+        self.shrink_to(limit, if affordable < configured { SHORT_OF_SPACE } else { AT_LIMIT });
+    }
+
+    /// Removes the oldest records beyond this size, and logs when that begins or its cause changes.
+    fn shrink_to(&self, bytes: u64, cause: &'static str) {
+        if self.remove_oldest_while(|| lock(&self.state).used_bytes() > bytes)
+            && lock(&self.state).shrink_cause.replace(cause) != Some(cause)
+        {
+            tracing::warn!(
+                component = "history",
+                "the oldest writes are removed from the history before -history-keep has passed, \
+                 and can no longer be undone: {cause}"
+            );
+        }
     }
 
     /// Removes the oldest records until this many bytes are free, unless removing all would not suffice.
@@ -63,7 +107,7 @@ impl History {
             && let Some(kept) = self.free_bytes().saturating_add(used).checked_sub(needed)
             && kept < used
         {
-            self.remove_oldest_while(|| lock(&self.state).used_bytes() > kept);
+            self.shrink_to(kept, SHORT_OF_SPACE);
         }
     }
 
@@ -115,13 +159,15 @@ impl History {
                 Frame::encode_compressed(&journal)?,
             ]
             .concat();
-            let partial = self.path(first, "partial");
-            let file = self.create(&partial)?;
-            file.write_at(&content, 0)?;
-            file.sync_data()?;
-            self.files.rename(&partial, &self.path(first, "segment"))?;
-            let segment =
-                Segment { bytes: content.len() as u64, is_sealed: true, time_ms: Some(time_ms) };
+            self.sync_rows(last)?;
+            self.store(first, "segment", &content)?;
+            let segment = Segment {
+                bytes: content.len() as u64,
+                is_sealed: true,
+                time_ms: Some(time_ms),
+                last: Some(last.number),
+                oldest_ms: summary.page.oldest_ms,
+            };
             lock(&self.state).segments.insert(first, segment);
         } else {
             lock(&self.state).segments.remove(&first);
@@ -130,30 +176,67 @@ impl History {
         Ok(())
     }
 
-    fn oldest_time_ms(&self) -> Option<i64> {
-        let (&first, &segment) = lock(&self.state).segments.first_key_value()?;
-        if segment.time_ms.is_some() || !segment.is_sealed {
-            return segment.time_ms;
-        }
-        let time_ms = match self
-            .files
-            .open(&self.path(first, "segment"))
-            .and_then(|file| Frame::read(&*file, 0))
-        {
-            Ok(header) => header.number.cast_signed(),
-            Err(error)
-                if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) =>
-            {
-                i64::MIN
+    /// Reads the extents of some segments that were sealed before the start, oldest first.
+    fn read_summaries(&self) {
+        let state = lock(&self.state);
+        let unread = state
+            .segments
+            .iter()
+            .filter(|(_, segment)| segment.is_sealed && segment.time_ms.is_none());
+        let unread: Vec<u64> = unread.map(|(first, _)| *first).take(SUMMARIES_PER_ROUND).collect();
+        drop(state);
+        for first in unread {
+            let file = self.files.open(&self.path(first, "segment"));
+            let (time_ms, summary) = match file.and_then(|file| Frame::read(&*file, 0)) {
+                Ok(header) => {
+                    (header.number.cast_signed(), SegmentSummary::decode(header.payload).ok())
+                }
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        io::ErrorKind::NotFound | io::ErrorKind::InvalidData
+                    ) =>
+                {
+                    (i64::MIN, None)
+                }
+                Err(_) => continue,
+            };
+            if let Some(segment) = lock(&self.state).segments.get_mut(&first) {
+                segment.time_ms = Some(time_ms);
+                segment.last = summary.as_ref().map(|summary| summary.page.last);
+                segment.oldest_ms = summary.and_then(|summary| summary.page.oldest_ms);
             }
-            Err(_) => return None,
-        };
-        lock(&self.state).segments.get_mut(&first)?.time_ms = Some(time_ms);
-        Some(time_ms)
+        }
     }
 
-    fn remove_oldest_while(&self, is_due: impl Fn() -> bool) {
+    /// Makes the files of an entry's large writes durable.
+    fn sync_rows(&self, entry: &Frame) -> io::Result<()> {
+        for write in entry.writes().flatten().filter(|write| !write.chunks.is_empty()) {
+            match self.files.open(&self.path(write.id, "rows")) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                file => file?.sync_data()?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a file of a segment atomically and durably.
+    pub(super) fn store(&self, first: u64, extension: &str, content: &[u8]) -> io::Result<()> {
+        let partial = self.path(first, "partial");
+        let write = || {
+            let file = self.create(&partial)?;
+            file.write_at(content, 0)?;
+            file.sync_data()?;
+            self.files.rename(&partial, &self.path(first, extension))
+        };
+        write().inspect_err(|_| self.remove(&partial))?;
+        self.files.sync_directory(&self.directory)
+    }
+
+    /// Returns whether anything was removed.
+    pub(super) fn remove_oldest_while(&self, is_due: impl Fn() -> bool) -> bool {
         let _maintenance = lock(&self.maintenance);
+        let mut has_removed = false;
         while is_due() {
             let mut state = lock(&self.state);
             let oldest = state.segments.pop_first().map(|(first, _)| first);
@@ -166,9 +249,11 @@ impl History {
                 self.remove(&self.path(id, "rows"));
             }
             let Some(first) = oldest else { break };
+            has_removed = true;
             self.remove(&self.path(first, "journal"));
             self.remove(&self.path(first, "segment"));
         }
         self.used_bytes.store(lock(&self.state).used_bytes(), Ordering::Relaxed);
+        has_removed
     }
 }

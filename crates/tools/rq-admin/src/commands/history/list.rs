@@ -17,6 +17,7 @@ use super::text;
 use crate::{
     Context,
     cli::{History, HistoryCommand, HistoryList},
+    commands::monitoring::status::age,
 };
 
 /// The default number of writes in a table.
@@ -49,6 +50,7 @@ pub async fn list(context: &Context, args: &HistoryList) -> Result<(), Failure> 
                 .await?;
         criteria.before = next.writes.last().map(|write| write.id);
         found.writes.extend(next.writes);
+        found.oldest = next.oldest;
         (found.more, found.warnings) = (next.more && criteria.before.is_some(), next.warnings);
     }
     let text = match found.writes.as_slice() {
@@ -63,6 +65,13 @@ pub async fn list(context: &Context, args: &HistoryList) -> Result<(), Failure> 
     if let Some(oldest) = criteria.before.filter(|_| found.more) {
         let hint = format!("older writes match too; to continue, add --before {oldest}");
         if limit == WRITES_MAX { terminal::warn(&hint) } else { context.say(&hint) }
+    }
+    if let Some(oldest) = found.oldest.filter(|_| context.global.output == Format::Table) {
+        context.say(&format!(
+            "the history reaches back to {} ({})",
+            text::local_time(oldest),
+            age(oldest)
+        ));
     }
     found.warnings.iter().for_each(|warning| terminal::warn(warning));
     Ok(())

@@ -205,7 +205,7 @@ pub(crate) fn grouped(count: u64) -> String {
 }
 
 /// Formats a time as `--since` accepts it.
-fn local_time(time: Timestamp) -> String {
+pub(super) fn local_time(time: Timestamp) -> String {
     let now = Zoned::now();
     let time = time.to_zoned(now.time_zone().clone());
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })

@@ -11,7 +11,10 @@ use rq_terminal::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{leader, membership::POLL_INTERVAL};
+use super::{
+    leader,
+    membership::{POLL_INTERVAL, last_copy_of_history},
+};
 use crate::{
     Context,
     cluster::{Cluster, ClusterRequests as _, MEMBER_TIMEOUT, Member, MemberRequests as _},
@@ -52,6 +55,9 @@ pub(super) async fn drain(
         context.say(&format!("node {leader} is now the leader"));
     }
     let leader = settle(context, client, name, within).await?;
+    if let Some(warning) = last_copy_of_history(&cluster, member) {
+        terminal::warn(&warning);
+    }
     let open = wait_for_transactions(context, client, member, within).await;
     if open > 0 {
         terminal::warn(&format!(

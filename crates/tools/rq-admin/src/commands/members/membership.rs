@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rq_api::params::Params;
 use rq_client::Client;
+use rq_history::status::HistoryStatus;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::WaitIndicator,
@@ -14,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Context,
     cli::NodeState,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, Votes},
+    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _, Votes},
 };
 
 /// The polling interval while waiting for a state.
@@ -23,6 +24,21 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Rates a membership change as severe if the cluster then tolerates fewer failures.
 pub(super) fn danger(before: Votes, after: Votes, name: &str) -> Danger {
     if after.spare() < before.spare() { Danger::Severe(name.to_owned()) } else { Danger::Moderate }
+}
+
+/// Says which part of the history would be lost with a member's disk, if any.
+pub(super) fn last_copy_of_history(cluster: &Cluster, member: &Member) -> Option<String> {
+    let history = |member: &Member| -> Option<HistoryStatus> {
+        Some(rq_api::status::read(member.state.as_ref().ok()?.document.get("history")?.clone()))
+    };
+    let name = &member.node.id;
+    let others = cluster.members.iter().filter(|other| other.node.id != *name);
+    let since =
+        history(member)?.only_copy_since(&others.filter_map(history).collect::<Vec<_>>())?;
+    Some(format!(
+        "node {name} has the last known copy of a part of the history, which reaches back to \
+         {since:.0}. Without its data directory, those writes can no longer be listed or undone"
+    ))
 }
 
 /// Waits until a member is in all of `states`. Retries while the cluster is unreachable, but fails immediately on

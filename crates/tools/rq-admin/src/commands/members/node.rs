@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{
     add, drain, leader,
-    membership::{danger, wait},
+    membership::{danger, last_copy_of_history, wait},
     vote,
 };
 use rq_terminal::{
@@ -139,6 +139,9 @@ async fn remove(
             "this {change}. Writes would stop: fix the other voters first (rqctl status), or use --force"
         );
         return Err(Failure::new(Exit::Refused, message));
+    }
+    if let Some(warning) = last_copy_of_history(&cluster, member) {
+        rq_terminal::terminal::warn(&warning);
     }
     let mut requests = leader::requests_to_leave(member);
     let target = format!("{}{}", paths::REMOVE, if force { "?force" } else { "" });

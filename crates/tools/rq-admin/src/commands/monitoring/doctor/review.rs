@@ -90,6 +90,7 @@ pub(super) fn review(cluster: &Cluster, max_age: Duration, now: Timestamp) -> Ve
         findings.extend(certificates(&reports, now));
         findings.extend(backups(&reports, AgeLimit { now, max_age }));
         findings.extend(disk(&reports));
+        findings.extend(history(&reports));
         findings.extend(network(cluster));
         findings.extend(uniformity(&reports));
     }
@@ -123,6 +124,22 @@ fn at<'a>(state: &'a MemberStatus, pointer: &str) -> &'a Value {
 
 fn time(state: &MemberStatus, pointer: &str) -> Option<Timestamp> {
     at(state, pointer).as_str()?.parse().ok()
+}
+
+/// Notes a history that its size limit makes shorter than `-history-keep`.
+fn history(reports: &Reports<'_>) -> Option<Problem> {
+    let is_limited = |state: &MemberStatus| at(state, "/history/limited_by_size") == true;
+    let limited = reports.0.iter().filter(|(_, state)| is_limited(state));
+    let reach = match limited.filter_map(|(_, state)| time(state, "/history/oldest")).min() {
+        Some(oldest) => format!("its oldest write was {}", age(oldest)),
+        None => "it is empty".to_owned(),
+    };
+    let problem = Problem::new(
+        format!("the size limit makes the history shorter than -history-keep: {reach}"),
+        "to undo older writes, raise -limit-history-bytes; the history also takes at most a tenth \
+         of the disk, and half of the free space",
+    );
+    reports.finding(is_limited, problem.rated(Check::Disk, Severity::Note))
 }
 
 fn voters(cluster: &Cluster) -> Problem {

@@ -82,6 +82,7 @@ fn a_disk_without_space_for_a_copy_endangers_backups_and_snapshots() {
 fn a_flaw_of_one_node_is_one_finding() {
     for (path, value, expected) in [
         ("http.auth", json!("disabled"), "critical auth: clients need no password (on 1)"),
+        ("history.limited_by_size", json!(true), "note disk: the size limit makes the history"),
         ("http.users.digest", json!("b"), "warning auth: the nodes have different users"),
         ("http.users.passwords_exposed", json!(true), "warning auth: the users file is world"),
         ("http.tls.enabled", json!("false"), "warning tls: clients connect without TLS"),
