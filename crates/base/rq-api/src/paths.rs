@@ -22,6 +22,8 @@ pub const STATEMENTS: &str = "/db/statements";
 pub const CHANGES: &str = "/db/changes";
 /// The history of writes.
 pub const HISTORY: &str = "/db/history";
+/// Removes old writes from the history of all members.
+pub const HISTORY_FORGET: &str = "/db/history/forget";
 /// Reverts recorded writes.
 pub const UNDO: &str = "/db/undo";
 /// Shows what would be executed for a statement.

@@ -136,6 +136,14 @@ pub struct RowDocument {
     pub after: Option<RowValues>,
 }
 
+/// A request to remove writes from the history of all members.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ForgetRequest {
+    /// The time of the last write to remove.
+    pub until: Timestamp,
+}
+
 /// A request to undo writes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]

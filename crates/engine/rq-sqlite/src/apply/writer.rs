@@ -198,6 +198,15 @@ impl Writer {
         checkpoint::remove_size_limit(self.session.connection())
     }
 
+    /// Records durably that the history of writes is forgotten up to this time. Snapshots carry the time.
+    ///
+    /// # Errors
+    /// A local failure.
+    pub fn forget_history(&self, until_ms: i64) -> Result<(), LocalError> {
+        let recorded = self.metadata.forget_history(until_ms);
+        recorded.map_err(|error| local_error("recording that the history is forgotten", &error))
+    }
+
     /// The applied state of a database that replaces this one at entry `id`, which has these rules.
     pub fn state_with(&self, id: EntryId, rules: u32) -> StoredState {
         let state = self.metadata.state(id.index);

@@ -93,6 +93,9 @@ struct Content {
     /// The skipped entries, which are recorded before they are skipped.
     #[serde(default, skip_serializing_if = "Skips::is_empty")]
     skips: Skips,
+    /// See [`StoredState::forgotten_until_ms`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    forgotten_until_ms: Option<i64>,
     /// The record of a VACUUM entry, kept until its completion is durable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     vacuum: Option<Rebuilt>,
@@ -200,6 +203,7 @@ impl Metadata {
             rules: range.rules,
             mounts: range.mounts.clone(),
             skips: content.skips.up_to(index),
+            forgotten_until_ms: content.forgotten_until_ms,
         })
     }
 
@@ -335,6 +339,7 @@ impl Metadata {
         };
         self.change(|content| {
             content.file = file;
+            content.forgotten_until_ms = content.forgotten_until_ms.max(state.forgotten_until_ms);
             if !content.at(index).is_some_and(|known| known.has_same_values(&range)) {
                 content.stretches.retain(|known| known.from < index);
                 content.stretches.push(range);
@@ -354,6 +359,16 @@ impl Metadata {
     /// The metadata cannot be written.
     pub(crate) fn add_skips(&self, indexes: &[u64]) -> io::Result<()> {
         self.change(|content| content.skips.indexes.extend(indexes))
+    }
+
+    /// Records that the history of writes is forgotten up to this time.
+    ///
+    /// # Errors
+    /// The metadata cannot be written.
+    pub(crate) fn forget_history(&self, until_ms: i64) -> io::Result<()> {
+        self.change(|content| {
+            content.forgotten_until_ms = content.forgotten_until_ms.max(Some(until_ms))
+        })
     }
 
     /// The record made before the last VACUUM.
@@ -434,6 +449,7 @@ impl Default for StoredState {
             rules: OLDEST_RULES,
             mounts: MountState::default(),
             skips: Skips::default(),
+            forgotten_until_ms: None,
         }
     }
 }

@@ -43,6 +43,8 @@ pub struct StoredState {
     pub rules: u32,
     /// The state of the mounts.
     pub mounts: MountState,
+    /// The time up to which the history of writes is forgotten. It may come from a later entry.
+    pub forgotten_until_ms: Option<i64>,
 }
 
 /// Where a database file records its applied state.

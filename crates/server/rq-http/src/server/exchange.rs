@@ -170,6 +170,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::MountCall
         | Endpoint::Directory
         | Endpoint::Undo
+        | Endpoint::Forget
         | Endpoint::Skip
         | Endpoint::Apply
         | Endpoint::Repair

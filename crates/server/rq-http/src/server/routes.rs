@@ -42,6 +42,8 @@ pub(crate) enum Endpoint {
     Changes,
     /// The history of writes. The node checks the permissions, which depend on the write.
     History,
+    /// Removing writes from the history.
+    Forget,
     /// Undoing writes. The node checks the permissions.
     Undo,
     /// The calls of mounts.
@@ -172,7 +174,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 36] = {
+static ROUTES: [Route; 37] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -207,6 +209,7 @@ static ROUTES: [Route; 36] = {
         ),
         row(paths::CHANGES, Exact, E::Changes, &[P::Query], M::Get, Some(JSON)),
         row(paths::HISTORY, Exact, E::History, &[], M::Get, Some(JSON)),
+        row(paths::HISTORY_FORGET, Exact, E::Forget, &[P::Load], M::Post, None),
         row(paths::UNDO, Exact, E::Undo, &[], M::Post, Some(JSON)),
         row(rq_mount_protocol::CALL_PATH, Exact, E::MountCall, &[P::Mount], M::Post, None),
         row(rq_mount_protocol::PAGES_PATH, Exact, E::MountPages, &[P::Mount], M::Post, None),

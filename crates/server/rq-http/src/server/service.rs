@@ -36,8 +36,8 @@ use tokio_rustls::rustls::ServerConfig;
 use crate::{
     console,
     handlers::{
-        archived, backup, changes, enqueue, history, hold, hrana, leader, licenses, load, mount,
-        nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running,
+        archived, backup, changes, enqueue, forget, history, hold, hrana, leader, licenses, load,
+        mount, nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running,
         snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
@@ -341,6 +341,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Statements => Box::pin(running::statements(&call)).await,
         Endpoint::Changes => Box::pin(changes::follow(&call)).await,
         Endpoint::History => Box::pin(history::history(&call)).await,
+        Endpoint::Forget => Box::pin(forget::forget(&mut call)).await,
         Endpoint::Undo => Box::pin(history::undo(&mut call)).await,
         Endpoint::MountCall => Box::pin(mount::call(&mut call)).await,
         Endpoint::MountPages => Box::pin(mount::pages(&mut call)).await,

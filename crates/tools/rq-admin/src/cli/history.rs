@@ -72,6 +72,12 @@ pub enum HistoryCommand {
         #[arg(long, value_name = "COUNT", default_value_t = 100)]
         rows: usize,
     },
+    /// Permanently erase the writes up to a time from the history of all members
+    Forget {
+        /// Time of the last write to erase, like now, 10:00 or 2026-11-20T10:00Z. Without a zone, local time
+        #[arg(long, value_name = "TIME", value_parser = end_time)]
+        until: Timestamp,
+    },
 }
 
 /// The arguments of `undo`.
@@ -114,6 +120,9 @@ impl WriteFilters {
 
 /// Parses what `--at` accepts as a time, and the local times that `history` prints.
 fn time(text: &str) -> Result<Timestamp, &'static str> {
+    if text == "now" {
+        return Ok(Timestamp::now());
+    }
     if let Ok(At::Time(time)) = text.parse() {
         return Ok(time);
     }

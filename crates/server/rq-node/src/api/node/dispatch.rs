@@ -168,6 +168,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {
             return None;
         }
+        RpcRequest::ForgetHistory(_) => ("forget history", &[Permission::Load]),
         RpcRequest::Load(_) => ("load", &[Permission::Load]),
         RpcRequest::Remove(_) => ("remove node", &[Permission::Remove]),
         RpcRequest::StepDown(_) => ("stepdown", &[Permission::LeaderOps]),
@@ -195,6 +196,7 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::HistoryPage(_)
         | RpcRequest::HistoryChunk(_)
         | RpcRequest::Undo(_)
+        | RpcRequest::ForgetHistory(_)
         | RpcRequest::DirectLoad(_) => return,
         RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -322,6 +324,9 @@ impl Node {
             RpcRequest::Relay(call) => inner.serve_relay(call).await,
             RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {
                 Box::pin(inner.serve_history(operation, credentials)).await
+            }
+            RpcRequest::ForgetHistory(until_ms) => {
+                inner.forget_here(until_ms).await.map(RpcResponse::Done)
             }
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),

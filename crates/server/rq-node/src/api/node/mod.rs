@@ -5,6 +5,7 @@ mod backups;
 mod cdc;
 mod directories;
 mod dispatch;
+mod forgetting;
 mod history;
 mod loads;
 mod member_status;

@@ -52,6 +52,8 @@ pub(super) struct CommandMessage {
     origins: Vec<Origin>,
     #[prost(message, optional, boxed, tag = "18")]
     undo: Option<Box<UndoEntry>>,
+    #[prost(sint64, optional, tag = "19")]
+    forget_until_ms: Option<i64>,
     #[prost(uint32, tag = "30")]
     sqlite: u32,
     #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
@@ -166,6 +168,7 @@ impl From<&Command> for CommandMessage {
             Work::Batch(requests) => message.requests = requests.iter().map(Into::into).collect(),
             Work::Maintenance(maintenance) => message.maintenance = Some(maintenance.into()),
             Work::Undo(undo) => message.undo = Some(undo.clone()),
+            Work::ForgetHistory(until_ms) => message.forget_until_ms = Some(*until_ms),
             Work::Replace(step) => message.step = Some(step.clone().into()),
             Work::Transaction(transaction) => message.transaction = Some(transaction.into()),
             Work::Pages(commit) => message.mount = Some(commit.clone().into()),
@@ -247,9 +250,12 @@ impl TryFrom<CommandMessage> for Command {
             ),
             _ => return Err(damaged("it does several things at once")),
         };
-        let work = match (work, message.undo) {
-            (work, None) => work,
-            (Work::Batch(requests), Some(undo)) if requests.is_empty() => Work::Undo(undo),
+        let work = match (work, message.undo, message.forget_until_ms) {
+            (work, None, None) => work,
+            (Work::Batch(requests), None, Some(until_ms)) if requests.is_empty() => {
+                Work::ForgetHistory(until_ms)
+            }
+            (Work::Batch(requests), Some(undo), None) if requests.is_empty() => Work::Undo(undo),
             _ => return Err(damaged("it does several things at once")),
         };
         let budget = Budget {

@@ -109,6 +109,8 @@ pub(crate) enum Work {
     Mounts(MountState),
     /// Reverts earlier writes.
     Undo(Box<UndoEntry>),
+    /// Removes the writes up to this time, in milliseconds since 1970, from the history.
+    ForgetHistory(i64),
 }
 
 impl Work {
@@ -116,7 +118,7 @@ impl Work {
     pub(crate) fn runs_sql(&self) -> bool {
         match self {
             Self::Batch(_) | Self::Maintenance(_) | Self::Undo(_) | Self::Transaction(_) => true,
-            Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) => false,
+            Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) | Self::ForgetHistory(_) => false,
         }
     }
 
@@ -129,7 +131,8 @@ impl Work {
             | Self::Replace(_)
             | Self::Undo(_)
             | Self::Pages(_)
-            | Self::Mounts(_) => false,
+            | Self::Mounts(_)
+            | Self::ForgetHistory(_) => false,
         }
     }
 }
@@ -339,8 +342,8 @@ impl Command {
             Work::Pages(commit) => Operation::Pages(commit),
             Work::Mounts(state) => Operation::Mounts(state),
             Work::Undo(undo) => Operation::Undo(undo),
-            // A load step does not change the current database.
-            Work::Replace(_) => Operation::Blank,
+            // These do not change the current database.
+            Work::Replace(_) | Work::ForgetHistory(_) => Operation::Blank,
         };
         let Self { clock_ms, seed, settings, rules, .. } = *self;
         let extensions = &self.extensions;
@@ -352,9 +355,9 @@ impl Command {
         self.clock_ms
     }
 
-    /// False for a change of leases, which must not make the database seem newer than its archive.
+    /// False for a change of leases or of the history, which must not make the database seem newer than its archive.
     pub(crate) fn may_change_data(&self) -> bool {
-        !matches!(self.work, Work::Mounts(_))
+        !matches!(self.work, Work::Mounts(_) | Work::ForgetHistory(_))
     }
 
     /// The requests of a batch.
@@ -379,6 +382,14 @@ impl Command {
     pub(crate) fn step(&self) -> Option<&ReplacementStep> {
         match &self.work {
             Work::Replace(step) => Some(step),
+            _ => None,
+        }
+    }
+
+    /// The time up to which the command removes writes from the history.
+    pub(crate) fn forgets_until_ms(&self) -> Option<i64> {
+        match self.work {
+            Work::ForgetHistory(until_ms) => Some(until_ms),
             _ => None,
         }
     }
@@ -413,6 +424,7 @@ impl Command {
                 return name.to_owned();
             }
             Work::Undo(_) => return "an undo".to_owned(),
+            Work::ForgetHistory(_) => return "a removal from the history".to_owned(),
             Work::Replace(_) => return "a step of a load".to_owned(),
             Work::Pages(_) => return "a commit on a mount".to_owned(),
             Work::Mounts(_) => return "a change of the leases of mounts".to_owned(),
@@ -565,6 +577,7 @@ mod tests {
         let works = [
             Work::Batch(requests()),
             Work::Batch(Vec::new()),
+            Work::ForgetHistory(0),
             Work::Maintenance(vacuum),
             Work::Maintenance(Maintenance::Optimize),
             Work::Maintenance(Maintenance::Analyze { target: Some("t".to_owned()) }),

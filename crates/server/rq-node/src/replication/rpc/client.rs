@@ -155,6 +155,7 @@ impl RpcRequest {
             | Self::Remove(_)
             | Self::StepDown(_)
             | Self::Undo(_)
+            | Self::ForgetHistory(_)
             | Self::SetVote(_) => true,
             Self::Relay(call) => call.has_effect(),
             Self::Metadata(())

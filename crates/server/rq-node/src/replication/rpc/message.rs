@@ -141,6 +141,9 @@ pub(crate) enum RpcRequest {
     /// Plans or commits an undo, given the JSON of the client's request.
     #[prost(bytes = "bytes", tag = "92")]
     Undo(Bytes),
+    /// Makes all members forget the writes up to this time, in milliseconds since 1970.
+    #[prost(int64, tag = "95")]
+    ForgetHistory(i64),
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -324,7 +327,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]

@@ -153,6 +153,8 @@ pub(super) struct Finish {
     mounts_version: u64,
     #[prost(bytes = "vec", tag = "61")]
     mounts: Vec<u8>,
+    #[prost(int64, optional, tag = "90")]
+    forgotten_until_ms: Option<i64>,
     /// See [`Skips::indexes`].
     #[prost(uint64, repeated, tag = "40")]
     skipped: Vec<u64>,
@@ -317,6 +319,7 @@ impl Finish {
             rules,
             mounts_version: state.mounts.version,
             mounts: state.mounts.bytes,
+            forgotten_until_ms: state.forgotten_until_ms,
         }
     }
 
@@ -336,6 +339,7 @@ impl Finish {
                 known_from: self.skips_known_from,
             },
             rules: self.rules,
+            forgotten_until_ms: self.forgotten_until_ms,
             mounts: MountState { version: self.mounts_version, bytes: self.mounts.clone() },
         }
     }

@@ -87,6 +87,7 @@ impl Stores {
             options.limits.free_bytes_min,
         ));
         history.resume(cluster.raft_id, applied.unwrap_or_default());
+        history.forget(database.opened.state.forgotten_until_ms);
         // A simulated disk gains no space from a real file.
         if matches!(execution, Execution::Threads)
             && let Err(error) = reserve.refill(free_bytes)

@@ -217,7 +217,7 @@ impl<'a> Search<'a> {
         }
         drop(responses);
         self.members.retain(|member| !failed.contains(member));
-        Ok((page, source))
+        Ok((self.reads.state.history.omit_forgotten(page), source))
     }
 
     async fn remote_page(&self, member: String, query: &PageQuery) -> (String, Option<Page>) {
@@ -241,7 +241,7 @@ impl<'a> Search<'a> {
 
     async fn local_page(&self, query: PageQuery) -> Result<Page, Error> {
         let history = Arc::clone(&self.reads.state.history);
-        self.blocking(move || history.page(&query)).await
+        self.blocking(move || history.omit_forgotten(history.page(&query))).await
     }
 
     pub(crate) async fn local_chunk(&self, query: ChunkQuery) -> Result<Bytes, Error> {

@@ -139,6 +139,8 @@ enum WriteItem {
     Locked(Work),
     /// A change of the registry of mounts, which changes no data. The tag binds it to a term.
     Mounts(MountState, Tag),
+    /// See [`Work::ForgetHistory`].
+    ForgetHistory(i64),
 }
 
 impl WriteItem {
@@ -148,7 +150,9 @@ impl WriteItem {
             Self::Step(step, _) if !matches!(step.part, Part::Commit { .. }) => {
                 ClientScope::default()
             }
-            Self::Locked(Work::Batch(_)) | Self::Mounts(..) => ClientScope::default(),
+            Self::Locked(Work::Batch(_)) | Self::ForgetHistory(_) | Self::Mounts(..) => {
+                ClientScope::default()
+            }
             _ => ClientScope::current(),
         }
     }
@@ -159,7 +163,7 @@ impl WriteItem {
                 *tag
             }
             Self::Mounts(_, tag) => Some(*tag),
-            Self::Step(..) | Self::Locked(_) => None,
+            Self::Step(..) | Self::ForgetHistory(_) | Self::Locked(_) => None,
         }
     }
 }
@@ -297,6 +301,14 @@ impl Batcher {
         self.enqueue(item, 0, Instant::now(), None).await.map(drop)
     }
 
+    /// Proposes that all members remove the writes up to this time from their history.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub(crate) async fn forget_history(&self, until_ms: i64) -> Result<(), Error> {
+        self.submit(WriteItem::ForgetHistory(until_ms), 0, None).await.map(drop)
+    }
+
     /// Ensures that an attempt is not passed to Raft after this returns.
     pub(super) async fn revoke(&self, tag: Tag) {
         self.revoked.lock().await.insert(tag);
@@ -360,6 +372,7 @@ impl Batcher {
             | WriteItem::Conditional(..)
             | WriteItem::Step(..)
             | WriteItem::Locked(_)
+            | WriteItem::ForgetHistory(_)
             | WriteItem::Mounts(..) => true,
             WriteItem::Request(request, _) => mentions_rollback(request),
         };
@@ -502,6 +515,7 @@ impl BatchLoop {
                 | WriteItem::Conditional(..)
                 | WriteItem::Step(..)
                 | WriteItem::Locked(_)
+                | WriteItem::ForgetHistory(_)
                 | WriteItem::Mounts(..) => true,
                 WriteItem::Request(request, _) => lock(&self.disruptive).contains(request),
             }
@@ -543,6 +557,7 @@ impl BatchLoop {
                     waiter.respond(Err(Error::Request(CHANGED.to_owned())));
                     continue;
                 }
+                WriteItem::ForgetHistory(until_ms) => work = Some(Work::ForgetHistory(until_ms)),
                 WriteItem::Locked(locked) => work = Some(locked),
                 WriteItem::Mounts(state, _) => work = Some(Work::Mounts(state)),
                 WriteItem::Step(step, _) => work = Some(Work::Replace(step)),
@@ -573,7 +588,7 @@ impl BatchLoop {
     ) {
         let writes = match &work {
             Work::Replace(step) => matches!(step.part, Part::Commit { .. }),
-            Work::Mounts(_) => false,
+            Work::ForgetHistory(_) | Work::Mounts(_) => false,
             Work::Batch(_)
             | Work::Maintenance(_)
             | Work::Transaction(_)

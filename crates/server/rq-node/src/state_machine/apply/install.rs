@@ -117,6 +117,7 @@ impl Worker {
         faults: FaultPolicy,
         on_stall: &mut dyn FnMut(),
     ) -> Result<StoredState, String> {
+        self.history.forget(arrival.state.forgotten_until_ms);
         let durability = Arc::clone(&self.durability);
         let began = Instant::now();
         let applied = arrival.state.applied.ok_or("the received database holds no entry")?;

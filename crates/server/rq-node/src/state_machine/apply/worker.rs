@@ -341,7 +341,24 @@ impl Worker {
         };
         let _applying = self.progress.begin_applying(id.index, command, writer.position());
         let mut stall = StallGuard::new(&self.progress, id.index);
-        writer.set_history(self.history.begin_entry(entry, command));
+        let forgotten_until_ms = command.and_then(|command| command.forgets_until_ms());
+        if let Some(until_ms) = forgotten_until_ms {
+            while let Err(fault) = writer.forget_history(until_ms) {
+                if faults == FaultPolicy::Report {
+                    return Err(fault.to_string());
+                }
+                report(ApplyEvent::Stalled);
+                stall.wait(&fault, "applying")?;
+            }
+            self.history.forget(forgotten_until_ms);
+        }
+        // The members may have erased the records of the entries from before this node joined.
+        let is_recorded = self.is_decider != Some(false) || command.is_none();
+        writer.set_history(if is_recorded {
+            self.history.begin_entry(entry, command)
+        } else {
+            None
+        });
         loop {
             self.parking.begin_attempt(id.index);
             #[cfg(not(test))]
@@ -359,8 +376,11 @@ impl Worker {
                     self.history.commit(id.index);
                     let is_step = matches!(command, Some(command) if command.step().is_some());
                     let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
-                    let applied =
-                        if is_step { Applied { requests: vec![outcome] } } else { applied };
+                    let applied = if is_step || forgotten_until_ms.is_some() {
+                        Applied { requests: vec![outcome] }
+                    } else {
+                        applied
+                    };
                     return Ok(JobOutcome::Applied(applied));
                 }
                 Err(ApplyError::Persistent(fault)) => {

@@ -3,6 +3,7 @@
 //! The applier appends each entry to a *journal* just before its commit, without a sync (`recording`). So a killed
 //! process loses nothing, and a power cut leaves a gap. A background thread *seals* full journals, which compresses and
 //! summarizes them, and removes the oldest *segments* (`retention`). `reading` serves searches.
+//! `forgetting` erases writes at the operator's request.
 //!
 //! # Invariants
 //! - A segment holds consecutive entries. It is valid up to the start of the next one, and up to the applied index. Any
@@ -10,6 +11,7 @@
 //! - An entry with a large write is the last of its segment.
 //! - No failure here reaches the write.
 
+mod forgetting;
 mod format;
 mod opening;
 pub(crate) mod reading;
@@ -63,6 +65,9 @@ struct State {
     /// The file of the last segment, while entries are appended to it.
     journal: Option<Journal>,
     applied: u64,
+    /// The time up to which writes are forgotten, and up to which their records are known to be erased.
+    forgotten_until_ms: Option<i64>,
+    erased_until_ms: Option<i64>,
     /// The applied index when the limit was last set.
     applied_at_last_limit: u64,
     /// The limit while removing the history would not free enough space for writes.

@@ -32,6 +32,9 @@ impl History {
         if !self.is_enabled() {
             return;
         }
+        if let Err(error) = self.erase_forgotten() {
+            self.warn(&error);
+        }
         let keep_ms = i64::try_from(self.options.history_keep.as_millis()).unwrap_or(i64::MAX);
         for first in self.closed_journals(now_ms, JOURNAL_AGE_MAX_MS.min(keep_ms / 16)) {
             if let Err(error) = self.seal(first, now_ms) {

@@ -13,7 +13,7 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::text;
+use super::{forget::forget, text};
 use crate::{
     Context,
     cli::{History, HistoryCommand, HistoryList},
@@ -29,6 +29,7 @@ const WRITES_MAX: usize = 100_000;
 pub async fn run(context: &Context, args: &History) -> Result<(), Failure> {
     match args.command {
         Some(HistoryCommand::Show { id, rows }) => show(context, &args.list, id, rows).await,
+        Some(HistoryCommand::Forget { until }) => forget(context, &args.list, until).await,
         None => list(context, &args.list).await,
     }
 }
