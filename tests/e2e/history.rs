@@ -2,6 +2,7 @@
 
 mod commands;
 mod differential;
+mod forgetting;
 mod members;
 mod retention;
 mod rules;

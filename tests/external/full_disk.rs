@@ -36,6 +36,7 @@ pub(crate) fn suites() -> Vec<Suite> {
             need: need_mount,
             run: below_the_minimum_free_space,
         },
+        Suite { name: "full_disk::the_history_survives", need: need_mount, run: history_survives },
         Suite { name: "full_disk::no_byte_left", need: need_mount, run: no_byte_left },
         Suite { name: "full_disk::filled_by_its_own_writes", need: need_mount, run: own_writes },
         Suite {
@@ -509,4 +510,19 @@ fn slow_backup() {
     }
     assert!(client.receive().is_err(), "the response must not look complete");
     rows.until_accepted(&node);
+}
+
+/// Removing the history would not make writes possible, so it stays.
+fn history_survives() {
+    let disk = Disk::mount().unwrap();
+    let node = Node::builder().directory(&disk.path().join("data")).errors_expected().start();
+    node.execute(r#"["CREATE TABLE t AS SELECT 1 AS a"]"#);
+    let mistake = node.post("/db/execute", r#"["DELETE FROM t"]"#);
+    let status = || node.post("/db/execute", r#"["CREATE TABLE IF NOT EXISTS u (a)"]"#).status;
+    disk.fill(10 << 20);
+    rq_tests::wait_until("writes are refused", || status() == 507);
+    disk.release();
+    rq_tests::wait_until("writes resume", || status() == 200);
+    let undo = json!({ "writes": { "ids": [mistake.header("x-rq-write")] } });
+    assert_eq!(node.post("/db/undo", undo.to_string()).json()["outcome"], "done");
 }

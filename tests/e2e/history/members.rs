@@ -118,5 +118,9 @@ fn users_without_further_permissions_have_only_their_own_writes() {
         assert_eq!(response.status, status, "{user}");
         assert_eq!(response.text().contains("secret"), user == "ada:x" && status == 200, "{user}");
     }
+    for (user, status) in [("ada:x", 401), ("auditor:x", 401), ("loader:x", 200)] {
+        let request = Request::post("/db/history/forget", r#"{"until": "2020-01-01T00:00:00Z"}"#);
+        assert_eq!(send(&node, user, request).status, status, "{user}");
+    }
     assert!(!node.log().contains("secret") && !node.get("/status").text().contains("'secret'"));
 }

@@ -68,6 +68,15 @@ fn the_oldest_writes_go_first_and_an_oversized_one_evicts_nothing() {
     let newest = [100; 5].map(|count| insert_kilobytes(&node, count));
     wait("the limit is not enforced", || listed(&node, &newest[0]).is_null());
     assert!(listed(&node, &small).is_null() && listed(&node, &newest[4]).is_object());
+    wait("the early removal is not reported", || {
+        let history = node.get("/status?key=history").json();
+        let list = node.get("/db/history").json();
+        history["limited_by_size"] == true
+            && history["oldest"] == list["writes"].as_array().unwrap().last().unwrap()["time"]
+            && history["oldest"] == list["oldest"]
+            && node.log().contains("has reached -limit-history-bytes")
+    });
+    assert!(node.get("/metrics").text().contains("rq_history_oldest_timestamp_seconds"));
 
     node.stop();
     node.restart_with(&["-history-keep", "1s"]);

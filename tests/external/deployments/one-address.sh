@@ -144,6 +144,7 @@ serve_database() {
   write_rows
   watch_activity
   rqctl history show "$(rqctl history --limit 1 -o name)"
+  rqctl history forget --until '1 hour ago' --confirm history
   fails_with 'notes lost 2 rows' rqctl rehearse -- rqsh -c 'DELETE FROM notes'
   eventually rqctl diff --exit-code
   eventually begin_and_abort

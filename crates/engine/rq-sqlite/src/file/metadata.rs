@@ -367,7 +367,7 @@ impl Metadata {
     /// The metadata cannot be written.
     pub(crate) fn forget_history(&self, until_ms: i64) -> io::Result<()> {
         self.change(|content| {
-            content.forgotten_until_ms = content.forgotten_until_ms.max(Some(until_ms))
+            content.forgotten_until_ms = content.forgotten_until_ms.max(Some(until_ms));
         })
     }
 

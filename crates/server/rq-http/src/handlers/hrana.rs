@@ -98,7 +98,8 @@ async fn receive<'a>(
     let (service, headers) = (call.service, &call.head.headers);
     let body = call.read_body().await?;
     let values = body.iter().filter(|byte| **byte == b',').count();
-    call.reserve((body.len() + values * VALUE_BYTES) as u64).map_err(|refusal| *refusal)?;
+    call.reserve((body.len() + values.min(service.limits().parameters_max) * VALUE_BYTES) as u64)
+        .map_err(|refusal| *refusal)?;
     let node = service.node().map_err(|failure| error::text_reply(call, &failure, ""))?;
     let invalid = |problem: String| error::bad_request(&problem);
     check_unsupported(headers).map_err(invalid)?;

@@ -251,7 +251,7 @@ fn history(out: &mut Families, node: &Node) {
     let history = node.history_status();
     out.set(catalog::HISTORY_BYTES, history.bytes);
     if let Some(oldest) = history.oldest {
-        out.set(catalog::HISTORY_OLDEST_TIMESTAMP_SECONDS, oldest);
+        out.set(catalog::HISTORY_OLDEST_TIMESTAMP_SECONDS, oldest.as_second());
     }
 }
 

@@ -325,9 +325,7 @@ impl Node {
             RpcRequest::HistoryPage(_) | RpcRequest::HistoryChunk(_) | RpcRequest::Undo(_) => {
                 Box::pin(inner.serve_history(operation, credentials)).await
             }
-            RpcRequest::ForgetHistory(until_ms) => {
-                inner.forget_here(until_ms).await.map(RpcResponse::Done)
-            }
+            RpcRequest::ForgetHistory(time) => inner.forget_here(time).await.map(RpcResponse::Done),
             RpcRequest::Status(id) => inner.serve_status(&id),
             RpcRequest::Statements(resets) => Ok(self.serve_statements(resets)),
             RpcRequest::EndTransaction(id) => {

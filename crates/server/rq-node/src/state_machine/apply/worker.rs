@@ -309,6 +309,29 @@ impl Worker {
         }
     }
 
+    /// Makes the history forget, if the entry says so. Returns whether it does.
+    fn forget_history(
+        &self,
+        job: &Job,
+        faults: FaultPolicy,
+        report: &mut dyn FnMut(ApplyEvent),
+    ) -> Result<bool, String> {
+        let Content::Command(command) = &job.content else { return Ok(false) };
+        let Some(until_ms) = command.forgets_until_ms() else { return Ok(false) };
+        let writer = self.writer.as_ref().ok_or("the database is not open")?;
+        let mut stall = StallGuard::new(&self.progress, job.id.index);
+        while let Err(fault) = writer.forget_history(until_ms) {
+            if faults == FaultPolicy::Report {
+                return Err(fault.to_string());
+            }
+            report(ApplyEvent::Stalled);
+            stall.wait(&fault, "applying")?;
+        }
+        stall.end();
+        self.history.forget(Some(until_ms));
+        Ok(true)
+    }
+
     fn apply_one(
         &mut self,
         job: &Job,
@@ -331,6 +354,7 @@ impl Worker {
                 LoadStepEffect::Unchanged => {}
             }
         }
+        let has_forgotten = self.forget_history(job, faults, report)?;
         if self.writer.as_ref().is_some_and(|writer| writer.has_extension_beyond(entry)) {
             self.reopen_database(id.index)?;
         }
@@ -341,17 +365,6 @@ impl Worker {
         };
         let _applying = self.progress.begin_applying(id.index, command, writer.position());
         let mut stall = StallGuard::new(&self.progress, id.index);
-        let forgotten_until_ms = command.and_then(|command| command.forgets_until_ms());
-        if let Some(until_ms) = forgotten_until_ms {
-            while let Err(fault) = writer.forget_history(until_ms) {
-                if faults == FaultPolicy::Report {
-                    return Err(fault.to_string());
-                }
-                report(ApplyEvent::Stalled);
-                stall.wait(&fault, "applying")?;
-            }
-            self.history.forget(forgotten_until_ms);
-        }
         // The members may have erased the records of the entries from before this node joined.
         let is_recorded = self.is_decider != Some(false) || command.is_none();
         writer.set_history(if is_recorded {
@@ -376,7 +389,7 @@ impl Worker {
                     self.history.commit(id.index);
                     let is_step = matches!(command, Some(command) if command.step().is_some());
                     let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
-                    let applied = if is_step || forgotten_until_ms.is_some() {
+                    let applied = if is_step || has_forgotten {
                         Applied { requests: vec![outcome] }
                     } else {
                         applied
