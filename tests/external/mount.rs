@@ -56,6 +56,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         suite!(files::a_load_or_vacuum_reaches_open_connections),
         suite!(files::backups_and_the_archive_have_the_commits),
         suite!(failures::a_failover_is_a_pause),
+        suite!(failures::a_stop_hides_no_commit_and_resembles_no_corruption),
         suite!(failures::a_stalled_download_moves_to_another_address),
         suite!(failures::an_agent_restart_fails_only_the_open_transaction),
         suite!(failures::a_shared_read_lock_does_not_outlast_the_lease),

@@ -206,3 +206,35 @@ pub(super) fn a_stalled_download_moves_to_another_address() {
     assert!(mount.log().contains("stopped sending pages"), "{}", mount.log());
     assert_eq!(number(&connect(&mount.database()), COUNT), 1);
 }
+
+pub(super) fn a_stop_hides_no_commit_and_resembles_no_corruption() {
+    let node = node_with_table(&[]);
+    let mut mount = Mount::new(&hosts(&node), &[]);
+    let database = mount.database();
+    let stored = || node.value(COUNT).as_u64().unwrap();
+    // Without `psow`, SQLite pads the WAL after the commit frame, and so writes after the commit point.
+    let uri = format!("file:{}?psow=0", database.display());
+    let write_until_failure = || {
+        let connection = rusqlite::Connection::open(&uri).unwrap();
+        connection.busy_timeout(Duration::from_secs(1)).unwrap();
+        (0_u64..u64::MAX)
+            .find_map(|count| Some((count, connection.execute_batch(INSERT).err()?)))
+            .unwrap()
+    };
+    for _ in 0..3 {
+        mount.launch().wait_for("Mounted");
+        let before = stored();
+        let (acknowledged, error) = thread::scope(|scope| {
+            let writer = scope.spawn(write_until_failure);
+            wait_until("the application writes", || stored() > before + 5 || writer.is_finished());
+            assert_eq!(mount.stop(), Some(0));
+            writer.join().unwrap()
+        });
+        println!("after {acknowledged} commits: {error}");
+        assert!(stored() == before + acknowledged || mount.log().contains("outcome is unknown"));
+        assert!(
+            !["malformed", "not a database"].iter().any(|text| error.to_string().contains(text))
+        );
+        assert_fails(rusqlite::Connection::open(&database), "unable to open database");
+    }
+}
