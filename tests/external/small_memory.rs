@@ -1,9 +1,15 @@
 //! A node limited to 512 MiB of memory rejects oversized requests, and survives writes of long values, even at its next
-//! start. `man/limits.md` says which writes need more memory.
+//! start. So does a cluster of such nodes.
 
-use std::{fs, path::PathBuf, process::Command, thread};
+use std::{
+    fs,
+    path::PathBuf,
+    process::Command,
+    sync::atomic::{AtomicUsize, Ordering},
+    thread,
+};
 
-use rq_tests::{Node, Random, Request, binaries};
+use rq_tests::{Node, NodeBuilder, Random, Request, binaries, wait_until};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -14,7 +20,11 @@ const BYTES: u64 = 512 << 20;
 
 pub(crate) fn suites() -> Vec<Suite> {
     let need = || Container::create().map(drop);
-    vec![Suite { name: "small_memory::large_requests", need, run: large_requests }]
+    vec![
+        Suite { name: "small_memory::large_requests", need, run: large_requests },
+        Suite { name: "small_memory::expanding_requests", need, run: expanding_requests },
+        Suite { name: "small_memory::a_cluster", need, run: a_cluster },
+    ]
 }
 
 /// A control group with little memory, removed when dropped.
@@ -25,6 +35,8 @@ struct Container {
 
 impl Container {
     fn create() -> Result<Self, String> {
+        static CREATED: AtomicUsize = AtomicUsize::new(0);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
         let groups = fs::read_to_string("/proc/self/cgroup").map_err(|error| error.to_string())?;
         let own = |line: &str| {
             let (_, rest) = line.split_once(':')?;
@@ -41,12 +53,14 @@ impl Container {
         };
         let mut reason = "there is no control group for memory".to_owned();
         for (parent, limit) in groups.lines().filter_map(own) {
-            let path = parent.join(format!("rq-test-{}", std::process::id()));
+            let path = parent.join(format!("rq-test-{}-{number}", std::process::id()));
             let made =
                 fs::create_dir(&path).and_then(|()| fs::write(path.join(limit), BYTES.to_string()));
             match made {
                 Ok(()) => {
-                    let place = TempDir::new().map_err(|error| error.to_string())?;
+                    // The default temporary directory may be in memory, which counts against the limit.
+                    let place = TempDir::new_in(env!("CARGO_TARGET_TMPDIR"))
+                        .map_err(|error| error.to_string())?;
                     return Ok(Self { path, place });
                 }
                 Err(error) => {
@@ -56,6 +70,10 @@ impl Container {
             }
         }
         Err(reason)
+    }
+
+    fn node(&self) -> NodeBuilder {
+        Node::builder().program(&self.program()).directory(&self.place.path().join("data"))
     }
 
     /// A wrapper script that starts `rqd` inside the control group.
@@ -86,16 +104,31 @@ fn insert_text(text: &str) -> Request {
     Request::post("/db/execute", format!(r#"["INSERT INTO t VALUES('{text}')"]"#))
 }
 
-/// Fills the limit of all bodies with two writes whose log entries are almost as large as the bodies.
-fn insert_two_random_texts(node: &Node) {
+/// A write whose log entry is almost as large as its body.
+fn insert_random_text(bytes: usize) -> Request {
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
-    let request = insert_text(&random.text(63 << 20));
-    thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| assert_eq!(node.request(&request).status, 200));
+    insert_text(&random.text(bytes))
+}
+
+/// Sends a request to each node at the same time, and returns how many were served.
+fn send_at_once(nodes: &[&Node], request: &Request) -> usize {
+    // A rejected client may be disconnected while it is still sending.
+    let send = |node: &Node| match node.connect().request(request) {
+        Ok(response) if response.status == 200 => 1,
+        Ok(response) if ![400, 413, 503].contains(&response.status) => {
+            panic!("{}", response.text())
         }
+        _ => 0,
+    };
+    let served = thread::scope(|scope| {
+        let clients: Vec<_> = nodes.iter().map(|node| scope.spawn(|| send(node))).collect();
+        clients.into_iter().map(|client| client.join().unwrap()).sum()
     });
+    for node in nodes {
+        assert_eq!(node.get("/status").status, 200);
+    }
+    served
 }
 
 /// Small requests that repeat a stored text, each of which would leave 250 MB in its open transaction.
@@ -115,12 +148,7 @@ fn open_large_transactions(node: &Node) {
 
 fn large_requests() {
     let container = Container::create().unwrap();
-    // The default temporary directory may be in memory, where files would count against the limit.
-    let directory = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let mut node = Node::builder()
-        .program(&container.program())
-        .directory(&directory.path().join("data"))
-        .start();
+    let mut node = container.node().start();
     node.execute(r#"["CREATE TABLE t(a)"]"#);
     open_large_transactions(&node);
     let mut connection = node.connect();
@@ -128,17 +156,8 @@ fn large_requests() {
     connection.send_bytes(head.as_bytes()).unwrap();
     assert_eq!(connection.receive().unwrap().status, 413);
     assert_eq!(node.request(&insert(60 << 20)).status, 200);
-    insert_two_random_texts(&node);
-    let written: usize = thread::scope(|scope| {
-        // A rejected client may be disconnected while it is still sending.
-        let write = || match node.connect().request(&insert(30 << 20)) {
-            Ok(response) if response.status == 200 => 1,
-            Ok(response) if response.status != 503 => panic!("{}", response.text()),
-            _ => 0,
-        };
-        let writes: Vec<_> = (0..8).map(|_| scope.spawn(write)).collect();
-        writes.into_iter().map(|write| write.join().unwrap()).sum()
-    });
+    let large = send_at_once(&[&node; 2], &insert_random_text(63 << 20));
+    let written = send_at_once(&[&node; 8], &insert(30 << 20));
     assert!(written > 0);
     let response = node.get("/db/query?q=SELECT%20a%20FROM%20t").text();
     assert!(response.contains("too large") || response.contains("too many"), "{response:.300}");
@@ -150,6 +169,54 @@ fn large_requests() {
     node.kill();
     node.restart();
     assert_eq!(node.value("SELECT count(*) FROM u"), 0);
-    assert_eq!(node.value("SELECT count(*) FROM t"), written + 3);
+    assert_eq!(node.value("SELECT count(*) FROM t"), written + large + 1);
     assert_eq!(node.stop(), 0);
+}
+
+/// Requests that take many times their size in memory.
+fn expanding_requests() {
+    let container = Container::create().unwrap();
+    let mut node = container.node().start();
+    node.execute(r#"["CREATE TABLE t(a)", "INSERT INTO t VALUES (zeroblob(120e6))"]"#);
+    let list = format!("DELETE FROM t WHERE a IN ({}1);", "1,".repeat(5_000_000));
+    assert!(node.post("/db/execute", json!([list]).to_string()).text().contains("too complex"));
+    let on_copy = node.post("/db/load", format!("VACUUM; {list}")).text();
+    assert!(on_copy.contains("-limit-write-memory"), "{on_copy}");
+    let statement = format!(r#"["SELECT 1"{}]"#, ",1".repeat(2000));
+    for (clients, request) in [
+        (60, Request::post("/db/execute", format!("[{}]", vec![statement; 100].join(",")))),
+        (1, Request::post("/leader", format!("[{}1]", "1,".repeat(20 << 20)))),
+        (1, Request::post("/db/sql", format!(r#"["SELECT '{}'"]"#, "<".repeat(50 << 20)))),
+        (4, Request::get("/db/history?rows=5")),
+    ] {
+        send_at_once(&vec![&node; clients], &request);
+    }
+    node.kill();
+    node.restart();
+    assert_eq!(node.value("SELECT count(*) FROM t"), 1);
+}
+
+fn a_cluster() {
+    let containers = [(); 2].map(|()| Container::create().unwrap());
+    let leader = containers[0].node().errors_expected().start();
+    let flags = ["-join", leader.raft_addr(), "-raft-non-voter"];
+    let mut replica = containers[1].node().flags(flags).errors_expected().start();
+    leader.execute(r#"["CREATE TABLE t(a)"]"#);
+    let largest = insert_random_text(63 << 20);
+    assert!(replica.request(&largest).text().contains("send it to the leader"));
+    assert_eq!(leader.request(&largest).status, 200);
+    send_at_once(&[&leader, &leader, &replica], &largest);
+    send_at_once(&[&replica; 40], &Request::post("/db/query", r#"["SELECT zeroblob(11e6)"]"#));
+
+    // These entries are tiny in the log, and the replica receives them together.
+    replica.kill();
+    let write = json!([["INSERT INTO t VALUES (length(?))", "x".repeat(30 << 20)]]).to_string();
+    for _ in 0..18 {
+        leader.execute(&write);
+    }
+    leader.execute(r#"["CREATE TABLE last(a)"]"#);
+    replica.restart();
+    wait_until("the replica has caught up", || {
+        replica.get("/db/query?level=none&q=SELECT+*+FROM+last").text().contains("columns")
+    });
 }
