@@ -69,6 +69,13 @@ pub(crate) const FORMAT_6: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_7: Release = Release {
+    format: 7,
+    commit: "0b8a6d5b42dc849280d7743f16e6da50cda425b3",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

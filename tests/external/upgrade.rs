@@ -22,7 +22,7 @@ use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
-    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, Release},
+    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, Release},
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
@@ -39,6 +39,29 @@ macro_rules! suite {
 }
 
 pub(super) fn suites() -> Vec<Suite> {
+    let need_rqd = || need_tools().and_then(|()| FORMAT_7.rqd().map(drop));
+    let mut suites = suites_before_history();
+    suites.extend([
+        suite!("format_7", FORMAT_7, a_single_node_opens, need_tools),
+        suite!("format_7", FORMAT_7, a_stopped_cluster_opens, need_tools),
+        suite!("format_7", FORMAT_7, backups_and_archives_restore, need_tools),
+        suite!("format_7", FORMAT_7, the_change_stream_continues, need_tools),
+        suite!("format_7", FORMAT_7, recorded_writes_are_undone, need_tools),
+        suite!("format_7", FORMAT_7, watched_databases_restore, need_tools),
+        suite!("format_7", FORMAT_7, mixed_versions_interoperate, need_rqd),
+        suite!("format_7", FORMAT_7, forgetting_waits_for_the_last_member, need_rqd),
+        suite!(
+            "format_7",
+            FORMAT_7,
+            the_old_release_refuses_a_database_with_transactions,
+            need_rqd
+        ),
+        suite!("format_7", FORMAT_7, rolling_upgrade_under_load, need_rqd),
+    ]);
+    suites
+}
+
+fn suites_before_history() -> Vec<Suite> {
     let need_rqd_1 = || need_tools().and_then(|()| FORMAT_1.rqd().map(drop));
     let need_rqd_2 = || need_tools().and_then(|()| FORMAT_2.rqd().map(drop));
     let need_rqd_3 = || need_tools().and_then(|()| FORMAT_3.rqd().map(drop));
@@ -229,6 +252,53 @@ fn the_change_stream_continues(release: &Release) {
     };
     let expected = records(&fs::read_to_string(data.join("expected-changes.ndjson")).unwrap());
     assert_eq!(records(&stream.stdout().join("\n"))[..expected.len()], expected);
+}
+
+fn recorded_writes_are_undone(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("history");
+    let node = Node::builder()
+        .addresses(&address(release.port + 40), &address(release.port + 41))
+        .flags(["-node-id=1", "-fk", "-history-keep=36500d"])
+        .directory(&data.join("node-1"))
+        .start();
+    let expected: Value =
+        serde_json::from_slice(&fs::read(data.join("expected.json")).unwrap()).unwrap();
+    let list = node.get("/db/history").json();
+    let ids = list["writes"].as_array().unwrap().iter().map(|write| write["id"].clone());
+    assert_eq!(ids.collect::<Value>(), expected["writes"]);
+    let mut undo = Command::new(binaries::rqctl());
+    undo.args(["undo", "--yes", "--host", node.http_addr()]);
+    tool(undo.args(expected["undo"].as_array().unwrap().iter().filter_map(Value::as_str))).unwrap();
+    for (sql, rows) in expected["then"].as_object().unwrap() {
+        assert_eq!(&Value::Array(node.rows(sql)), rows, "{sql}");
+    }
+    let backups = data.join("backups");
+    tool(rqctl_for(&backups).args(["backup", "verify"]).arg(&backups)).unwrap();
+    let listing = rqctl_for(&backups).args(["backup", "list"]).arg(&backups).output().unwrap();
+    let listing = String::from_utf8_lossy(&listing.stdout);
+    assert!(listing.contains("pinned") && listing.contains("partial"), "{listing}");
+}
+
+/// The archive of the watcher restores, and continues from another path.
+fn watched_databases_restore(release: &Release) {
+    let directory = release.data();
+    let watched = directory.path().join("watched");
+    let rqctl = |line: &str| {
+        tool(Command::new(binaries::rqctl()).args(line.split(' ')).current_dir(&watched)).unwrap();
+    };
+    let open = |name: &str| rusqlite::Connection::open(watched.join(name)).unwrap();
+    let count = |name| -> i64 {
+        open(name).query_row("SELECT count(*) FROM t", [], |row| row.get(0)).unwrap()
+    };
+    rqctl("archive verify archive");
+    rqctl("restore run archive --to old/");
+    assert_eq!(["old/main.db", "old/tenants/a b.db"].map(count), [2, 2]);
+    open("data/main.db").execute_batch("INSERT INTO t VALUES (3)").unwrap();
+    rqctl("archive release archive --yes");
+    rqctl("archive watch data archive --once");
+    rqctl("restore run archive --to new/");
+    assert_eq!(["new/main.db", "new/tenants/a b.db"].map(count), [3, 2]);
 }
 
 /// Starts the cluster stored in `data` with the given `rqd`.
@@ -473,6 +543,28 @@ fn undo_waits_for_the_last_member(release: &Release) {
     }
     wait_until("the write is undone", || undo.output().unwrap().status.success());
     assert_eq!(cluster.node(2).value("SELECT state FROM mistakes"), "old");
+    cluster.assert_equal_images();
+}
+
+fn forgetting_waits_for_the_last_member(release: &Release) {
+    let directory = release.data();
+    let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
+    cluster.node(0).execute(r#"["CREATE TABLE leaked (x)"]"#);
+    let mut forget = Command::new(binaries::rqctl());
+    forget.args([
+        "history",
+        "forget",
+        "--until=now",
+        "--confirm=history",
+        "--host",
+        cluster.http_addr(0),
+    ]);
+    for member in 0..3 {
+        assert_eq!(forget.output().unwrap().status.code(), Some(12));
+        upgrade(&mut cluster, member);
+    }
+    wait_until("the history is forgotten", || forget.output().unwrap().status.success());
+    assert!(!cluster.node(0).get("/db/history").text().contains("leaked"));
     cluster.assert_equal_images();
 }
 

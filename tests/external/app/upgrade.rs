@@ -1,4 +1,4 @@
-//! The directories of 0.4.0 and 0.5.0 open completely, and their hosts and nodes work with those of this version.
+//! The directories of 0.4.0 and later open completely, and their hosts and nodes work with those of this version.
 
 use std::{fs, path::Path, process::Command};
 
@@ -7,11 +7,11 @@ use rq_tests::{Mount, app, binaries, lan, wait_until};
 use crate::{
     clients::{source, tool},
     mount::{need_fuse, rqctl, shell},
-    releases::{FORMAT_5, FORMAT_6, Release},
+    releases::{FORMAT_5, FORMAT_6, FORMAT_7, Release},
     upgrade::start_at,
 };
 
-const RELEASES: [Release; 2] = [FORMAT_5, FORMAT_6];
+const RELEASES: [Release; 3] = [FORMAT_5, FORMAT_6, FORMAT_7];
 /// The HTTP port of the first stored node.
 const FIRST_PORT: u16 = 4921;
 /// Connects to the node with the stored Compose project.
