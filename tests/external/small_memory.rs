@@ -158,7 +158,7 @@ fn large_requests() {
     assert_eq!(node.request(&insert(60 << 20)).status, 200);
     let large = send_at_once(&[&node; 2], &insert_random_text(63 << 20));
     let written = send_at_once(&[&node; 8], &insert(30 << 20));
-    assert!(written > 0);
+    assert!(large > 0 && written > 0);
     let response = node.get("/db/query?q=SELECT%20a%20FROM%20t").text();
     assert!(response.contains("too large") || response.contains("too many"), "{response:.300}");
     // A statement that needs more memory than this node, or any other that applies it, has.

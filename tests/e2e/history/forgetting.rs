@@ -46,10 +46,10 @@ fn all_members_forget_even_those_that_are_down_or_join_later() {
         node.kill();
     }
     let later = write(&leader, "INSERT INTO t VALUES ('kept', 0)");
-    let time: jiff::Timestamp = listed(&leader, &last)["time"].as_str().unwrap().parse().unwrap();
+    let time = listed(&leader, &last)["time"].as_str().unwrap().to_owned();
     // A time without a fraction would include its whole second.
-    let forget =
-        format!("rqctl history forget --until {}", time + jiff::SignedDuration::from_nanos(1));
+    let time = if time.contains('.') { time } else { time.replace('Z', ".0001Z") };
+    let forget = format!("rqctl history forget --until {time}");
     desk.expect(&format!("{forget} --dry-run"), 0, "--confirm=history");
     assert_ne!(desk.run(&format!("{forget} --yes")).0, 0);
     desk.expect("rqctl history forget --until 2999-01-01T00:00Z --confirm history", 2, "future");

@@ -207,7 +207,8 @@ pub(super) fn take_share<'a>(
     }
     let share = share.get_or_insert(BodyReservation { service, bytes: 0 });
     let more = bytes.saturating_sub(share.bytes);
-    if !service.hold_body_bytes(more) {
+    if !service.hold_body_bytes(share.bytes, more) {
+        share.bytes = 0;
         return Err(BodyError::Overloaded);
     }
     share.bytes += more;

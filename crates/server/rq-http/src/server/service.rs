@@ -163,15 +163,13 @@ impl Service {
         admission.take().then_some(admission)
     }
 
-    /// Reserves memory for request bodies; returns false if the limit would be exceeded.
-    pub(crate) fn hold_body_bytes(&self, bytes: u64) -> bool {
+    /// Reserves more memory for a body that already holds some. If the limit would be exceeded, releases
+    /// what the body holds and returns false. That is one step, so two bodies cannot both fail.
+    pub(crate) fn hold_body_bytes(&self, held: u64, more: u64) -> bool {
         let limit = self.limits().bodies_bytes_max;
-        let before = self.body_bytes.fetch_add(bytes, Ordering::Relaxed);
-        if limit == 0 || before.saturating_add(bytes) <= limit {
-            return true;
-        }
-        self.release_body_bytes(bytes);
-        false
+        let fits = |total: u64| limit == 0 || total.saturating_add(more) <= limit;
+        let update = |total| Some(if fits(total) { total + more } else { total - held });
+        self.body_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update).is_ok_and(fits)
     }
 
     /// Releases memory reserved by [`Self::hold_body_bytes`].
