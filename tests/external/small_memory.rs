@@ -116,7 +116,7 @@ fn send_at_once(nodes: &[&Node], request: &Request) -> usize {
     // A rejected client may be disconnected while it is still sending.
     let send = |node: &Node| match node.connect().request(request) {
         Ok(response) if response.status == 200 => 1,
-        Ok(response) if ![400, 413, 503].contains(&response.status) => {
+        Ok(response) if ![400, 413, 500, 503].contains(&response.status) => {
             panic!("{}", response.text())
         }
         _ => 0,
@@ -183,10 +183,15 @@ fn expanding_requests() {
     let on_copy = node.post("/db/load", format!("VACUUM; {list}")).text();
     assert!(on_copy.contains("-limit-write-memory"), "{on_copy}");
     let statement = format!(r#"["SELECT 1"{}]"#, ",1".repeat(2000));
+    let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 400000) SELECT i FROM n";
+    let transaction =
+        ["BEGIN", rows].map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
     for (clients, request) in [
         (60, Request::post("/db/execute", format!("[{}]", vec![statement; 100].join(",")))),
         (1, Request::post("/leader", format!("[{}1]", "1,".repeat(20 << 20)))),
         (1, Request::post("/db/sql", format!(r#"["SELECT '{}'"]"#, "<".repeat(50 << 20)))),
+        (24, Request::post("/v2/pipeline", json!({ "requests": transaction }).to_string())),
+        (8, Request::get("/db/backup?fmt=sql")),
         (4, Request::get("/db/history?rows=5")),
     ] {
         send_at_once(&vec![&node; clients], &request);

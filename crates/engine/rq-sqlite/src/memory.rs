@@ -109,6 +109,13 @@ pub(crate) enum Charge {
 }
 
 impl Charge {
+    /// Charges a SQL dump. It counts among the reads, and may exceed their limit because it must be
+    /// able to read the largest row.
+    pub(crate) fn dump() -> Self {
+        let reads = ALL_READS_BYTES_MAX.load(Ordering::Relaxed);
+        Self::HeldUpTo { max_bytes: reads.saturating_add(crate::limits::LONGEST_TEXT as u64) }
+    }
+
     /// Charges the large values of a statement, in a database of this page size, up to `max_bytes` bytes; 0 means the
     /// default.
     pub(crate) fn values(page_size: usize, max_bytes: u64) -> Self {

@@ -53,6 +53,14 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// How many large bodies may be decoded at once: one for each 256 MiB of the limit for all bodies.
+    pub(crate) fn decoders_max(&self) -> usize {
+        if self.bodies_bytes_max == 0 {
+            return u16::MAX.into();
+        }
+        u16::try_from(self.bodies_bytes_max.div_ceil(256 << 20)).unwrap_or(u16::MAX).into()
+    }
+
     /// The maximum total size of the statements in the write queue.
     pub(crate) fn queue_bytes_max(&self) -> usize {
         match usize::try_from(self.bodies_bytes_max / 8) {

@@ -53,7 +53,7 @@ pub(crate) async fn follow(call: &HttpCall<'_>) -> Reply {
     let accept = call.head.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
     let is_event_stream = accept.is_some_and(|accept| accept.contains(EVENTS));
     let (subscription, tables) =
-        (node.follow_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
+        (node.stream_changes(since.map_or(Start::Now, Start::After)), call.params.tables.clone());
     let write_timeout = call.service.limits().request_time_max;
     let pause_max = call.service.limits().stream_pause_max;
     let (node, users, caller) =
@@ -95,12 +95,11 @@ fn write_stream(
         tables.is_empty()
             || tables.iter().any(|table| table.eq_ignore_ascii_case(&change.table.name))
     };
-    let mut line = Vec::new();
     // The client learns at once that the stream has begun.
     let mut recorded = None;
     let (mut sent, mut was_ready) = (Instant::now(), true);
     while is_allowed() {
-        line.clear();
+        let mut line = Vec::new();
         let index = match recorded {
             Some(Recorded::Entry { index, clock_ms, mut changes }) => {
                 changes.retain(is_wanted);
@@ -141,6 +140,8 @@ fn write_stream(
                 outlet.flush()?;
             }
         }
+        // The next call releases the reservation for this entry.
+        drop(line);
         if is_sent {
             sent = Instant::now();
         }

@@ -3,8 +3,14 @@
 use http::header::CONTENT_TYPE;
 use rq_api::statement::{DecodeError, DecodeOptions, decode, decode_text};
 use rq_sql::Statement;
+use tokio::sync::SemaphorePermit;
 
-use crate::server::{error, respond::Reply, service::HttpCall};
+use crate::limits::SMALL_BODY_BYTES;
+use crate::server::{
+    error,
+    respond::Reply,
+    service::{HttpCall, Service},
+};
 
 /// The statements of a request.
 pub(crate) struct ReceivedStatements {
@@ -23,6 +29,7 @@ pub(crate) async fn read(
     takes_text: bool,
 ) -> Result<ReceivedStatements, Reply> {
     let body = call.read_body().await?;
+    let _permit = decoding_permit(call.service, &body).await;
     let statements = if takes_text && is_text(call) {
         decode_text(&body)
     } else {
@@ -43,6 +50,7 @@ pub(crate) async fn read(
 /// The reply to send instead.
 pub(crate) async fn read_all(call: &mut HttpCall<'_>) -> Result<Vec<Statement>, Reply> {
     let body = call.read_body().await?;
+    let _permit = decoding_permit(call.service, &body).await;
     let options = DecodeOptions { keep_empty: true, ..options(call) };
     let statements = decode(&body, &options).map_err(|problem| error::bad_body(&problem))?;
     Ok(admit(call, statements).map_err(|refusal| *refusal)?.statements)
@@ -54,6 +62,7 @@ pub(crate) async fn read_all(call: &mut HttpCall<'_>) -> Result<Vec<Statement>, 
 /// The reply to send instead.
 pub(crate) async fn read_queued(call: &mut HttpCall<'_>) -> Result<ReceivedStatements, Reply> {
     let body = call.read_body().await?;
+    let _permit = decoding_permit(call.service, &body).await;
     match decode(&body, &options(call)) {
         Ok(statements) => admit(call, statements).map_err(|refusal| *refusal),
         Err(DecodeError::NoStatements) if call.params.wait => {
@@ -61,6 +70,14 @@ pub(crate) async fn read_queued(call: &mut HttpCall<'_>) -> Result<ReceivedState
         }
         Err(problem) => Err(error::bad_body(&problem)),
     }
+}
+
+/// Limits how many large bodies are decoded at once, because their memory is known only afterwards.
+async fn decoding_permit<'a>(service: &'a Service, body: &[u8]) -> Option<SemaphorePermit<'a>> {
+    if body.len() as u64 <= SMALL_BODY_BYTES {
+        return None;
+    }
+    service.decoders.acquire().await.ok()
 }
 
 /// Reserves the memory of decoded statements.

@@ -129,6 +129,7 @@ impl Bound {
         );
         let response_memory = MemoryBudget::new(options.limits.results_bytes_max);
         let service = Arc::new(Service {
+            decoders: tokio::sync::Semaphore::new(options.limits.decoders_max()),
             options,
             common_headers,
             metrics,

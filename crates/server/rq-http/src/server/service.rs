@@ -86,6 +86,8 @@ pub(crate) struct Service {
     /// Permits for change streams.
     pub(crate) followers: Arc<tokio::sync::Semaphore>,
     pub(crate) body_bytes: AtomicU64,
+    /// Permits for decoding large bodies.
+    pub(crate) decoders: tokio::sync::Semaphore,
     /// The memory budget shared by all responses.
     pub(crate) response_memory: Arc<MemoryBudget>,
     pub(crate) monitor: Arc<ConnectionMonitor>,

@@ -1,6 +1,6 @@
 //! Divides the node's memory among the requests in progress, whichever member has received them.
 //!
-//! Nothing waits for a pool, because a waiting request would keep its memory.
+//! No request waits for a pool, because it would keep its memory.
 
 use std::sync::{
     Arc,
@@ -28,6 +28,8 @@ pub(crate) struct NodeMemory {
     requests: Arc<MemoryPool>,
     /// Results that are collected before they are sent.
     pub(crate) results: Arc<MemoryPool>,
+    /// The entries that change streams are sending.
+    pub(crate) streams: Arc<MemoryPool>,
     /// The size at which a list of the history ends.
     pub(crate) list_bytes_max: usize,
     /// Permits for building lists of the history.
@@ -73,6 +75,7 @@ impl NodeMemory {
         Self {
             requests: pool(total / 32 * 5),
             results: pool(total / 4),
+            streams: pool(total / 4),
             list_bytes_max: LIST_BYTES_MAX.min(total / MEMORY_PER_LIST_BYTE),
             list_permits: Semaphore::new(CONCURRENT_LISTS),
         }
@@ -102,7 +105,7 @@ impl NodeMemory {
             return Ok(None);
         }
         let mut reservation = self.requests.reservation();
-        if reservation.grow_to(bytes.min(self.requests.limit)) {
+        if reservation.grow_to_at_most_all(bytes) {
             Ok(Some(reservation))
         } else {
             Err(Error::Overloaded)
@@ -128,6 +131,16 @@ impl MemoryPool {
 }
 
 impl Reservation {
+    /// Returns the reserved memory to the pool.
+    pub(crate) fn release(&mut self) {
+        self.pool.reserved.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
+    }
+
+    /// Like [`Self::grow_to`], but the whole pool suffices for any size.
+    pub(crate) fn grow_to_at_most_all(&mut self, bytes: usize) -> bool {
+        self.grow_to(bytes.min(self.pool.limit))
+    }
+
     /// Grows the reservation to `bytes`, unless that would exceed the limit of the pool.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> bool {
         // Small steps are postponed, so that rows rarely touch the shared counter.
@@ -146,7 +159,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.pool.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.release();
     }
 }
 

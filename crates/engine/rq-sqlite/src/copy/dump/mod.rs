@@ -57,6 +57,7 @@ use crate::{
     error::{LocalError, OpenError, SqliteError},
     hooks,
     library::prepare_library,
+    memory::{Account, Charge},
     statement::prepared::PreparedStatement,
     vfs::remote::PageSource,
 };
@@ -119,6 +120,7 @@ fn write_dump(
     out: &mut dyn Write,
 ) -> Result<(), DumpError> {
     let out = BufWriter::with_capacity(CHUNK_BYTES, out);
+    let _account = Account::open(Charge::dump());
     let mut dump = Dump { connection, out, keeps_rowids: false };
     dump.write(tables)?;
     dump.out.flush()?;

@@ -96,8 +96,7 @@ impl Session {
         }
         match self.node.run(request, &caller.route).await?.into_read()? {
             ResultSource::Read(read) => {
-                let limits = &self.node.inner().base.options.limits;
-                let output = Output::new(self.settings.len(), limits, sink.take());
+                let output = Output::new(self.settings.len(), &self.node.inner().base, sink.take());
                 read.finish(output).await?.finish()
             }
             ResultSource::Known(results) => last_result(results),

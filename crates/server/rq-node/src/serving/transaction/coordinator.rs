@@ -371,7 +371,7 @@ impl Coordinator {
         sink: Option<RowSink>,
     ) -> Result<StatementOutput, SessionError> {
         let step: TransactionStep = self.transactions.stamper.step(statement);
-        let mut output = Output::new(0, &self.transactions.base.options.limits, sink);
+        let mut output = Output::new(0, &self.transactions.base, sink);
         for _ in 0..ATTEMPTS_MAX {
             let snapshot = self.snapshot(caller).await?;
             let reads = &self.transactions.reads;

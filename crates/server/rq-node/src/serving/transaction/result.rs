@@ -6,7 +6,7 @@ use rq_sql::{Column, End, Outcome, ResultSink, Rows, SinkError, ValueRef};
 use rq_sqlite::Details;
 
 use super::error::{SessionError, StatementError};
-use crate::{Limits, TimedOutcome, serving::read::gather::ResultCollector};
+use crate::{TimedOutcome, base::BaseLayer, serving::read::gather::ResultCollector};
 
 /// The result of a statement that succeeded.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,8 +47,10 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub(crate) fn new(to_skip: usize, limits: &Limits, sink: Option<RowSink>) -> Self {
-        Self { to_skip, collector: ResultCollector::new(limits), sink }
+    pub(crate) fn new(to_skip: usize, base: &BaseLayer, sink: Option<RowSink>) -> Self {
+        let collector =
+            ResultCollector::new(&base.options.limits).within(base.memory.results.reservation());
+        Self { to_skip, collector, sink }
     }
 
     pub(crate) fn finish(self) -> Result<StatementOutput, SessionError> {

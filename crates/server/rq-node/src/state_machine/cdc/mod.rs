@@ -28,6 +28,7 @@ use rq_storage::{File, Files, read_small, replace_small};
 use rq_sync::lock;
 
 use self::store::{NextRecord, ReadPosition, Store, View};
+use crate::base::memory::Reservation;
 use crate::base::options::Recording;
 
 /// How long recording continues after the last subscriber has left, so that it can reconnect without a gap.
@@ -252,6 +253,7 @@ impl Changes {
             place: None,
             view: View::default(),
             view_generation: None,
+            memory: None,
         }
     }
 
@@ -404,6 +406,11 @@ fn warn(error: &io::Error) {
     );
 }
 
+/// How many times its stored size an entry of short rows takes while it is decoded and sent.
+const RECORD_EXPANSION: usize = 32;
+/// How often a subscription checks whether the others have released enough memory.
+const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
 /// A subscription: reads changes in order.
 #[derive(Debug)]
 pub struct Subscription {
@@ -417,6 +424,8 @@ pub struct Subscription {
     view: View,
     /// The notification count when `view` was created.
     view_generation: Option<u64>,
+    /// The memory of the entry that was returned last, if the subscriptions share a limit.
+    pub(crate) memory: Option<Reservation>,
 }
 
 impl Subscription {
@@ -427,8 +436,16 @@ impl Subscription {
     pub fn next(&mut self, timeout: Duration) -> io::Result<Option<Recorded>> {
         let deadline = Instant::now() + timeout;
         loop {
-            if let Some(next_record) = self.read()? {
-                return Ok(Some(next_record));
+            match self.read() {
+                Ok(None) => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    if Instant::now() >= deadline {
+                        return Ok(None);
+                    }
+                    std::thread::sleep(MEMORY_POLL_INTERVAL);
+                    continue;
+                }
+                result => return result,
             }
             let is_stopping = &self.changes.is_stopping;
             let mut state = lock(&self.changes.state);
@@ -450,10 +467,15 @@ impl Subscription {
 
     fn read(&mut self) -> io::Result<Option<Recorded>> {
         loop {
-            let next_record = match self
-                .view
-                .next(self.after.unwrap_or_default(), &mut self.place)?
-            {
+            let memory = &mut self.memory;
+            memory.iter_mut().for_each(Reservation::release);
+            let admit = &mut |length: usize| {
+                memory.as_mut().is_none_or(|memory| {
+                    memory.grow_to_at_most_all(length.saturating_mul(RECORD_EXPANSION))
+                })
+            };
+            let after = self.after.unwrap_or_default();
+            let next_record = match self.view.next_admitted(after, &mut self.place, admit)? {
                 NextRecord::Record(index, payload) => {
                     self.after = Some(index);
                     record::decode(index, &payload).map_err(io::Error::other)?
@@ -471,6 +493,7 @@ impl Subscription {
                     Recorded::Gap { index, reason }
                 }
                 NextRecord::End => {
+                    self.memory.iter_mut().for_each(Reservation::release);
                     let unrecorded = self.unrecorded.take_if(|_| self.view_generation.is_some());
                     let Some(index) = unrecorded.filter(|index| Some(*index) > self.after) else {
                         return Ok(None);

@@ -260,6 +260,16 @@ impl View {
         after: u64,
         place: &mut Option<ReadPosition>,
     ) -> io::Result<NextRecord> {
+        self.next_admitted(after, place, &mut |_| true)
+    }
+
+    /// Like [`Self::next`], but fails with `WouldBlock` before a record whose length `admit` rejects.
+    pub(super) fn next_admitted(
+        &self,
+        after: u64,
+        place: &mut Option<ReadPosition>,
+        admit: &mut dyn FnMut(usize) -> bool,
+    ) -> io::Result<NextRecord> {
         let Some(oldest) = self.segments.first() else { return Ok(NextRecord::End) };
         let number =
             |place: ReadPosition| self.segments.iter().position(|at| at.after == place.segment);
@@ -276,7 +286,7 @@ impl View {
                 .filter(|place| place.segment == segment.after)
                 .map_or(0, |place| place.offset);
             while offset < segment.end {
-                let (index, payload) = match read(segment, offset) {
+                let (index, payload) = match read_admitted(segment, offset, admit) {
                     Ok(record) => record,
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => break,
                     Err(error) => return Err(error),
@@ -303,6 +313,14 @@ impl View {
 
 /// Reads the record at `offset`.
 fn read(segment: &Segment, offset: u64) -> io::Result<(u64, Vec<u8>)> {
+    read_admitted(segment, offset, &mut |_| true)
+}
+
+fn read_admitted(
+    segment: &Segment,
+    offset: u64,
+    admit: &mut dyn FnMut(usize) -> bool,
+) -> io::Result<(u64, Vec<u8>)> {
     let torn = || io::Error::new(io::ErrorKind::InvalidData, "a change record is corrupt");
     let mut header = [0; HEADER_BYTES];
     read_exact(&*segment.file, &mut header, offset)?;
@@ -311,6 +329,9 @@ fn read(segment: &Segment, offset: u64) -> io::Result<(u64, Vec<u8>)> {
     let length = u32::from_le_bytes(*length);
     if length > PAYLOAD_BYTES_MAX || u64::from(length) > segment.end.saturating_sub(offset) {
         return Err(torn());
+    }
+    if !admit(length as usize) {
+        return Err(io::ErrorKind::WouldBlock.into());
     }
     let mut payload = vec![0; length as usize];
     read_exact(&*segment.file, &mut payload, offset + HEADER_BYTES as u64)?;
