@@ -14,6 +14,7 @@
 //! On the writer a refusal is a result, so it must depend on nothing but the statement and the database:
 //!
 //! - While a statement is compiled, it is charged everything it requests, whatever it frees.
+//!   Where the entry's limit is the lower one, it is charged for those of its own allocations that it holds.
 //! - While it runs, it is charged for the values it holds that are larger than a page. This excludes the page cache.
 //!   The cache's hash tables may be large too, but SQLite marks those allocations as optional (*benign*), and they are
 //!   not charged either.
@@ -89,8 +90,6 @@ pub(crate) enum Charge {
     Requested {
         /// The limit in bytes.
         max_bytes: u64,
-        /// The bytes that each new allocation is charged in addition to its size.
-        overhead: usize,
     },
     /// Large values that are held.
     Values {
@@ -98,6 +97,8 @@ pub(crate) enum Charge {
         large: usize,
         /// The limit on the total size of the large values, in bytes.
         max_bytes: u64,
+        /// The bytes that each value is charged in addition to its size.
+        overhead: usize,
     },
     /// Everything that is held, up to [`READ_BYTES_MAX`], and up to [`ALL_READS_BYTES_MAX`] for all such accounts together.
     Held,
@@ -120,7 +121,7 @@ impl Charge {
     /// default.
     pub(crate) fn values(page_size: usize, max_bytes: u64) -> Self {
         let max_bytes = if max_bytes == 0 { DEFAULT_MEMORY } else { max_bytes };
-        Self::Values { large: page_size + PAGE_OVERHEAD_BYTES, max_bytes }
+        Self::Values { large: page_size + PAGE_OVERHEAD_BYTES, max_bytes, overhead: 0 }
     }
 }
 
@@ -136,7 +137,7 @@ impl Account {
             ledger.charged.set(0);
             ledger.peak.set(0);
             ledger.max_bytes.set(match charge {
-                Charge::Requested { max_bytes, .. }
+                Charge::Requested { max_bytes }
                 | Charge::HeldUpTo { max_bytes }
                 | Charge::Values { max_bytes, .. } => max_bytes,
                 Charge::Held => READ_BYTES_MAX,
@@ -242,6 +243,11 @@ impl Drop for UnchargedScope {
 /// What is charged to this thread's account, in bytes; 0 if none is open.
 pub(crate) fn charged() -> u64 {
     LEDGER.with(|ledger| ledger.charge.get().map_or(0, |_| ledger.charged.get()))
+}
+
+/// The most that was charged to this thread's account at any time, in bytes.
+pub(crate) fn peak() -> u64 {
+    LEDGER.with(|ledger| ledger.peak.get())
 }
 
 /// The account of a thread.
@@ -440,12 +446,10 @@ fn record_large_value(memory: *mut c_void, bytes: c_int) {
 fn charge(old: c_int, new: c_int) -> bool {
     LEDGER.with(|ledger| match ledger.charge.get() {
         None => true,
-        Some(charge @ Charge::Values { large, .. }) => {
+        Some(charge @ Charge::Values { large, overhead, .. }) => {
             let is_counted = bytes_of(new) >= large && !ledger.is_benign.get();
-            ledger.charge(charge, bytes_of(old), if is_counted { bytes_of(new) } else { 0 })
-        }
-        Some(charge @ Charge::Requested { overhead, .. }) if old == 0 => {
-            ledger.charge(charge, 0, bytes_of(new) + overhead)
+            let cost = |size| if size > 0 { bytes_of(size) + overhead } else { 0 };
+            ledger.charge(charge, cost(old), if is_counted { cost(new) } else { 0 })
         }
         Some(charge) => ledger.charge(charge, bytes_of(old), bytes_of(new)),
     })

@@ -16,7 +16,7 @@ use crate::{
     apply::authorizer::{Authorizer, Observations, Phase},
     apply::facts::{Insert, Pragma, Schema, StatementFacts},
     error::SqliteError,
-    memory::{self, Account, Charge},
+    memory::{self, Account},
     meter::{Meter, WORK_MAX},
     statement::complexity::{CompileLimit, too_complex},
     statement::prepared::{CompiledStatement, PreparedStatement},
@@ -209,14 +209,14 @@ impl CompileAttempt {
         writer: &Connection,
         authorizer: &Authorizer,
         text: &mut SqlText<'_>,
-        CompileLimit { max_bytes, overhead }: CompileLimit,
+        limit: CompileLimit,
         meter: Meter,
     ) -> (Self, u64) {
         authorizer.begin(Phase::Compile);
         let failed_allocations = memory::failed_allocations();
-        let account = Account::open(Charge::Requested { max_bytes, overhead });
+        let account = Account::open(limit.charge());
         let compiled = CompiledStatement::new(writer, text);
-        let (requested_bytes, has_refused) = (memory::charged(), memory::has_refused());
+        let (requested_bytes, has_refused) = (memory::peak(), memory::has_refused());
         let work = meter.work();
         drop((account, meter));
         let observations = authorizer.end();
@@ -269,13 +269,18 @@ mod tests {
         (bare, authorizer)
     }
 
-    fn asked(writer: &(BareDatabase, Arc<Authorizer>), sql: &str, max_bytes: u64) -> (bool, u64) {
+    fn compile(
+        writer: &(BareDatabase, Arc<Authorizer>),
+        sql: &str,
+        max_bytes: u64,
+        counts_freed: bool,
+    ) -> (bool, u64) {
         let (BareDatabase { parts, .. }, authorizer) = writer;
         let (attempt, asked) = CompileAttempt::with(
             &parts.writer.connection,
             authorizer,
             &mut SqlText::new(sql),
-            CompileLimit { max_bytes, overhead: 64 },
+            CompileLimit { max_bytes, counts_freed },
             Meter::start(&parts.writer.connection, crate::NEWEST_RULES, 0),
         );
         (attempt.compiled.is_ok(), asked)
@@ -284,6 +289,13 @@ mod tests {
     /// This ensures that the memory limit stops compilation on all nodes or on none.
     #[test]
     fn compile_memory_depends_only_on_sql_and_schema() {
+        check_compile_memory(true);
+        check_compile_memory(false);
+    }
+
+    fn check_compile_memory(counts_freed: bool) {
+        let asked =
+            |writer: &_, sql: &str, max_bytes| compile(writer, sql, max_bytes, counts_freed);
         let schema = "CREATE TABLE t (a INTEGER PRIMARY KEY, b UNIQUE, c DEFAULT (1));
              CREATE TABLE u (x REFERENCES t);
              CREATE VIEW v AS SELECT a + b AS s, count(*) OVER (PARTITION BY c) AS n FROM t;

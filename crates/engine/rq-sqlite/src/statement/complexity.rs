@@ -3,7 +3,12 @@
 use rq_sql::{Statement, Value};
 use rusqlite::ffi;
 
-use crate::{error::SqliteError, memory::DEFAULT_MEMORY, rules::RULES_8, statement::text::SqlText};
+use crate::{
+    error::SqliteError,
+    memory::{Charge, DEFAULT_MEMORY},
+    rules::RULES_8,
+    statement::text::SqlText,
+};
 
 /// The maximum memory in bytes that compiling one statement may allocate, in addition to the allowance for its text;
 /// freed memory counts too. Subqueries whose expressions are substituted into each other double their memory with each
@@ -28,8 +33,8 @@ const ALLOCATION_OVERHEAD_BYTES: usize = 64;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CompileLimit {
     pub(crate) max_bytes: u64,
-    /// The bytes that each allocation is charged in addition to its size.
-    pub(crate) overhead: usize,
+    /// Whether freed memory stays charged. The rows of a `VALUES` list are freed one by one.
+    pub(crate) counts_freed: bool,
 }
 
 impl CompileLimit {
@@ -37,9 +42,18 @@ impl CompileLimit {
     pub(crate) fn new(text: &SqlText<'_>, rules: u32, memory: u64) -> Self {
         let max_bytes = compile_memory_limit(text);
         if rules < RULES_8 || memory == 0 || max_bytes <= memory {
-            return Self { max_bytes, overhead: 0 };
+            return Self { max_bytes, counts_freed: true };
         }
-        Self { max_bytes: memory.max(COMPILE_BYTES_MIN), overhead: ALLOCATION_OVERHEAD_BYTES }
+        Self { max_bytes: memory.max(COMPILE_BYTES_MIN), counts_freed: false }
+    }
+
+    pub(crate) fn charge(self) -> Charge {
+        let Self { max_bytes, counts_freed } = self;
+        if counts_freed {
+            Charge::Requested { max_bytes }
+        } else {
+            Charge::Values { large: 1, max_bytes, overhead: ALLOCATION_OVERHEAD_BYTES }
+        }
     }
 }
 

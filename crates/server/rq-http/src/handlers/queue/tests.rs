@@ -18,7 +18,7 @@ fn statement(sql: &str) -> Vec<Statement> {
 
 /// The errors that waiting clients get when the worker is aborted in the middle of a batch.
 async fn ends(slot: NodeSlot, statements: [&str; 2]) -> [QueueError; 2] {
-    let (queue, worker) = Queue::new(OPTIONS, 0, slot, Arc::new(Metrics::default()));
+    let (queue, worker) = Queue::new(OPTIONS, 64 << 20, 0, slot, Arc::new(Metrics::default()));
     let metrics = Arc::clone(&worker.metrics);
     let working = tokio::spawn(worker.run());
     let mut tickets = Vec::new();
