@@ -64,11 +64,12 @@ impl ResultSink for ResultCollector {
         if let Some(reservation) = &mut self.reservation
             && !reservation.grow_to(usize::try_from(self.memory).unwrap_or(usize::MAX))
         {
-            // Concurrent queries can use the memory at once.
+            // Freeing the rows takes long enough for all concurrent queries to fail too, so the
+            // reservation goes first.
             if self.outcomes.is_empty() {
+                reservation.release();
                 self.open = None;
                 self.memory = 0;
-                reservation.release();
             }
             let message = "result too large for the memory that is free now: try again later, or select fewer rows";
             return Err(SinkError { kind: ErrorKind::ResultTooLarge, message: message.to_owned() });
