@@ -2556,12 +2556,62 @@ module completions {
     id: string                # ID of the write, like 5012.3
   ]
 
+  def "nu-complete rqctl history forget tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl history forget output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl history forget progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl history forget log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Permanently erase the writes up to a time from the history of all members
+  export extern "rqctl history forget" [
+    --until: string           # Time of the last write to erase, like now, 10:00 or 2026-11-20T10:00Z. Without a zone, local time
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl history forget tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl history forget output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl history forget progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl history forget log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
   # Print this message or the help of the given subcommand(s)
   export extern "rqctl history help" [
   ]
 
   # Show one write with its rows
   export extern "rqctl history help show" [
+  ]
+
+  # Permanently erase the writes up to a time from the history of all members
+  export extern "rqctl history help forget" [
   ]
 
   # Print this message or the help of the given subcommand(s)
@@ -6589,6 +6639,10 @@ module completions {
 
   # Show one write with its rows
   export extern "rqctl help history show" [
+  ]
+
+  # Permanently erase the writes up to a time from the history of all members
+  export extern "rqctl help history forget" [
   ]
 
   # Revert wrong writes, and keep all later ones
