@@ -4,7 +4,7 @@
 
 use std::{convert::Infallible, fmt, time::Duration};
 
-use reqwest::{Client, Url, redirect};
+use reqwest::{Client, Response, Url, redirect};
 
 use crate::{TlsSettings, client_builder, describe};
 
@@ -45,7 +45,12 @@ impl Heartbeat {
     /// The monitor is unreachable, or does not accept the request.
     pub async fn send(&self) -> Result<(), String> {
         let cause = match self.client.get(self.url.clone()).send().await {
-            Ok(response) if response.status().is_success() => return Ok(()),
+            Ok(response) if response.status().is_success() => {
+                if !is_unknown_check(response).await {
+                    return Ok(());
+                }
+                "the monitor has no such check".to_owned()
+            }
             Ok(response) => format!("the monitor responded with {}", response.status()),
             Err(error) => describe(&error.without_url()),
         };
@@ -75,6 +80,18 @@ impl Heartbeat {
             }
         }
     }
+}
+
+/// Healthchecks.io reports an unknown check only in the body of a successful response.
+async fn is_unknown_check(mut response: Response) -> bool {
+    const UNKNOWN_CHECK: &[u8] = b"OK (not found)";
+    let mut body = Vec::new();
+    while body.len() < UNKNOWN_CHECK.len()
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
+        body.extend_from_slice(&chunk);
+    }
+    body.starts_with(UNKNOWN_CHECK)
 }
 
 impl fmt::Debug for Heartbeat {
