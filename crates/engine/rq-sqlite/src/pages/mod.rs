@@ -11,5 +11,6 @@ pub(crate) mod mirror;
 pub(crate) mod mounted;
 pub(crate) mod replacement;
 pub(crate) mod tracker;
+pub(crate) mod usage;
 mod wal_index;
 pub(crate) mod watched;

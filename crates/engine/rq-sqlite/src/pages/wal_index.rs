@@ -1,6 +1,6 @@
 //! Reads the header of a WAL index (the `-shm` file), whose layout is part of SQLite's file format.
 
-#![expect(unsafe_code, reason = "queries a POSIX lock")]
+#![expect(unsafe_code, reason = "queries and takes POSIX locks")]
 
 use std::{
     fs::{self, File},
@@ -11,10 +11,13 @@ use std::{
     },
     path::Path,
     sync::{Arc, Mutex},
+    thread,
+    time::Duration,
 };
 
 use rq_sync::lock;
 
+use super::usage::{self, Descriptors, FileUsage};
 use crate::file::sibling_path;
 
 /// The byte on which every process that uses the index holds a shared lock.
@@ -23,6 +26,12 @@ const USERS_LOCK: libc::off_t = 128;
 /// The byte that a process locks during a write transaction.
 const WRITER_LOCK: libc::off_t = 120;
 
+/// The byte that a process locks during a checkpoint.
+const CHECKPOINT_LOCK: libc::off_t = 121;
+
+/// How long a process that has just opened the index may take to lock it.
+const LOCKING_TIME: Duration = Duration::from_millis(200);
+
 /// Closing a descriptor would drop this process's SQLite locks on the file, so each stays open until its file is deleted
 /// or released.
 static OPEN_FILES: Mutex<Vec<Arc<File>>> = Mutex::new(Vec::new());
@@ -30,6 +39,61 @@ static OPEN_FILES: Mutex<Vec<Arc<File>>> = Mutex::new(Vec::new());
 /// The WAL index of a database.
 #[derive(Debug)]
 pub(super) struct WalIndex(Arc<File>);
+
+/// Protects an index that is in use while this process connects to the database.
+///
+/// If SQLite finds no lock on the index, it truncates the file, and a process that has mapped the
+/// index but lost its locks dies of SIGBUS. The pin is a lock that SQLite takes for another process.
+/// An unused index is not pinned: it may date from before a power failure, and must be rebuilt.
+pub(super) struct IndexPin {
+    index: Option<WalIndex>,
+    /// Whether the pin has opened the descriptor, so that no earlier connection depends on it.
+    has_opened: bool,
+    /// Whether the index was open when the pin was taken.
+    pub(super) usage: FileUsage,
+}
+
+impl IndexPin {
+    /// Pins the index if it is in use. `is_valid` says that this process has just used the index.
+    pub(super) fn take(database: &Path, is_valid: bool) -> Self {
+        let Ok((index, has_opened)) = WalIndex::find_or_open(database) else {
+            return Self { index: None, has_opened: false, usage: FileUsage::Unused };
+        };
+        let mut usage = index.usage();
+        if usage == FileUsage::Open && !is_valid && !index.is_locked(libc::F_OFD_GETLK, USERS_LOCK)
+        {
+            // The other process may be the first user, and about to rebuild the index.
+            thread::sleep(LOCKING_TIME);
+            usage = index.usage();
+        }
+        if usage == FileUsage::Open {
+            // This fails only while the index is being rebuilt, for which SQLite waits.
+            index.control_lock(libc::F_OFD_SETLK, libc::F_RDLCK, USERS_LOCK);
+        }
+        Self { index: Some(index), has_opened, usage }
+    }
+
+    /// Unpins the index, and closes a descriptor that only the pin's closed connections needed.
+    pub(super) fn release(mut self) {
+        if let Some(index) = self.unpin()
+            && self.has_opened
+        {
+            index.release();
+        }
+    }
+
+    fn unpin(&mut self) -> Option<WalIndex> {
+        let index = self.index.take()?;
+        index.control_lock(libc::F_OFD_SETLK, libc::F_UNLCK, USERS_LOCK);
+        Some(index)
+    }
+}
+
+impl Drop for IndexPin {
+    fn drop(&mut self) {
+        self.unpin();
+    }
+}
 
 /// The state of a WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +111,13 @@ pub(super) struct WalState {
 }
 
 impl WalIndex {
-    /// Opens the index of a database to which this process has a connection.
+    /// Opens the existing index of a database.
     pub(super) fn open(database: &Path) -> io::Result<Self> {
+        Ok(Self::find_or_open(database)?.0)
+    }
+
+    /// Also returns whether the descriptor is new.
+    fn find_or_open(database: &Path) -> io::Result<(Self, bool)> {
         let path = sibling_path(database, "-shm");
         let identity = |metadata: fs::Metadata| (metadata.dev(), metadata.ino());
         let wanted = identity(fs::metadata(&path)?);
@@ -57,11 +126,11 @@ impl WalIndex {
         if let Some(file) =
             files.iter().find(|file| file.metadata().ok().map(identity) == Some(wanted))
         {
-            return Ok(Self(Arc::clone(file)));
+            return Ok((Self(Arc::clone(file)), false));
         }
         let file = Arc::new(File::open(path)?);
         files.push(Arc::clone(&file));
-        Ok(Self(file))
+        Ok((Self(file), true))
     }
 
     pub(super) fn state(&self) -> io::Result<WalState> {
@@ -77,7 +146,18 @@ impl WalIndex {
         })
     }
 
-    /// Whether another process has the database open. Unlike `/proc/locks`, this also covers other containers.
+    /// Whether any process has a connection to the database, including this one.
+    pub(super) fn usage(&self) -> FileUsage {
+        usage::probe(&self.0, Descriptors::Writable)
+    }
+
+    /// Whether another process is running a checkpoint.
+    pub(super) fn has_other_checkpointer(&self) -> bool {
+        self.is_locked_by_other(CHECKPOINT_LOCK)
+    }
+
+    /// Whether another process holds the lock of a connection. A process can lose that lock, so
+    /// only [`Self::usage`] proves that there is no connection.
     pub(super) fn has_other_user(&self) -> bool {
         self.is_locked_by_other(USERS_LOCK)
     }
@@ -96,12 +176,27 @@ impl WalIndex {
     }
 
     fn is_locked_by_other(&self, byte: libc::off_t) -> bool {
+        self.is_locked(libc::F_GETLK, byte)
+    }
+
+    /// With the query `F_OFD_GETLK`, the locks of this process's connections count too.
+    fn is_locked(&self, query: libc::c_int, byte: libc::off_t) -> bool {
+        self.control_lock(query, libc::F_WRLCK, byte) != Some(i64::from(libc::F_UNLCK))
+    }
+
+    /// Runs a lock command on one byte. Returns the resulting type of lock, or `None` on failure.
+    fn control_lock(
+        &self,
+        command: libc::c_int,
+        kind: impl Into<i64>,
+        byte: libc::off_t,
+    ) -> Option<i64> {
         // SAFETY: the structure consists of integers.
-        let mut query: libc::flock = unsafe { std::mem::zeroed() };
-        query.l_type = libc::F_WRLCK.try_into().expect("lock types are small");
-        (query.l_start, query.l_len) = (byte, 1);
-        // SAFETY: the descriptor is open, and the call writes only to `query`.
-        let code = unsafe { libc::fcntl(self.0.as_raw_fd(), libc::F_GETLK, &raw mut query) };
-        code != 0 || i64::from(query.l_type) != i64::from(libc::F_UNLCK)
+        let mut request: libc::flock = unsafe { std::mem::zeroed() };
+        request.l_type = kind.into().try_into().expect("lock types are small");
+        (request.l_start, request.l_len) = (byte, 1);
+        // SAFETY: the descriptor is open, and the call writes only to `request`.
+        let code = unsafe { libc::fcntl(self.0.as_raw_fd(), command, &raw mut request) };
+        (code == 0).then_some(i64::from(request.l_type))
     }
 }

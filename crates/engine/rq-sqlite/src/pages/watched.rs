@@ -7,6 +7,7 @@
 //!
 //! The guard also keeps SQLite from removing the WAL when the other program closes the database. A file that is then
 //! copied or moved into place would be combined with that WAL, so this module empties it, and resets its index.
+//! It first disconnects, to prove that the database is not open elsewhere (`usage`).
 
 use std::{
     fs,
@@ -22,10 +23,12 @@ use crate::{
     connection::{self, VfsConnection},
     copy::integrity::is_constraint_violation,
     error::{LocalError, LocalKind, SqliteError, local_error},
+    file::sums::Sums,
     pages::{
         replacement::{FileChange, FileReplacement, Observation},
         tracker::{TrackedSnapshot, Tracker},
-        wal_index::{WalIndex, WalState},
+        usage::FileUsage,
+        wal_index::{IndexPin, WalIndex, WalState},
     },
     read::page_reader::{PageReadError, PageReader},
     read::readers::Readers,
@@ -44,6 +47,8 @@ const LOCK_PAUSE: Duration = Duration::from_micros(100);
 const COMPARED_BYTES_MAX: u64 = 16 << 20;
 /// How long a new file must stay unchanged before it is read.
 const SETTLING_TIME: Duration = Duration::from_secs(1);
+/// How often a database that is open elsewhere without locks is checked again.
+const USAGE_INTERVAL: Duration = Duration::from_millis(900);
 
 const OPERATION: &str = "watching the database";
 const REPLACED: &str = "the file has been replaced or overwritten";
@@ -83,6 +88,10 @@ struct OpenDatabase {
     checkpointed: u32,
     /// The WAL just before the last snapshot.
     recorded: Option<WalState>,
+    /// Whether the database had other connections just before these were opened.
+    usage: FileUsage,
+    /// When a reconnection last found other connections.
+    found_in_use: Option<Instant>,
 }
 
 impl WatchedDatabase {
@@ -97,7 +106,8 @@ impl WatchedDatabase {
     /// # Errors
     /// The file is missing, is not a database, or is not in WAL mode.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, PageReadError> {
-        let open = OpenDatabase::new(Readers::of_file(path, scratch)?)?;
+        let open =
+            OpenDatabase::new(Readers::of_file(path, scratch)?, &IndexPin::take(path, false))?;
         Ok(Self { tracker: Tracker::new(&open.readers), open: Ok(open), replacement: None })
     }
 
@@ -134,7 +144,48 @@ impl WatchedDatabase {
                 connection::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE, readers.file().1)?;
             Ok(connection.query_row("PRAGMA journal_mode = WAL", [], |_| Ok(()))?)
         };
-        enable().map_err(|error| error.into_local("enabling WAL mode").into())
+        let pin = IndexPin::take(path, false);
+        let enabled = enable();
+        pin.release();
+        enabled.map_err(|error| error.into_local("enabling WAL mode").into())
+    }
+
+    /// The size of a database that this process has not opened, with the commits in its WAL.
+    ///
+    /// # Errors
+    /// The file is missing, or is not a database.
+    pub fn bytes_of(path: &Path, scratch: &Path) -> Result<u64, PageReadError> {
+        read_once(path, scratch, |reader| {
+            let snapshot = reader.begin()?;
+            Ok(u64::from(snapshot.page_size) * u64::from(snapshot.page_count))
+        })
+    }
+
+    /// The checksum of a database that this process has not opened. Runs no checkpoint.
+    ///
+    /// # Errors
+    /// The file is missing, or is not a database.
+    pub fn checksum_of(path: &Path, scratch: &Path) -> Result<u64, PageReadError> {
+        read_once(path, scratch, |reader| {
+            let snapshot = reader.begin()?;
+            let mut sums = Sums::default();
+            sums.resize(snapshot.page_size, snapshot.page_count);
+            reader.read(1..=snapshot.page_count, |number, data| sums.set(number, data))?;
+            Ok(sums.total())
+        })
+    }
+
+    /// Whether the database can be closed and opened again without a risk to the other program.
+    pub fn can_reopen(&self) -> bool {
+        !self.open.as_ref().is_ok_and(|open| open.usage == FileUsage::Unknown)
+    }
+
+    /// Advances the guard if another program is running a checkpoint, which may hold the write lock
+    /// while it waits for the guard. Returns whether to call this again soon.
+    pub fn yield_to_checkpoint(&mut self) -> bool {
+        let Ok(open) = &mut self.open else { return false };
+        // After a failure the former guard stays, and the next snapshot reports the cause.
+        open.index.has_other_checkpointer() && open.advance_guard().is_ok()
     }
 
     /// Whether a commit has followed the last snapshot, or is in progress. Reads no page.
@@ -147,14 +198,9 @@ impl WatchedDatabase {
             || open.index.state().ok().map(end) != open.recorded.map(end)
     }
 
-    /// Whether the other programs have left a WAL that [`Self::poll`] would empty.
+    /// Whether the other programs seem to have left a WAL that [`Self::poll`] would empty.
     pub fn has_abandoned_wal(&self) -> bool {
-        self.open.as_ref().is_ok_and(|open| {
-            let is_used = |wal: WalState| {
-                wal.frames > 0 || (wal.page_count > 0 && open.observation.has_precise_times())
-            };
-            !open.index.has_other_user() && open.index.state().is_ok_and(is_used)
-        })
+        self.open.as_ref().is_ok_and(OpenDatabase::may_be_abandoned)
     }
 
     /// Closes the database with all its descriptors. This process must have no other connection to the database, not
@@ -174,19 +220,20 @@ impl WatchedDatabase {
     /// Closes a file that was replaced, and empties the WAL if no other process has the database open. That takes
     /// several calls without a change between them. The next snapshot reports any failure.
     pub fn poll(&mut self) {
+        self.yield_to_checkpoint();
         let open = std::mem::replace(&mut self.open, Err(PageReadError::Interrupted));
         self.open = open.and_then(|mut open| {
             let is_trusted = open.observe()? < FileChange::Unexplained;
             let is_idle = open.polled.replace(open.observation) == Some(open.observation);
-            let wal = open.observation.wal;
-            if !is_trusted || !is_idle || open.index.has_other_user() {
+            if !is_trusted || !is_idle || !open.may_be_abandoned() {
                 return Ok(open);
             }
-            if wal.frames > 0 {
+            let mut open = self.reconnect(open)?;
+            if open.usage != FileUsage::Unused {
+                open.found_in_use = Some(Instant::now());
+            } else if open.observation.wal.frames > 0 {
                 // After a failure, the next poll observes the files and tries again.
                 drop(open.empty_wal());
-            } else if wal.page_count > 0 && open.observation.has_precise_times() {
-                return self.reset_index(open);
             }
             Ok(open)
         });
@@ -207,15 +254,24 @@ impl WatchedDatabase {
         self.open.as_ref().map_err(Clone::clone).and(snapshot)
     }
 
-    /// Reconnects, so that SQLite rebuilds the WAL index. The old index would impose its size on a new file.
-    fn reset_index(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
+    /// Reconnects, which shows whether the database is open elsewhere. If not, SQLite rebuilds the
+    /// WAL index. The old index would impose its size on a new file.
+    fn reconnect(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
         let (readers, before, change) = (open.readers.clone(), open.observation, open.change);
+        let recorded = open.recorded;
         drop(open);
-        let open = OpenDatabase::new(readers).map_err(|error| {
+        let pin = IndexPin::take(readers.file().0, true);
+        let open = OpenDatabase::new(readers, &pin).map_err(|error| {
             self.replacement = Some(FileReplacement::default());
             refusal(&format!("the file may have been replaced or overwritten: {error}"))
         })?;
         let mut open = OpenDatabase { change, ..open };
+        if open.observation.wal == before.wal {
+            open.recorded = recorded;
+        } else if before.wal.frames > 0 && open.observation.wal.salt != before.wal.salt {
+            // The WAL has restarted while there was no guard.
+            self.tracker = Tracker::new(&open.readers);
+        }
         if open.observation.database != before.database {
             let ([database, _, index], [former_database, _, former_index]) =
                 (open.observation.inodes(), before.inodes());
@@ -244,7 +300,7 @@ impl WatchedDatabase {
 }
 
 impl OpenDatabase {
-    fn new(readers: Readers) -> Result<Self, PageReadError> {
+    fn new(readers: Readers, pin: &IndexPin) -> Result<Self, PageReadError> {
         let path = readers.file().0;
         let inode = inode(path)?;
         let open = || connection::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE, readers.file().1);
@@ -269,6 +325,8 @@ impl OpenDatabase {
         if observation.inodes()[0] != Some(inode) {
             return Err(refusal(REPLACED));
         }
+        let usage =
+            if index.usage() == FileUsage::Unknown { FileUsage::Unknown } else { pin.usage };
         Ok(Self {
             readers,
             guard,
@@ -283,7 +341,20 @@ impl OpenDatabase {
             checkpointed: 0,
             recorded: None,
             spare: None,
+            usage,
+            found_in_use: None,
         })
+    }
+
+    /// Whether the WAL or its index has content, and it is time to check for other connections.
+    fn may_be_abandoned(&self) -> bool {
+        let has_content = |wal: WalState| {
+            wal.frames > 0 || (wal.page_count > 0 && self.observation.has_precise_times())
+        };
+        self.usage != FileUsage::Unknown
+            && self.found_in_use.is_none_or(|time| time.elapsed() >= USAGE_INTERVAL)
+            && !self.index.has_other_user()
+            && self.index.state().is_ok_and(has_content)
     }
 
     /// Examines the files, and returns the updated [`Self::change`].
@@ -346,7 +417,8 @@ impl OpenDatabase {
         if (self.frames >= CHECKPOINT_FRAMES || is_large) && self.frames != self.checkpointed {
             self.checkpoint()?;
         }
-        if is_large && self.frames == self.checkpointed {
+        // A program that has lost its locks may be in a transaction, which needs the WAL.
+        if is_large && self.frames == self.checkpointed && self.index.has_other_user() {
             // This never waits. It has no effect if there are new frames, which the guard keeps from being copied.
             if checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_TRUNCATE).map_err(local)?
                 == (0, 0)
@@ -423,6 +495,18 @@ impl OpenDatabase {
         let copied = checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_PASSIVE);
         Ok(copied.map_err(local)?.1)
     }
+}
+
+/// Runs `read` on a connection of its own, and leaves no descriptor open.
+fn read_once<T>(
+    path: &Path,
+    scratch: &Path,
+    read: impl FnOnce(&mut PageReader) -> Result<T, PageReadError>,
+) -> Result<T, PageReadError> {
+    let pin = IndexPin::take(path, false);
+    let result = read(&mut Readers::of_file(path, scratch)?.page_reader()?);
+    pin.release();
+    result
 }
 
 /// Whether every page has the checksum that the commits imply.

@@ -119,13 +119,12 @@ impl PacedFile {
     /// # Errors
     /// The file cannot be created.
     pub fn create(path: &Path, cached: u64) -> io::Result<Self> {
-        Ok(Self {
-            file: File::create_new(path)?,
-            end: 0,
-            written_back: 0,
-            cached,
-            queued: CHUNK_BYTES,
-        })
+        Ok(Self::new(File::create_new(path)?, cached))
+    }
+
+    /// Like [`Self::create`], for an empty file that is already open.
+    pub fn new(file: File, cached: u64) -> Self {
+        Self { file, end: 0, written_back: 0, cached, queued: CHUNK_BYTES }
     }
 
     /// Sets whether this is the disk's only writer. If so, the file is written faster.
