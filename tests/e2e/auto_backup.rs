@@ -168,7 +168,7 @@ fn the_endpoint_may_come_from_the_environment_and_is_shown() {
         .start();
     node.execute(r#"["CREATE TABLE t (a)"]"#);
     assert_eq!(made(&node), 1);
-    assert!(server.object("daily/db").exists() && server.has_seen("POST", "aws:kms"));
+    assert!(server.object("daily/db").exists() && server.has_seen("PUT", "aws:kms"));
     let shown = node.get("/status?key=auto_backups.upload_destination").json();
     assert_eq!(shown, format!("{}/backups/daily/db", server.address));
 }
@@ -211,7 +211,7 @@ fn the_reason_for_a_missing_backup_is_reported() {
     let runtime = Runtime::new().unwrap();
     let server = runtime.block_on(Server::start());
     let folder = TempDir::new().unwrap();
-    server.plan(&[("POST", "uploads", Fault::Says(400, "ExpiredToken")); 1000]);
+    server.plan(&[("PUT", "", Fault::Says(400, "ExpiredToken")); 1000]);
     let node = Node::builder().flags(["-auto-backup", &bucket(&folder, &server)]).start();
     node.execute(r#"["CREATE TABLE t (a)"]"#);
     let failure = loop {

@@ -226,11 +226,12 @@ fn the_parameters_of_a_url_apply_to_every_file_below_it() {
     let before = manifest();
     assert!(before.contains("matches its manifest") && before.contains("gzip"), "{before}");
     node.execute(r#"["UPDATE t SET a = 'new'"]"#);
-    server.plan(&[("POST", "uploadId", Fault::Says(403, "AccessDenied"))]);
+    let announcement = ("PUT", ".manifest", Fault::Passes);
+    server.plan(&[announcement, ("PUT", "db.gz", Fault::Says(403, "AccessDenied"))]);
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");
     assert_eq!(manifest().lines().next(), before.lines().next());
     let denied = Fault::Says(403, "AccessDenied");
-    server.plan(&[("HEAD", "db.gz", denied), ("POST", "uploadId", denied)]);
+    server.plan(&[("HEAD", "db.gz", denied), announcement, ("PUT", "db.gz", denied)]);
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");
     assert!(manifest().contains("matches its manifest"));
     server.plan(&[

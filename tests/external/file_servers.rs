@@ -102,6 +102,7 @@ impl Server {
         })
     }
 
+    /// With TLS, the server is behind a proxy that terminates it.
     fn webdav(uses_tls: bool) -> Self {
         Self::start(|desk, address| {
             let (here, authority) = (desk.name("server"), Authority::create());
@@ -110,18 +111,25 @@ impl Server {
                 "cp {}/* server; echo ada:$(openssl passwd -apr1 {PASSWORD}) > server/users",
                 authority.path("")
             ));
-            let modules = "mpm_event authn_core authn_file authz_core authz_user auth_basic dav dav_fs dir autoindex ssl";
+            let modules = "mpm_event authn_core authn_file authz_core authz_user auth_basic dav dav_fs dir autoindex ssl proxy proxy_http";
             let mut config = String::new();
             config.extend(modules.split(' ').map(|name| {
                 format!("LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so\n")
             }));
-            let (scheme, tls) = if uses_tls { ("webdavs", "on") } else { ("webdav", "off") };
+            let scheme = if uses_tls { "webdavs" } else { "webdav" };
             config.push_str(&format!(
                 "ServerRoot {here}\nServerName localhost\nListen {address}\nPidFile pid\nDefaultRuntimeDir .\nErrorLog log\n\
-                 DocumentRoot {}\nDavLockDB locks\nSSLEngine {tls}\nSSLCertificateFile store.pem\nSSLCertificateKeyFile store.key\n\
+                 DocumentRoot {}\nDavLockDB locks\nSSLCertificateFile store.pem\nSSLCertificateKeyFile store.key\n\
                  <Location />\nDav On\nOptions +Indexes\nAuthType Basic\nAuthName rq\nAuthUserFile users\nRequire valid-user\n</Location>\n",
                 desk.name("disk")
             ));
+            if uses_tls {
+                let (backend, _) = free_addresses();
+                config.push_str(&format!(
+                    "Listen {backend}\n<VirtualHost {address}>\nSSLEngine on\nProxyPreserveHost On\n\
+                     ProxyPass / http://{backend}/ nocanon\n</VirtualHost>\n"
+                ));
+            }
             let mut command = Command::new("apache2");
             command.arg("-X");
             (command, config, format!("{scheme}://ada@{{address}}/{{name}}?ca-file={here}/ca.pem"))

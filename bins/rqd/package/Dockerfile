@@ -20,6 +20,11 @@ ARG RQ_COMMIT=unknown
 RUN cargo build --locked --release --package rqd --package rqctl --package rqsh
 
 FROM ${BASE_IMAGE}
+# SFTP needs ssh, and ssh needs a name for its user. A base image without apt-get must bring its own ssh.
+RUN if ! command -v ssh && command -v apt-get; then \
+      apt-get update && apt-get install --yes --no-install-recommends openssh-client && rm -r /var/lib/apt/lists/*; \
+    fi
+RUN id 1000 2>/dev/null || echo 'rq:x:1000:1000:rq:/rqlite/file:/bin/sh' >>/etc/passwd
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /source/LICENSE /usr/share/doc/rq/copyright
 COPY --from=build /source/target/release/rqd /source/target/release/rqctl /source/target/release/rqsh \

@@ -178,6 +178,7 @@ dockerfile() {
   replace_container
   has_notes 'first\+second'
   prints '^1000$' docker exec rq id -u
+  prints '^rq$' docker exec rq id -un
   docker exec rq rqctl status --profile here
 }
 

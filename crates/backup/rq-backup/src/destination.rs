@@ -175,8 +175,7 @@ impl Destination {
             before_commit()?;
             if self.id_key().is_none() {
                 let path = blob.local_path().unwrap_or(Path::new(name));
-                // Not cancelled by a shutdown, so that the file and its description stay consistent.
-                upload.commit().await?;
+                commit_despite_shutdown(&mut upload, stop).await?;
                 let timestamp = time.as_millisecond();
                 let file = MetadataFile { id, timestamp, name: path.to_owned(), cluster };
                 let json = serde_json::to_vec(&file).map_err(|it| Error::file(path)(it.into()))?;
@@ -250,6 +249,21 @@ impl Destination {
             );
         }
         Ok(past.pop().or_else(|| future.pop()))
+    }
+}
+
+/// Commits even during a shutdown, so that the file and its description stay consistent. A single
+/// request is the first contact with a server that may hang, so it gets only a short time.
+async fn commit_despite_shutdown(upload: &mut Upload, stop: &mut Stop) -> Result<(), Error> {
+    let is_single_request = upload.is_single_request();
+    let expired = async {
+        let stopped = unless_stopped(stop, std::future::pending()).await;
+        tokio::time::sleep(ABORT_TIMEOUT).await;
+        stopped
+    };
+    tokio::select! {
+        committed = upload.commit() => Ok(committed?),
+        stopped = expired, if is_single_request => stopped,
     }
 }
 

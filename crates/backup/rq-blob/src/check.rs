@@ -5,16 +5,20 @@ use std::{io, process};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use crate::{Blob, BlobStore, Error, UploadOptions, Version, blob::Location, cloud::Conditions};
+use crate::{
+    Blob, BlobStore, Error, Provider, UploadOptions, Version, blob::Location, cloud::Conditions,
+};
 
 const CONTENT: Bytes = Bytes::from_static(b"A temporary object of rq, which can be deleted.\n");
+/// The upload to a file server repeats [`CONTENT`] this often, so that it takes many SFTP requests.
+const STREAM_REPEATS: usize = 8192;
 
 /// An operation that a store must support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Writing a small object.
     Write,
-    /// Reading a part of it.
+    /// Reading it, its size, and a part of it.
     Read,
     /// Listing it immediately.
     List,
@@ -73,26 +77,25 @@ impl BlobStore {
             Location::Local(_) => None,
         };
         let read = async {
-            require(blob.read_range(2..11).await? == CONTENT[2..11], &blob, "its content differs")
+            let (part, whole, info) =
+                tokio::try_join!(blob.read_range(2..11), blob.get(), blob.info())?;
+            let is_intact = part == CONTENT[2..11]
+                && whole.is_some_and(|whole| whole.content == CONTENT)
+                && info.bytes == CONTENT.len() as u64;
+            require(is_intact, &blob, "its content differs")
         };
         let list = async {
             let is_listed = store.list().await?.iter().any(|it| it.name == name);
             require(is_listed, &blob, "it is not listed; the store must be strongly consistent")
         };
-        let upload = async {
-            let mut upload = multipart.upload(UploadOptions::default()).await?;
-            let sent = async { upload.write(CONTENT).await.and(upload.commit().await) }.await;
-            if sent.is_err() {
-                drop(upload.abort().await);
-            }
-            sent.map(|()| Support::Full)
-        };
         let delete = async {
             tokio::try_join!(blob.delete(), conditional.delete(), multipart.delete())?;
             Ok(Support::Full)
         };
-        let (read, list, conditions, upload) =
-            tokio::join!(read, list, check_conditions(&conditional), upload);
+        // Some servers cannot list a directory while files in it are renamed.
+        let (read, list) = tokio::join!(read, list);
+        let (conditions, upload) =
+            tokio::join!(check_conditions(&conditional), check_multipart(&multipart));
         let results = [
             (Operation::Write, Ok(adapted.map_or(Support::Full, Support::Adapted))),
             (Operation::Read, read),
@@ -123,6 +126,22 @@ impl BlobStore {
             _ => Ok(()),
         }
     }
+}
+
+async fn check_multipart(blob: &Blob) -> Result<Support, Error> {
+    let is_stream = blob.0.provider().is_some_and(Provider::is_file_server);
+    let content = if is_stream { CONTENT.repeat(STREAM_REPEATS).into() } else { CONTENT };
+    let mut upload = blob.upload(UploadOptions::default()).await?;
+    let sending = async {
+        upload.write(content).await?;
+        upload.send_buffer().await?;
+        upload.commit().await
+    };
+    let sent = sending.await;
+    if sent.is_err() {
+        drop(upload.abort().await);
+    }
+    sent.map(|()| Support::Full)
 }
 
 /// Tests both outcomes of both conditions. A store may ignore them, or refuse them although they hold.

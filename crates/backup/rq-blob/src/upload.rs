@@ -1,4 +1,5 @@
 //! Writes a blob as a stream: a temporary file locally, a multipart upload in a bucket.
+//! An object that fits into one part is sent as a single request, by the commit.
 
 use std::{
     collections::VecDeque,
@@ -8,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use object_store::{Attributes, MultipartUpload, PutPayload, path::Path as Key};
+use object_store::{Attributes, MultipartUpload, PutOptions, PutPayload, path::Path as Key};
 use tokio::task::JoinSet;
 
 use crate::{
@@ -81,14 +82,15 @@ enum Sink {
         overwrite: bool,
     },
     Cloud {
-        upload: Box<dyn MultipartUpload>,
+        /// `None` until the first part is sent.
+        upload: Option<Box<dyn MultipartUpload>>,
         in_flight: JoinSet<object_store::Result<()>>,
         concurrency: usize,
         object: Box<Object>,
     },
 }
 
-/// The destination of a multipart upload.
+/// The destination of an upload.
 struct Object {
     bucket: Bucket,
     key: Key,
@@ -98,6 +100,14 @@ struct Object {
 impl Object {
     fn has_part_limit(&self) -> bool {
         !self.bucket.provider.is_file_server()
+    }
+
+    async fn put(&self, content: &PutPayload) -> Result<(), Error> {
+        let Self { bucket, key, attributes } = self;
+        let stored = bucket.request(|store| async move {
+            store.put_opts(key, content.clone(), PutOptions::from(attributes.clone())).await
+        });
+        stored.await.map(drop)
     }
 
     async fn start(&self) -> Result<Box<dyn MultipartUpload>, Error> {
@@ -145,7 +155,7 @@ impl Upload {
                     key: key.clone(),
                     attributes: bucket.data_attributes(metadata),
                 });
-                let (upload, in_flight) = (object.start().await?, JoinSet::new());
+                let (upload, in_flight) = (None, JoinSet::new());
                 let part_bytes =
                     if bucket.provider.is_file_server() { STREAM_PART_BYTES } else { part_bytes };
                 let part_bytes = usize::try_from(part_bytes).unwrap_or(usize::MAX);
@@ -174,6 +184,9 @@ impl Upload {
     pub async fn write(&mut self, chunk: Bytes) -> Result<(), Error> {
         self.buffered_bytes += chunk.len();
         self.buffer.push_back(chunk);
+        if self.is_single_request() && self.buffered_bytes <= self.part_bytes {
+            return Ok(());
+        }
         while self.buffered_bytes >= self.part_bytes {
             self.send(self.part_bytes).await?;
         }
@@ -181,14 +194,16 @@ impl Upload {
     }
 
     /// Sends the remaining data and waits until it is stored, so that [`commit`](Self::commit) is quick. Do not write
-    /// afterwards: only the last part may be short.
+    /// afterwards: only the last part may be short. A [single request](Self::is_single_request) is
+    /// left to the commit.
     pub async fn finish_writing(&mut self) -> Result<(), Error> {
-        if self.buffered_bytes > 0 {
-            self.send(self.buffered_bytes).await?;
+        if self.buffered_bytes > 0 && !self.is_single_request() {
+            self.send_buffer().await?;
         }
         match &mut self.sink {
             Sink::Local { path, writer, .. } => with_writer(path, writer, File::sync_all).await,
-            Sink::Cloud { in_flight, upload, object, .. } => {
+            Sink::Cloud { upload: None, .. } => Ok(()),
+            Sink::Cloud { in_flight, upload: Some(upload), object, .. } => {
                 wait_until_fewer(in_flight, 1).await?;
                 if object.bucket.provider.is_file_server() {
                     // An empty part ends the stream, which must not stay open until the commit.
@@ -197,6 +212,16 @@ impl Upload {
                 Ok(())
             }
         }
+    }
+
+    /// Whether the data so far fits into one request to an object store.
+    pub fn is_single_request(&self) -> bool {
+        matches!(self.sink, Sink::Cloud { upload: None, .. })
+    }
+
+    /// Sends the buffered data as the last part, even if a single request would suffice.
+    pub(crate) async fn send_buffer(&mut self) -> Result<(), Error> {
+        self.send(self.buffered_bytes).await
     }
 
     /// The temporary file of a local upload. It is complete after [`finish_writing`](Self::finish_writing).
@@ -227,7 +252,11 @@ impl Upload {
                 let file = file.take();
                 local::run(path, move |_| commit(file.ok_or_else(failed_earlier)?)).await
             }
-            Sink::Cloud { upload, .. } => Ok(upload.complete().await.map(drop)?),
+            Sink::Cloud { upload: Some(upload), .. } => Ok(upload.complete().await.map(drop)?),
+            Sink::Cloud { object, .. } if self.parts == 0 => {
+                object.put(&self.buffer.iter().cloned().collect()).await
+            }
+            Sink::Cloud { object, .. } => Err(Error::file(object.key.as_ref())(failed_earlier())),
         }
     }
 
@@ -240,7 +269,8 @@ impl Upload {
             Sink::Local { path, file, .. } => {
                 local::run(&path, move |_| file.map_or(Ok(()), AtomicFile::discard)).await
             }
-            Sink::Cloud { mut upload, mut in_flight, .. } => {
+            Sink::Cloud { upload: None, .. } => Ok(()),
+            Sink::Cloud { upload: Some(mut upload), mut in_flight, .. } => {
                 in_flight.shutdown().await;
                 Ok(upload.abort().await?)
             }
@@ -268,9 +298,10 @@ impl Upload {
             }
             Sink::Cloud { upload, in_flight, concurrency, object } => {
                 self.parts += 1;
-                if self.parts == 1 {
+                let Some(upload) = upload else {
+                    let upload = upload.insert(object.start().await?);
                     return object.send_first(upload, part.into_iter().collect()).await;
-                }
+                };
                 if object.has_part_limit() && !self.has_expected_size && grows_after(self.parts) {
                     self.part_bytes *= 2;
                 }
@@ -336,6 +367,13 @@ mod tests {
         upload.commit().await.unwrap();
         assert_eq!(blob.info().await.unwrap().bytes, bytes as u64);
         (upload.parts, upload.part_bytes)
+    }
+
+    #[tokio::test]
+    async fn what_fits_into_one_part_is_not_uploaded_in_parts() {
+        for (bytes, expected) in [(0, 0), (1, 0), (2, 2)] {
+            assert_eq!(parts(bytes, false).await.0, expected);
+        }
     }
 
     #[tokio::test]

@@ -80,7 +80,7 @@ async fn respond(
             *response.status_mut() = StatusCode::CREATED;
         }
         (&Method::PUT, None) if !query.contains("comp=blocklist") => {
-            blobs.insert(name.clone(), (body, None));
+            blobs.insert(name.clone(), (body, head.headers.get(ID).cloned()));
             *response.status_mut() = StatusCode::CREATED;
         }
         (&Method::PUT, None) => {

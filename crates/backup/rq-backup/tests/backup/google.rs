@@ -43,6 +43,7 @@ async fn a_backup_is_stored_once_and_restored() {
     node.wait_idle().await;
     assert_eq!(node.backups.status().upload_destination, "gs://backups/daily/db.gz");
     assert_eq!(node.stop().await.num_uploads_ok, 1);
+    assert!(!server.has_seen("POST", "uploads"), "a small backup is a single request");
 
     let node = Node::start(&config(&server, &credentials), &data);
     node.until(|counts| counts.num_uploads_skipped_id == 1).await;

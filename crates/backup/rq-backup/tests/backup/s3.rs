@@ -76,7 +76,7 @@ async fn a_store_that_is_overloaded_for_seconds_gets_the_backup() {
     let server = Server::start().await;
     let data = MockDatabase::at(12);
     // Fail more often than a request is normally retried.
-    let slow = ("PUT", "partNumber=1", Fault::Says(503, "SlowDown"));
+    let slow = ("PUT", "daily/db", Fault::Says(503, "SlowDown"));
     server.plan(&[slow; 12]);
     let node = Node::start(&config(&server, ""), &data);
     let counts = node.until(|counts| counts.num_uploads_ok + counts.num_uploads_fail > 0).await;
@@ -99,7 +99,7 @@ async fn the_status_explains_a_store_error_until_it_clears() {
         (Fault::Says(404, "NoSuchBucket"), "there is no such bucket"),
     ] {
         let before = node.backups.counts();
-        server.plan(&[("POST", "uploads", fault); 1000]);
+        server.plan(&[("PUT", "daily/db", fault); 1000]);
         data.change.fetch_add(1, SeqCst);
         node.until(|counts| counts.num_uploads_fail > before.num_uploads_fail).await;
         let failure = node.backups.status().last_error.unwrap();
@@ -213,8 +213,8 @@ async fn server_side_encryption_is_requested() {
     node.until(|counts| counts.num_uploads_ok > 0).await;
     node.stop().await;
     assert!(
-        server.has_seen("POST", r#"[Some("aws:kms"), Some("mine")]"#)
-            || server.has_seen("POST", r#"[Some("aws:kms"), Some(Sensitive)]"#)
+        server.has_seen("PUT", r#"[Some("aws:kms"), Some("mine")]"#)
+            || server.has_seen("PUT", r#"[Some("aws:kms"), Some(Sensitive)]"#)
     );
 }
 

@@ -17,12 +17,13 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use object_store::{
-    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,
-    ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
-    path::Path as Key,
+    CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
+    ObjectMeta, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult,
+    Result, path::Path as Key,
 };
 use percent_encoding::percent_decode_str;
 use rq_sync::lock;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::{file_upload::FileUpload, http::UPLOAD_RATE_MIN};
 use crate::OpenError;
@@ -50,6 +51,20 @@ pub(super) trait FileServer: fmt::Debug + Send + Sync + 'static {
     async fn is_directory(&self, key: &Key) -> Result<bool>;
     /// Creates a directory in an existing one.
     async fn create_directory(&self, key: &Key) -> Result<()>;
+    /// Waits until another file may be opened, if the server limits their number.
+    async fn admit(&self, _: Transfer) -> Option<OwnedSemaphorePermit> {
+        None
+    }
+    /// Closes the connection that the operations share, if there is one.
+    async fn disconnect(&self) {}
+}
+
+/// The purpose for which a file is opened.
+#[derive(Clone, Copy)]
+pub(super) enum Transfer {
+    Download,
+    SmallUpload,
+    StreamedUpload,
 }
 
 /// The `USER@HOST:PORT` of a URL.
@@ -105,7 +120,7 @@ impl FileStore {
     async fn prepare(&self, key: &Key) -> Result<Key> {
         let directory = parent(key);
         if !lock(&self.directories).contains(&directory) {
-            in_time(0, self.create_directories(directory.clone())).await?;
+            in_time(&*self.server, 0, self.create_directories(directory.clone())).await?;
             lock(&self.directories).insert(directory.clone());
         }
         Ok(Key::parse(format!("{directory}/.upload-{:016x}", fastrand::u64(..)))?)
@@ -130,7 +145,7 @@ impl FileStore {
 
     /// Gives a complete temporary file its name.
     pub(super) async fn commit(&self, temporary: &Key, key: &Key) -> Result<PutResult> {
-        in_time(0, self.server.rename(temporary, key)).await?;
+        in_time(&*self.server, 0, self.server.rename(temporary, key)).await?;
         Ok(PutResult { e_tag: None, version: None, extensions: Default::default() })
     }
 
@@ -138,7 +153,7 @@ impl FileStore {
     pub(super) async fn discard(&self, temporary: &Key) -> Result<()> {
         // The upload may have failed because its directory was deleted.
         lock(&self.directories).clear();
-        match in_time(0, self.server.remove(temporary)).await {
+        match in_time(&*self.server, 0, self.server.remove(temporary)).await {
             Err(Error::NotFound { .. }) => Ok(()),
             removed => removed,
         }
@@ -161,8 +176,11 @@ impl ObjectStore for FileStore {
             return Err(self.not_implemented("conditional write"));
         }
         let (temporary, length) = (self.prepare(key).await?, payload.content_length());
+        let permit = self.server.admit(Transfer::SmallUpload).await;
         let writing = self.server.write(&temporary, stream::iter(payload).boxed(), Some(length));
-        let stored = match in_time(length, writing).await {
+        let written = in_time(&*self.server, length, writing).await;
+        drop(permit);
+        let stored = match written {
             Ok(()) => self.commit(&temporary, key).await,
             Err(error) => Err(error),
         };
@@ -178,11 +196,23 @@ impl ObjectStore for FileStore {
         key: &Key,
         _: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        Ok(Box::new(FileUpload::start(self.clone(), self.prepare(key).await?, key.clone())))
+        let temporary = self.prepare(key).await?;
+        let permit = self.server.admit(Transfer::StreamedUpload).await;
+        Ok(Box::new(FileUpload::start(self.clone(), temporary, key.clone(), permit)))
     }
 
     async fn get_opts(&self, key: &Key, options: GetOptions) -> Result<GetResult> {
-        in_time(0, self.server.read(key, options)).await
+        let permit = self.server.admit(Transfer::Download).await;
+        let mut result = in_time(&*self.server, 0, self.server.read(key, options)).await?;
+        let (meta, range) = (result.meta.clone(), result.range.clone());
+        let attributes = std::mem::take(&mut result.attributes);
+        // The file stays open as long as its stream.
+        let chunks =
+            stream::unfold((result.into_stream(), permit), async |(mut chunks, permit)| {
+                Some((chunks.next().await?, (chunks, permit)))
+            });
+        let payload = GetResultPayload::Stream(chunks.fuse().boxed());
+        Ok(GetResult { payload, meta, range, attributes, extensions: Default::default() })
     }
 
     fn delete_stream(
@@ -192,7 +222,7 @@ impl ObjectStore for FileStore {
         let server = Arc::clone(&self.server);
         let remove = move |key: Key| {
             let server = Arc::clone(&server);
-            async move { in_time(0, server.remove(&key)).await.map(|()| key) }
+            async move { in_time(&*server, 0, server.remove(&key)).await.map(|()| key) }
         };
         keys.and_then(remove).boxed()
     }
@@ -212,7 +242,12 @@ impl ObjectStore for FileStore {
     async fn list_with_delimiter(&self, prefix: Option<&Key>) -> Result<ListResult> {
         /// The size of the listing of a day's restore points.
         const LISTING_BYTES: usize = 16 << 20;
-        in_time(LISTING_BYTES, self.server.list(&prefix.cloned().unwrap_or_default())).await
+        in_time(
+            &*self.server,
+            LISTING_BYTES,
+            self.server.list(&prefix.cloned().unwrap_or_default()),
+        )
+        .await
     }
 
     async fn copy_opts(&self, _: &Key, _: &Key, _: CopyOptions) -> Result<()> {
@@ -237,13 +272,18 @@ pub(super) fn not_found(key: &Key) -> Error {
     Error::NotFound { path: key.to_string(), source: "no such file".into() }
 }
 
-/// Limits the duration of an operation that transfers this many bytes.
+/// Limits the duration of an operation that transfers this many bytes. A connection on which an
+/// operation has timed out is not reused.
 pub(super) async fn in_time<T>(
+    server: &dyn FileServer,
     bytes: usize,
     operation: impl Future<Output = Result<T>>,
 ) -> Result<T> {
     let timeout = RESPONSE_TIMEOUT + Duration::from_secs(bytes as u64 / UPLOAD_RATE_MIN);
     let result = tokio::time::timeout(timeout, operation).await;
+    if result.is_err() {
+        server.disconnect().await;
+    }
     result.map_err(|_| failure(format!("no response within {} s", timeout.as_secs())))?
 }
 

@@ -13,7 +13,7 @@ use object_store::{
     UploadPart, path::Path as Key,
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{OwnedSemaphorePermit, mpsc, oneshot},
     task::AbortHandle,
 };
 
@@ -39,13 +39,17 @@ pub(super) struct FileUpload {
 }
 
 impl FileUpload {
-    pub(super) fn start(store: FileStore, temporary: Key, key: Key) -> Self {
+    pub(super) fn start(
+        store: FileStore,
+        temporary: Key,
+        key: Key,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Self {
         let (parts, mut queue) = mpsc::unbounded_channel::<Part>();
         let (server, name) = (Arc::clone(&store.server), temporary.clone());
         let task = tokio::spawn(async move {
-            // The first part may take long to produce, and a server does not wait for it.
-            let first = stream::iter(queue.recv().await);
-            let parts = first.chain(stream::poll_fn(move |context| queue.poll_recv(context)));
+            let _permit = permit;
+            let parts = stream::poll_fn(move |context| queue.poll_recv(context));
             let content = parts.flat_map(|(part, taken)| {
                 taken.send(()).unwrap_or_default();
                 stream::iter(part)
@@ -76,12 +80,14 @@ impl MultipartUpload for FileUpload {
             Some(parts) if part.content_length() > 0 => drop(parts.send((part, taken))),
             _ => self.parts = None,
         }
-        Box::pin(in_time(BUFFERED_BYTES, async move {
+        let server = Arc::clone(&self.store.server);
+        let handover = async move {
             tokio::select! {
                 Ok(()) = is_taken => Ok(()),
                 outcome = outcome => outcome.map_err(|error| duplicate(&error)),
             }
-        }))
+        };
+        Box::pin(async move { in_time(&*server, BUFFERED_BYTES, handover).await })
     }
 
     async fn complete(&mut self) -> Result<PutResult> {

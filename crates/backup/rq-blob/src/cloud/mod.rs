@@ -13,6 +13,7 @@ mod file_upload;
 mod gcs;
 mod http;
 mod listing;
+mod propfind;
 mod s3;
 pub(crate) mod settings;
 mod sftp;

@@ -20,23 +20,24 @@ use object_store::{
 use openssh_sftp_client::{
     Error as SftpError, Sftp, error::SftpErrorKind, file::File, metadata::MetaData,
 };
-use tokio::io::AsyncSeekExt as _;
+use tokio::{io::AsyncSeekExt as _, sync::OwnedSemaphorePermit};
 
 use super::{
     bucket::Connector,
-    file_server::{Address, FileServer, FileStore, failure, in_time, not_found},
+    file_server::{Address, FileServer, FileStore, Transfer, failure, in_time, not_found},
     settings::{StoreSettings, Variables},
     ssh::SshClient,
 };
 use crate::OpenError;
 
-/// The data in one request. Every server accepts this much.
-const BLOCK_BYTES: u32 = 32 << 10;
+/// The data in one request. Unless the server announces its limits, the library splits a larger
+/// block, and sends the rest after later blocks. Some servers accept writes only in order.
+const BLOCK_BYTES: u32 = 20 << 10;
 /// The requests of a transfer that are in flight, so that latency does not limit its throughput.
-const BLOCKS_IN_FLIGHT: usize = 64;
+const BLOCKS_IN_FLIGHT: usize = 100;
 const FILE_MODE: u16 = 0o600;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct SftpServer(Arc<SshClient>);
 
 /// Returns the function that builds the client.
@@ -88,15 +89,14 @@ impl FileServer for SftpServer {
             Some(range) => range.as_range(meta.size).map_err(|error| failure(error.to_string()))?,
             None => 0..meta.size,
         };
-        let (key, end) = (key.clone(), range.end);
+        let (server, key, end) = (self.clone(), key.clone(), range.end);
         let blocks = stream::iter(range.clone().step_by(BLOCK_BYTES as usize)).map(move |start| {
-            let (key, reading) = (
-                key.clone(),
-                read_block(file.clone(), start..end.min(start + u64::from(BLOCK_BYTES))),
-            );
-            in_time(BLOCK_BYTES as usize * BLOCKS_IN_FLIGHT, async move {
-                reading.await.map_err(|error| explain(&key, &error))
-            })
+            let (server, key) = (server.clone(), key.clone());
+            let reading = read_block(file.clone(), start..end.min(start + u64::from(BLOCK_BYTES)));
+            async move {
+                let reading = async { reading.await.map_err(|error| explain(&key, &error)) };
+                in_time(&server, BLOCK_BYTES as usize * BLOCKS_IN_FLIGHT, reading).await
+            }
         });
         let payload = GetResultPayload::Stream(blocks.buffered(BLOCKS_IN_FLIGHT).boxed());
         Ok(GetResult {
@@ -179,6 +179,14 @@ impl FileServer for SftpServer {
     async fn create_directory(&self, key: &Key) -> Result<()> {
         self.run(key, |session, path| async move { session.fs().create_dir(path).await }).await
     }
+
+    async fn admit(&self, transfer: Transfer) -> Option<OwnedSemaphorePermit> {
+        Some(self.0.admit(transfer).await)
+    }
+
+    async fn disconnect(&self) {
+        self.0.close().await;
+    }
 }
 
 async fn read_block(mut file: File, mut range: Range<u64>) -> Result<Bytes, SftpError> {
@@ -254,5 +262,21 @@ fn explain(key: &Key, error: &SftpError) -> Error {
             message.get().0
         )),
         _ => failure(format!("the connection to the SFTP server failed: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use object_store::ObjectStoreExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_session_that_timed_out_is_not_reused() {
+        let client = SshClient::stalled().await;
+        let store = FileStore::new(SftpServer(Arc::clone(&client)));
+        let error = store.get(&Key::from("backup")).await.unwrap_err();
+        assert!(error.to_string().contains("no response within"), "{error}");
+        assert!(!client.is_connected().await);
     }
 }

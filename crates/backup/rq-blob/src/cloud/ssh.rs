@@ -15,11 +15,12 @@ use rq_sync::lock;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::{Child, ChildStderr, Command},
+    sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
 
 use super::{
-    file_server::{Address, failure},
+    file_server::{Address, Transfer, failure},
     settings::{StoreSettings, given},
 };
 use crate::blocking::RUNTIME;
@@ -44,6 +45,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(40);
 const FAILURE_LIFETIME: Duration = Duration::from_millis(900);
 /// How many of the last lines of `ssh` an error shows.
 const MESSAGE_LINES: usize = 3;
+/// How many files may be open for each kind of [`Transfer`]; some servers allow 20 in all. The limits
+/// are separate, so that long transfers do not hold up the head of an archive.
+const OPEN_FILES_MAX: [usize; 3] = [8, 4, 2];
 
 static CLIENTS: Mutex<BTreeMap<Vec<String>, Arc<SshClient>>> = Mutex::new(BTreeMap::new());
 
@@ -52,6 +56,7 @@ static CLIENTS: Mutex<BTreeMap<Vec<String>, Arc<SshClient>>> = Mutex::new(BTreeM
 pub(super) struct SshClient {
     arguments: Vec<String>,
     state: tokio::sync::Mutex<ConnectionState>,
+    open_files: [Arc<Semaphore>; 3],
 }
 
 #[derive(Debug, Default)]
@@ -76,7 +81,8 @@ impl SshClient {
         let host = address.host.trim_matches(['[', ']']);
         let arguments = flags.chain(["-s", "--", host, "sftp"]).map(str::to_owned).collect();
         let new = |arguments: &Vec<String>| {
-            Arc::new(Self { arguments: arguments.clone(), state: Default::default() })
+            let open_files = OPEN_FILES_MAX.map(|limit| Arc::new(Semaphore::new(limit)));
+            Arc::new(Self { arguments: arguments.clone(), state: Default::default(), open_files })
         };
         Arc::clone(lock(&CLIENTS).entry(arguments).or_insert_with_key(new))
     }
@@ -104,6 +110,20 @@ impl SshClient {
                 }
                 Err(message) => *state = ConnectionState::Failed(Instant::now(), message),
             }
+        }
+    }
+
+    /// Waits until another file may be opened.
+    pub(super) async fn admit(&self, transfer: Transfer) -> OwnedSemaphorePermit {
+        let semaphore = Arc::clone(&self.open_files[transfer as usize]);
+        semaphore.acquire_owned().await.expect("the semaphore is never closed")
+    }
+
+    /// Ends the current session, which fails all its requests.
+    pub(super) async fn close(&self) {
+        let mut state = self.state.lock().await;
+        if matches!(&*state, ConnectionState::Open(..)) {
+            *state = ConnectionState::Closed;
         }
     }
 
@@ -161,6 +181,8 @@ fn explain(message: &str) -> Error {
         failure(format!(
             "{message} Connect once with ssh as this user, and check the server's fingerprint"
         ))
+    } else if message.contains("No user exists for uid") {
+        failure(format!("{message}; ssh needs an entry for this user in /etc/passwd"))
     } else if message.contains("Permission denied (") {
         let advice = "Use a key in the agent, in ~/.ssh/config or in the setting key-path; passwords are not supported";
         Error::Unauthenticated {
@@ -169,5 +191,28 @@ fn explain(message: &str) -> Error {
         }
     } else {
         failure(message)
+    }
+}
+
+#[cfg(test)]
+impl SshClient {
+    /// A client whose server completes the handshake, and then never responds.
+    pub(super) async fn stalled() -> Arc<Self> {
+        const VERSION_PACKET: &[u8] = &[0, 0, 0, 5, 2, 0, 0, 0, 3];
+        use tokio::io::AsyncReadExt as _;
+
+        let mut command = Command::new("sleep");
+        let mut child =
+            command.arg("600").stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let responses = VERSION_PACKET.chain(child.stdout.take().unwrap());
+        let session = Sftp::new(tokio::io::sink(), responses, SftpOptions::new()).await.unwrap();
+        let client =
+            Self::shared(&Address::parse("127.0.0.1:1").unwrap(), &StoreSettings::default());
+        *client.state.lock().await = ConnectionState::Open(Box::new(child), Arc::new(session));
+        client
+    }
+
+    pub(super) async fn is_connected(&self) -> bool {
+        matches!(*self.state.lock().await, ConnectionState::Open(..))
     }
 }
