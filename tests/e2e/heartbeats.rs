@@ -16,6 +16,10 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Starts a monitor that responds with `status`. Returns its URL and its request lines.
 fn monitor(status: u16) -> (String, Receiver<String>) {
+    monitor_with_body(status, "OK")
+}
+
+fn monitor_with_body(status: u16, body: &'static str) -> (String, Receiver<String>) {
     let (listener, (sender, requests)) =
         (TcpListener::bind("127.0.0.1:0").unwrap(), mpsc::channel());
     let url = format!("http://{}/hunter2", listener.local_addr().unwrap());
@@ -23,7 +27,7 @@ fn monitor(status: u16) -> (String, Receiver<String>) {
         for mut client in listener.incoming().flatten() {
             let lines = BufReader::new(&client).lines().map_while(Result::ok);
             drop(sender.send(lines.take_while(|line| !line.is_empty()).collect()));
-            drop(write!(client, "HTTP/1.1 {status} Status\r\nConnection: close\r\n\r\n"));
+            drop(write!(client, "HTTP/1.1 {status} Status\r\nConnection: close\r\n\r\n{body}"));
         }
     });
     (url, requests)
@@ -82,4 +86,15 @@ fn a_node_is_silent_while_its_archive_fails() {
     desk.ok("rm disk");
     assert!(requests.recv_timeout(TIMEOUT).is_ok(), "{}", node.log());
     assert!(!node.log().contains("hunter2"));
+}
+
+#[test]
+fn a_heartbeat_to_an_unknown_check_gets_a_warning() {
+    let desk = Desk::new();
+    watcher::create(&desk, &["a.db"]);
+    for (body, warns) in [("OK", false), ("OK (not found)", true)] {
+        let (url, _) = monitor_with_body(200, body);
+        let output = desk.ok(&format!("{} --once -q --heartbeat-url {url}", watcher::WATCH));
+        assert_eq!(output.contains("no such check"), warns, "{output}");
+    }
 }

@@ -115,6 +115,12 @@ mod replaced_file;
 /// `archive watch` of a directory, and with a command.
 mod watcher;
 
+/// An application runs under `archive watch` as it does alone.
+mod watched_application;
+
+/// `archive watch` on stale and shared volumes.
+mod watched_deploys;
+
 /// The heartbeats of the watcher and of a cluster.
 mod heartbeats;
 

@@ -8,8 +8,8 @@ use rustix::process::Signal;
 
 use crate::{desk::Desk, members::wait};
 
-const WATCH: &str = "rqctl archive watch data vault";
-const SQLITE: &str = "sqlite3 -cmd '.timeout 60000'";
+pub(crate) const WATCH: &str = "rqctl archive watch data vault";
+pub(crate) const SQLITE: &str = "sqlite3 -cmd '.timeout 60000'";
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates databases below `data`, each with its name as the only row.
@@ -32,12 +32,12 @@ pub(crate) fn wait_for(watcher: &Process, text: &str) {
     wait(text, || watcher.stderr().concat().contains(text));
 }
 
-fn stop(mut watcher: Process, code: i32) {
+pub(crate) fn stop(mut watcher: Process, code: i32) {
     watcher.signal(Signal::TERM);
     assert_eq!(watcher.wait(TIMEOUT).code(), Some(code), "{:?}", watcher.stderr());
 }
 
-fn archived(desk: &Desk, name: &str) -> String {
+pub(crate) fn archived(desk: &Desk, name: &str) -> String {
     desk.run(&format!("rm -f out.db*; rqctl restore run 'vault/{name}' --to out.db -q; sqlite3 out.db 'SELECT group_concat(v) FROM t'")).1
 }
 
@@ -157,6 +157,11 @@ fn commits_that_a_rename_leaves_behind_are_reported() {
     wait_for(&watcher, "archiving 1 database");
     desk.ok("mv data/a.db data/b.db");
     wait_for(&watcher, "a.db-wal still has commits");
+    stop(watcher, 1);
+
+    desk.ok("mv data/b.db data/a.db");
+    desk.ok(&format!("{WATCH} --once"));
+    assert_eq!(archived(&desk, "a.db"), "2");
 }
 
 #[test]

@@ -31,6 +31,12 @@ mod minio;
 /// Backups and archives on OpenSSH's SFTP server and Apache's WebDAV server.
 mod file_servers;
 
+/// Backups and archives on rclone's SFTP and WebDAV servers.
+mod rclone;
+
+/// `archive watch` as root, on the volumes of containers.
+mod watched_volumes;
+
 /// A working directory for command lines.
 #[path = "../e2e/desk.rs"]
 #[expect(dead_code, reason = "the other tier uses more of it")]
@@ -129,6 +135,8 @@ fn main() -> ExitCode {
         alerts::suites(),
         minio::suites(),
         file_servers::suites(),
+        rclone::suites(),
+        watched_volumes::suites(),
         litestream::suites(),
         chinook::suites(),
         sql_equal::suites(),

@@ -58,6 +58,11 @@ pub enum Error {
         "another process has taken the archive over; if it is no longer running, run rqctl archive release"
     )]
     Fenced,
+    /// Another copy of the plain file has written the newest point.
+    #[error(
+        "another process has taken the archive over. Archiving resumes when that process has stopped writing and this file has a later commit, or after rqctl archive release"
+    )]
+    Displaced,
     /// The archive needs a newer program.
     #[error("the archive has format {0}, which needs a newer version of this program")]
     Format(u32),
@@ -67,6 +72,11 @@ impl Error {
     /// Returns a function that attaches the path of a local file to an I/O error.
     pub(crate) fn file(path: &Path) -> impl Fn(io::Error) -> Self + Copy {
         move |source| rq_blob::Error::File { path: path.to_owned(), source }.into()
+    }
+
+    /// Whether the archive refuses a plain file until the operator acts.
+    pub(crate) fn needs_operator(&self) -> bool {
+        matches!(self, Self::Foreign(_) | Self::Shrunk | Self::Unencrypted | Self::Format(_))
     }
 
     pub(crate) fn damaged(name: &str, reason: impl Into<String>) -> Self {

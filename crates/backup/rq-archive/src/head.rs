@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use rq_blob::Version;
 use serde::{Deserialize, Serialize};
 
-use crate::{Archive, Error, File, archive::Layout, timeline::Fork};
+use crate::{Archive, Error, File, archive::Layout, provenance::Author, timeline::Fork};
 
 pub(crate) const HEAD: &str = "rq/head.json";
 /// The format of an unencrypted archive.
@@ -59,6 +59,12 @@ pub struct Head {
     /// The periods without restore points, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
+    /// For a plain file: the author of the points after `base`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) author: Option<Author>,
+    /// For a plain file: the author of the newest point up to `base`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) former_author: Option<Author>,
 }
 
 /// A period in which the database may have changed but no restore point was written. The point at its end includes those changes.
@@ -110,7 +116,14 @@ impl Head {
             has_application: false,
             forks: Vec::new(),
             gaps: Vec::new(),
+            author: None,
+            former_author: None,
         }
+    }
+
+    /// The author of the newest point, which has this txid. Releases before 0.7.0 recorded none.
+    pub(crate) fn author_of(&self, txid: u64) -> Option<Author> {
+        if txid > self.base { self.author } else { self.former_author }
     }
 
     /// Records a gap. Beyond [`GAPS_MAX`], the two closest are merged, so that none is forgotten.

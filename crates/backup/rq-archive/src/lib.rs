@@ -45,6 +45,7 @@ mod follow;
 mod head;
 mod ltx;
 mod newest;
+mod provenance;
 mod prune;
 mod restore;
 mod search;
@@ -60,6 +61,7 @@ pub use catalog::{Catalog, Loss, Plan, Point};
 pub use error::Error;
 pub use follow::Mirror;
 pub use head::{Gap, Head, OwnerPosition};
+pub use provenance::FileCopy;
 pub use prune::Hold;
 pub use restore::Pace;
 pub use search::{Found, find_last};
@@ -68,7 +70,10 @@ pub use service::{
     plain::PlainFile,
     proof::Proof,
     status::{Restorable, Status},
-    watcher::{FileProgress, FileStatus, Selection, WatchOptions, Watcher},
+    temporary::{create_scratch_directory, remove_temporary_files},
+    watcher::{
+        FileOrigin, FileProgress, FileStatus, Selection, Supersession, WatchOptions, Watcher,
+    },
 };
 pub use timeline::Timeline;
 pub use verify::Depth;

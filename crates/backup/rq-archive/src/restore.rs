@@ -6,7 +6,7 @@
 use std::{
     fs,
     io::{self, BufReader, Read as _},
-    os::unix::fs::{FileExt as _, OpenOptionsExt as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, lchown},
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -23,6 +23,7 @@ use crate::{
         Header,
         read::{Decoder, Position},
     },
+    provenance::{FileAccess, record_ancestor},
 };
 
 /// Adjacent pages are written in runs of up to this many bytes. Progress is reported at the same interval.
@@ -33,7 +34,7 @@ const SAVE_INTERVAL_BYTES: usize = 64 << 20;
 const SAMPLE_BYTES: u64 = 32 << 20;
 
 /// Gives a complete file its final name.
-type Rename = fn(&Path, &Path) -> io::Result<()>;
+type Rename = fn(&Path, &Path, &Sums) -> io::Result<()>;
 
 /// How a restore treats the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +68,8 @@ impl Catalog {
         pace: Pace,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Sums, Error> {
-        self.restore_with(txid, to, pace, progress, |from, to| fs::rename(from, to))
+        let partial = PartialFile::open(to, pace)?;
+        self.restore_with(txid, to, partial, progress, |from, to, _| fs::rename(from, to))
     }
 
     /// Like [`Self::restore`], but never replaces a file, not even one that appears during the download.
@@ -80,20 +82,34 @@ impl Catalog {
         to: &Path,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Sums, Error> {
-        self.restore_with(txid, to, Pace::Fast, progress, |from, to| {
-            Ok(TempPath::try_from_path(from)?.persist_noclobber(to)?)
-        })
+        self.restore_with(txid, to, PartialFile::open(to, Pace::Fast)?, progress, rename_new)
+    }
+
+    /// Like [`Self::restore_new`], into the directory of the application whose file was archived.
+    /// The file gets its former permissions and, in a directory of root, its former owner, who also
+    /// gets the new directories.
+    ///
+    /// # Errors
+    /// On any error, `to` is unchanged.
+    pub fn restore_for_application(&mut self, txid: u64, to: &Path) -> Result<Sums, Error> {
+        let access =
+            self.head.as_ref().and_then(|head| head.author).map(|author| author.file.access);
+        create_parents_for(to, access).map_err(Error::file(to))?;
+        let partial = PartialFile::open(to, Pace::Fast)?;
+        if let Some(access) = access {
+            access.apply(&partial.file);
+        }
+        self.restore_with(txid, to, partial, &mut drop, rename_new)
     }
 
     fn restore_with(
         &mut self,
         txid: u64,
         to: &Path,
-        pace: Pace,
+        mut partial: PartialFile,
         progress: &mut dyn FnMut(u64),
         rename: Rename,
     ) -> Result<Sums, Error> {
-        let mut partial = PartialFile::open(to, pace)?;
         let restored = self.skipping_damaged(|this| {
             let plan = this.try_plan(At::Txid(txid))?;
             let header = partial.fill(&this.archive, &plan.files, progress)?;
@@ -107,10 +123,10 @@ impl Catalog {
             )))
         });
         match &restored {
-            Ok(_) => {
+            Ok(sums) => {
                 // A failed rename may remove the partial file, which must then not be resumed.
                 drop(fs::remove_file(&partial.saved));
-                partial.commit(to, rename).map_err(Error::file(to))?;
+                partial.commit(to, rename, sums).map_err(Error::file(to))?;
             }
             Err(Error::Store(_) | Error::Key(_)) if partial.saved.exists() => return restored,
             Err(_) => drop(fs::remove_file(&partial.path)),
@@ -136,6 +152,26 @@ impl Catalog {
     }
 }
 
+fn rename_new(from: &Path, to: &Path, sums: &Sums) -> io::Result<()> {
+    record_ancestor(from, sums.total());
+    Ok(TempPath::try_from_path(from)?.persist_noclobber(to)?)
+}
+
+/// Creates the directories above a database. Those that would belong to root get its owner.
+fn create_parents_for(database: &Path, access: Option<FileAccess>) -> io::Result<()> {
+    let missing: Vec<_> =
+        database.ancestors().skip(1).take_while(|parent| !parent.exists()).collect();
+    rq_blob::create_parents(database)?;
+    let Some(access) = access else { return Ok(()) };
+    for directory in missing {
+        if directory.metadata()?.uid() == 0 {
+            // Some file systems have no owners.
+            drop(lchown(directory, Some(access.user), Some(access.group)));
+        }
+    }
+    Ok(())
+}
+
 /// The database file during a restore.
 struct PartialFile {
     file: fs::File,
@@ -151,6 +187,8 @@ impl PartialFile {
     fn open(to: &Path, pace: Pace) -> Result<Self, Error> {
         let path = to.with_added_extension("rq.partial");
         let mut options = fs::File::options();
+        // The file may be given to another user, who must not choose it with a symbolic link.
+        options.custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed());
         let file =
             options.read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
         let file = file.map_err(Error::file(&path))?;
@@ -259,10 +297,10 @@ impl PartialFile {
         Ok(sums)
     }
 
-    fn commit(&self, to: &Path, rename: Rename) -> io::Result<()> {
+    fn commit(&self, to: &Path, rename: Rename, sums: &Sums) -> io::Result<()> {
         self.file.sync_all()?;
         rq_blob::keep_directory_owner(&self.file, to);
-        rename(&self.path, to)?;
+        rename(&self.path, to, sums)?;
         fs::File::open(to.with_file_name("."))?.sync_all()
     }
 }

@@ -49,11 +49,21 @@ pub(super) struct NewestPoint {
     pub(super) sums: Arc<Sums>,
 }
 
-/// Takes the archive over. `claimed_before` is true if this process has claimed it before.
+/// Whether this process has claimed the archive before.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClaimAttempt {
+    First,
+    /// For a plain file, this fails if another process has claimed the archive since.
+    Repeated,
+    /// The archive is taken back from any other process.
+    Resumed,
+}
+
+/// Takes the archive over.
 pub(super) fn claim(
     shared: &ServiceState,
     leadership: &Leadership,
-    claimed_before: bool,
+    attempt: ClaimAttempt,
 ) -> Result<Claim, Error> {
     let archive = &shared.archive;
     let (mut head, version) = match archive.head()? {
@@ -61,7 +71,8 @@ pub(super) fn claim(
         None => {
             let (layout, files) = archive.list(None)?;
             // An archive that was emptied may still hold files that this process uploaded afterwards.
-            let is_emptied = claimed_before && files.iter().all(|file| file.level != SNAPSHOTS);
+            let is_emptied =
+                attempt != ClaimAttempt::First && files.iter().all(|file| file.level != SNAPSHOTS);
             if is_emptied {
                 tracing::warn!(
                     component = "archive",
@@ -78,7 +89,7 @@ pub(super) fn claim(
     shared.record_owner(&head)?;
     let is_outdated = match leadership.term {
         Some(_) => leadership.term < head.term,
-        None => claimed_before && head.process != shared.started,
+        None => attempt == ClaimAttempt::Repeated && head.process != shared.started,
     };
     match (head.released, is_own) {
         (false, false) => return Err(Error::Foreign(head.owner)),
@@ -95,6 +106,8 @@ pub(super) fn claim(
     (head.process, head.claimed) = (shared.started, Timestamp::now());
     let version = archive.swap(HEAD, version.as_ref(), &head)?;
     let (catalog, tip) = survey(shared, &head, is_own)?;
+    head.former_author = if was_released { shared.author() } else { head.author_of(tip.txid) };
+    head.author = shared.author();
     begin_timeline(shared, &mut head, leadership, catalog.highest(), is_own);
     if !archive.recipients.is_empty() {
         head.format = FORMAT_ENCRYPTED;

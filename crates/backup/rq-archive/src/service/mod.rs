@@ -17,6 +17,7 @@ mod record;
 mod signal;
 mod spool;
 pub(crate) mod status;
+pub(crate) mod temporary;
 mod upload;
 pub(crate) mod watcher;
 
@@ -36,7 +37,7 @@ use rq_sqlite::TrackedSnapshot;
 use rq_sync::lock;
 
 use self::{signal::Signal, status::Status};
-use crate::{Archive, Error, Head, Tiers};
+use crate::{Archive, Error, FileCopy, Head, Tiers, provenance::Author};
 
 /// How often the [`Database`] is polled for new entries and for a change of leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -88,12 +89,24 @@ pub trait Database: Send + Sync + 'static {
     fn track(&self, gently: bool) -> Result<Moments, Error>;
     /// Whether the disk has this much free space.
     fn has_space_for(&self, bytes: u64) -> bool;
+    /// The space that must remain free after a temporary file of this size, if that is known.
+    fn reserve_for(&self, _bytes: u64) -> Option<u64> {
+        None
+    }
+    /// The current attributes of a plain file.
+    fn file_copy(&self) -> Option<FileCopy> {
+        None
+    }
     /// Checks that the disk has space for a temporary copy of the database, which is less urgent than its changes.
     ///
     /// # Errors
     /// The copy does not fit.
     fn admit_copy(&self, bytes: u64) -> Result<(), Error> {
-        if self.has_space_for(bytes) { Ok(()) } else { Err(record::disk_full(bytes)) }
+        if self.has_space_for(bytes) {
+            Ok(())
+        } else {
+            Err(record::disk_full(bytes, self.reserve_for(bytes)))
+        }
     }
     /// The highest index that a client waits for.
     fn awaited(&self) -> u64;
@@ -304,6 +317,10 @@ impl ServiceState {
         }
         status.foreign.clone_from(&foreign);
         Ok(foreign.is_some())
+    }
+
+    fn author(&self) -> Option<Author> {
+        self.database.file_copy().map(|file| Author { process: self.started, file })
     }
 
     fn report_writing(&self, error: Option<&Error>) {

@@ -17,10 +17,12 @@ use rq_sqlite::{FileReplacement, TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
 use super::{Database, Leadership, Moments, POLL_INTERVAL, signal::Signal};
-use crate::Error;
+use crate::{Error, FileCopy};
 
-/// Free space that is left to the other program.
-const FREE_BYTES_MIN: u64 = 256 << 20;
+/// The most free space that is left to the other program.
+const RESERVE_BYTES_MAX: u64 = 256 << 20;
+/// On a small disk, the reserve is its capacity divided by this.
+const RESERVE_DIVISOR: u64 = 16;
 
 /// A SQLite file in WAL mode that another program writes.
 pub struct PlainFile {
@@ -122,7 +124,7 @@ impl Database for PlainFile {
     }
 
     fn owner(&self) -> String {
-        format!("file {}", self.path.display())
+        owner_of(&self.path)
     }
 
     fn is_ready(&self) -> bool {
@@ -159,8 +161,18 @@ impl Database for PlainFile {
     fn has_space_for(&self, bytes: u64) -> bool {
         let free = rustix::fs::statvfs(&self.scratch)
             .map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        free.unwrap_or(u64::MAX) >= bytes + self.reserve_for(bytes).unwrap_or(0)
+    }
+
+    fn reserve_for(&self, bytes: u64) -> Option<u64> {
+        let disk = rustix::fs::statvfs(&self.scratch).ok()?;
+        let capacity = disk.f_blocks.saturating_mul(disk.f_frsize);
         // Small files are always tried.
-        free.unwrap_or(u64::MAX) >= bytes + FREE_BYTES_MIN.min(bytes * 16)
+        Some(RESERVE_BYTES_MAX.min(capacity / RESERVE_DIVISOR).min(bytes * 16))
+    }
+
+    fn file_copy(&self) -> Option<FileCopy> {
+        FileCopy::of(&self.path).ok()
     }
 
     fn awaited(&self) -> u64 {
@@ -177,4 +189,9 @@ impl Database for PlainFile {
         (self.hurry)();
         self.progress.wait_until(timeout, || self.is_archived(index))
     }
+}
+
+/// The name under which a plain file owns its archive.
+pub(super) fn owner_of(path: &Path) -> String {
+    format!("file {}", path.display())
 }

@@ -18,7 +18,7 @@ use rq_sqlite::PageSet;
 use rq_sync::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{POLL_INTERVAL, ServiceState, is_older};
+use super::{POLL_INTERVAL, ServiceState, is_older, temporary};
 use crate::{Archive, At, Catalog, Depth, Error, Head, Pace, archive::json};
 
 const PROOF: &str = "rq/proof.json";
@@ -157,12 +157,9 @@ fn claim_and_attempt(
 fn attempt(shared: &ServiceState, mut proof: Proof) {
     let (archive, scratch) = (&shared.archive, &shared.settings.scratch);
     proof.wrong_txid = None;
-    let directory = tempfile::Builder::new()
-        .prefix("rq-proof-")
-        .tempdir_in(scratch)
-        .map_err(Error::file(scratch));
+    let directory = temporary::create_test_directory(shared).map_err(Error::file(scratch));
     let result = directory.and_then(|directory| {
-        restore_and_compare(shared, &mut proof, &directory.path().join("db.sqlite"))
+        restore_and_compare(shared, &mut proof, &directory.path().join(temporary::RESTORED_NAME))
     });
     // A shutdown may have removed the temporary files.
     if !shared.pause(Duration::ZERO)

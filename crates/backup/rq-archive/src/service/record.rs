@@ -17,7 +17,7 @@ use rq_sync::lock;
 
 use super::{
     BACKOFF, Leadership, POLL_INTERVAL, ServiceState,
-    claim::{Claim, NewestPoint, claim},
+    claim::{Claim, ClaimAttempt, NewestPoint, claim},
     is_older,
     spool::FilePlan,
     upload::{Chain, ChainLink, Retries, Uploads},
@@ -52,12 +52,12 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
         lock(&shared.status).behind_since.get_or_insert_with(Timestamp::now);
         let checked = if is_checked { Ok(()) } else { shared.check_store() };
         is_checked = checked.is_ok();
-        let ended =
-            checked.and_then(|()| claim(shared, &leadership, claimed_before)).and_then(|claim| {
-                claimed_before = true;
-                let may_shrink = claim.was_released || leadership.term.is_some();
-                RecorderThreads::start(shared, claim).run(&leadership, may_shrink)
-            });
+        let attempt = if claimed_before { ClaimAttempt::Repeated } else { ClaimAttempt::First };
+        let ended = checked.and_then(|()| claim(shared, &leadership, attempt)).and_then(|claim| {
+            claimed_before = true;
+            let may_shrink = claim.was_released || leadership.term.is_some();
+            RecorderThreads::start(shared, claim).run(&leadership, may_shrink)
+        });
         pause = (pause * 2).clamp(BACKOFF.0, BACKOFF.1);
         // Being fenced is expected on a node that has lost leadership.
         let Some(error) = ended.err().filter(|_| shared.database.leadership().is_some()) else {
@@ -71,15 +71,12 @@ pub(super) fn run(shared: &Arc<ServiceState>) {
 }
 
 /// Whether an error about a plain file lasts until the operator acts.
-pub(super) fn is_refusal(shared: &ServiceState, error: &Error, claimed_before: bool) -> bool {
+fn is_refusal(shared: &ServiceState, error: &Error, claimed_before: bool) -> bool {
     let is_taken =
         |(head, _): (Head, _)| claimed_before && !head.released && head.process != shared.started;
     match error {
         Error::Fenced => shared.archive.head().is_ok_and(|head| head.is_some_and(is_taken)),
-        _ => matches!(
-            error,
-            Error::Foreign(_) | Error::Shrunk | Error::Unencrypted | Error::Format(_)
-        ),
+        _ => error.needs_operator(),
     }
 }
 
@@ -160,7 +157,7 @@ impl RecorderThreads {
             if leadership.term.is_some_and(|term| term != moment.applied.term) {
                 break;
             }
-            if !may_shrink && recorder.index.is_none() && recorder.has_shrunk(&moment) {
+            if !may_shrink && recorder.index.is_none() && recorder.has_shrunk(moment.sums.bytes()) {
                 return Err(Error::Shrunk);
             }
             if let Some(draft) = recorder.record(&mut moment, allows_shortcut)? {
@@ -235,10 +232,10 @@ impl Recorder {
         (recorder, chain)
     }
 
-    /// Whether `moment` is much smaller than the newest point. A plain file has no identity: if the application has
+    /// Whether a database of this size is much smaller than the newest point. A plain file has no identity: if the application has
     /// recreated the file, the new one must not become the newest point.
-    pub(super) fn has_shrunk(&self, moment: &TrackedSnapshot) -> bool {
-        moment.sums.bytes() * 4 < self.tip.sums.bytes()
+    pub(super) fn has_shrunk(&self, bytes: u64) -> bool {
+        bytes * 4 < self.tip.sums.bytes()
     }
 
     /// Queues a restore point for `moment`. If `allows_shortcut`, also plans a higher-level file that is due, which the
@@ -343,7 +340,8 @@ impl Recorder {
             return true;
         }
         if waiting == 0 {
-            self.shared.report_writing(Some(&disk_full(draft.bytes())));
+            let error = disk_full(draft.bytes(), database.reserve_for(draft.bytes()));
+            self.shared.report_writing(Some(&error));
         } else if self.uploads.stored() > 0 && lock(status).error.is_some() {
             // The store is down, so also write a snapshot at the point that closes this gap. A store that is merely
             // slow gets none, because uploading it would cause the next gap.
@@ -415,9 +413,15 @@ impl Recorder {
     }
 }
 
-pub(super) fn disk_full(bytes: u64) -> Error {
-    Error::Database(format!(
-        "not enough free disk space for a temporary file of {} MB",
-        bytes.div_ceil(1_000_000)
-    ))
+pub(super) fn disk_full(bytes: u64, reserve: Option<u64>) -> Error {
+    let megabytes = |bytes: u64| bytes.div_ceil(1_000_000);
+    let mut message =
+        format!("not enough free disk space for a temporary file of {} MB", megabytes(bytes));
+    if let Some(reserve) = reserve {
+        message.push_str(&format!(
+            ", plus {} MB that are left to the application",
+            megabytes(reserve)
+        ));
+    }
+    Error::Database(message)
 }

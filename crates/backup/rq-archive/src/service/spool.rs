@@ -1,14 +1,11 @@
 //! Writes pages of the database into a local LTX file, where they await upload.
 
-use std::{
-    io::{self, BufWriter, Write as _},
-    path::Path,
-};
+use std::io::{self, BufWriter, Write as _};
 
 use rq_sqlite::{PacedFile, PageSet, TrackedSnapshot, canonical, lock_page};
 use rq_storage::Disposable;
 
-use super::{ServiceState, claim::NewestPoint};
+use super::{ServiceState, claim::NewestPoint, temporary};
 use crate::{
     Error, File,
     archive::Layout,
@@ -52,10 +49,8 @@ impl FilePlan {
         let (page_size, page_count, min) = (sums.page_size, sums.page_count(), self.from + 1);
         let header = Header { page_size, page_count, min, max, time, checksum: sums.total() };
         let failed = Error::file(scratch);
-        let create = |path: &Path| PacedFile::create(path, CACHED_BYTES);
-        let made = tempfile::Builder::new().prefix("rq-archive-").make_in(scratch, create);
-        let (out, path) = made.and_then(|made| Ok(made.keep()?)).map_err(failed)?;
-        let path = Disposable(path);
+        let (out, path) = temporary::create_spool_file(shared).map_err(failed)?;
+        let (out, path) = (PacedFile::new(out, CACHED_BYTES), Disposable(path));
         let out = recipients.encrypt(BufWriter::with_capacity(256 << 10, out)).map_err(failed)?;
         let mut encoder = Encoder::begin(out, &header).map_err(failed)?;
         let (mut written, mut differing): (io::Result<()>, _) = (Ok(()), None);

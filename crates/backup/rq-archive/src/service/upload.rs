@@ -188,8 +188,7 @@ impl Uploads {
             (status.txid, status.time) = (state.head.txid, Some(time));
         }
         if !state.is_confirmed && database.awaited() > reported.unwrap_or_default() {
-            let found = self.retry(|| Ok(archive.store.get(HEAD)?))?;
-            found.filter(|found| found.content == state.version.content).ok_or(Error::Fenced)?;
+            self.confirm_claim(state)?;
             state.is_confirmed = true;
         }
         if let Some((txid, sums)) = &batch.sums {
@@ -207,10 +206,20 @@ impl Uploads {
         Ok(())
     }
 
+    fn confirm_claim(&self, state: &HeadState) -> Result<(), Error> {
+        let found = self.retry(|| Ok(self.shared.archive.store.get(HEAD)?))?;
+        found.filter(|found| found.content == state.version.content).map(drop).ok_or(Error::Fenced)
+    }
+
     fn store_links(&self, chain: &mut Chain) -> Result<(), Error> {
         while chain.state.files < FILES_AT_ONCE && chain.has_links() {
             let Chain { state, batch, next, index, .. } = &mut *chain;
             if let Some(ChainLink { file: Some(spooled), .. }) = next {
+                // The claim of an idle plain file may be long lost. Its first txid may still be the
+                // highest, so the upload alone would create the newest point.
+                if state.head.term.is_none() && index.is_some() && state.uploaded[1].is_none() {
+                    self.confirm_claim(state)?;
+                }
                 self.store(spooled)?;
             }
             let link = next.take().expect("the chain has a link");
@@ -240,6 +249,7 @@ impl Uploads {
         if is_snapshot {
             head.recipients = self.shared.archive.recipient_names();
         }
+        head.author = self.shared.author().or(head.author);
         head.txid = file.max;
         head.recent.push(file);
         head.recent.drain(..head.recent.len().saturating_sub(RECENT_FILES));

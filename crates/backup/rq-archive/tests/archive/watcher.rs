@@ -1,33 +1,57 @@
 //! A watcher over a store with faults. The application is in this process.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     thread,
     time::Duration,
 };
 
-use rq_archive::{At, FileProgress, FileStatus, Selection, WatchOptions, Watcher};
+use rq_archive::{At, FileOrigin, FileProgress, FileStatus, Selection, WatchOptions, Watcher};
 
 use crate::{Fixture, INSERT, content, random, store::Outcome, wait};
 
-fn start(fixture: &Fixture) -> Watcher {
-    let options = WatchOptions {
+fn options(fixture: &Fixture) -> WatchOptions {
+    WatchOptions {
         path: fixture.path("app.db"),
         selection: Selection::File,
         enables_wal: false,
         settings: fixture.settings.clone(),
-    };
-    Watcher::new(fixture.faulty(), options)
+        takeover_delay: Duration::MAX,
+        report_supersession: Arc::new(|_, _| {}),
+    }
+}
+
+fn start(fixture: &Fixture) -> Watcher {
+    Watcher::new(fixture.faulty(), options(fixture), BTreeMap::new())
 }
 
 fn start_in_directory(fixture: &Fixture) -> Watcher {
     let options = WatchOptions {
         path: fixture.path(""),
         selection: Selection::Directory(Arc::new(|name| name == "app.db")),
-        enables_wal: false,
-        settings: fixture.settings.clone(),
+        ..options(fixture)
     };
-    Watcher::new(fixture.faulty(), options)
+    Watcher::new(fixture.faulty(), options, BTreeMap::new())
+}
+
+/// Starts a watcher as if it had just restored its file.
+fn start_restored(fixture: &Fixture, options: WatchOptions) -> Watcher {
+    let origin = FileOrigin::restored(&fixture.catalog().plan(At::Latest).unwrap().point);
+    Watcher::new(fixture.faulty(), options, [(String::new(), origin)].into())
+}
+
+/// Commits a row, and polls until the watcher has archived it.
+fn write(fixture: &Fixture, watcher: &mut Watcher) {
+    fixture.program.execute_batch(INSERT).unwrap();
+    let txid = fixture.catalog().highest();
+    poll_until(watcher, |file| file.archive.txid > txid && file.archive.behind_since.is_none());
+    assert_eq!(fixture.restored(At::Latest).unwrap(), content(&fixture.program));
+}
+
+fn running(mut watcher: Watcher) -> Watcher {
+    poll_until(&mut watcher, |file| file.progress == FileProgress::Running);
+    watcher
 }
 
 #[track_caller]
@@ -124,16 +148,68 @@ fn the_points_of_an_outage_survive_lost_responses() {
 }
 
 #[test]
-fn a_watcher_does_not_take_its_archive_back() {
+fn a_displaced_watcher_waits_for_one_that_writes() {
     let fixture = Fixture::new("");
-    let mut watchers = [start(&fixture), start(&fixture)];
-    for watcher in &mut watchers {
-        poll_until(watcher, |file| file.progress == FileProgress::Running);
-    }
+    let mut first = running(start(&fixture));
+    let mut second = running(start_restored(&fixture, options(&fixture)));
+    write(&fixture, &mut second);
     fixture.program.execute_batch(INSERT).unwrap();
-    poll_until(&mut watchers[0], |file| file.progress == FileProgress::Refused);
-    watchers.iter_mut().for_each(Watcher::close);
-    poll_until(&mut watchers[0], |file| file.progress == FileProgress::Refused);
-    poll_until(&mut watchers[1], |file| file.progress == FileProgress::Complete);
+    poll_until(&mut first, |file| file.progress == FileProgress::Displaced);
+    first.close();
+    poll_until(&mut first, |file| file.progress == FileProgress::Displaced);
+    second.close();
+    poll_until(&mut second, |file| file.progress == FileProgress::Complete);
     assert_eq!(fixture.restored(At::Latest).unwrap(), content(&fixture.program));
+}
+
+#[test]
+fn a_displaced_watcher_resumes_after_a_failed_deploy_and_says_so() {
+    let fixture = Fixture::new("");
+    let (sender, reports) = std::sync::mpsc::channel();
+    let resuming = WatchOptions {
+        takeover_delay: Duration::from_millis(50),
+        report_supersession: Arc::new(move |_, point| sender.send(point.txid).unwrap()),
+        ..options(&fixture)
+    };
+    let mut first = running(Watcher::new(fixture.faulty(), resuming, BTreeMap::new()));
+    write(&fixture, &mut running(start_restored(&fixture, options(&fixture))));
+    let superseded = fixture.catalog().highest();
+    // The clock of the file system must pass the time of the point.
+    thread::sleep(Duration::from_millis(50));
+    write(&fixture, &mut first);
+    assert_eq!(Vec::from_iter(reports.try_iter()), [superseded]);
+}
+
+#[test]
+fn a_watcher_on_standby_changes_nothing_and_ends_during_an_outage() {
+    let fixture = Fixture::new("");
+    let _first = running(start(&fixture));
+    let head = fixture.catalog().head;
+    let mut second = running(start_restored(&fixture, options(&fixture)));
+    fixture.store.set(|_| Outcome::Refused);
+    second.close();
+    poll_until(&mut second, |file| file.progress == FileProgress::Complete);
+    assert_eq!(fixture.catalog().head, head);
+}
+
+#[test]
+fn an_idle_watcher_tests_a_quiet_archive_and_gives_it_back_at_once() {
+    let mut fixture = Fixture::new("");
+    let mut first = running(start(&fixture));
+    fixture.settings.proof_interval = Some(Duration::from_secs(3600));
+    let options = WatchOptions { takeover_delay: Duration::from_millis(50), ..options(&fixture) };
+    poll_until(&mut start_restored(&fixture, options), |file| file.archive.is_verified());
+    write(&fixture, &mut first);
+    write(&fixture, &mut first);
+}
+
+#[test]
+fn a_file_that_shrinks_before_the_claim_is_archived() {
+    let fixture = Fixture::new("");
+    let sql = "CREATE TABLE logs AS SELECT zeroblob(500000); PRAGMA wal_checkpoint";
+    fixture.program.execute_batch(sql).unwrap();
+    drop(running(start(&fixture)));
+    let mut watcher = start(&fixture);
+    fixture.program.execute_batch("DROP TABLE logs; VACUUM; PRAGMA wal_checkpoint").unwrap();
+    write(&fixture, &mut watcher);
 }

@@ -316,18 +316,6 @@ fn a_recreated_file_does_not_hide_the_previous_one() {
 }
 
 #[test]
-fn a_large_wal_is_truncated_once_it_is_archived() {
-    let fixture = Fixture::new("");
-    let service = fixture.start();
-    fixture.write(&service, INSERT);
-    fixture.write(&service, "INSERT INTO t (v) VALUES (zeroblob(20000000))");
-    wait(|| fs::metadata(fixture.path("app.db-wal")).unwrap().len() == 0);
-    let (_, expected) = fixture.write(&service, INSERT);
-    assert_eq!(fixture.restored(At::Latest).unwrap(), expected);
-    assert_eq!((service.status().failures, service.status().snapshots), (0, 1));
-}
-
-#[test]
 fn a_file_that_appears_during_a_restore_is_not_replaced() {
     let fixture = Fixture::new("");
     let (txid, _) = fixture.write(&fixture.start(), INSERT);

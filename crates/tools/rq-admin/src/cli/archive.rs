@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, net::SocketAddr, path::PathBuf, time::Duration};
 
-use clap::{Args, Subcommand, ValueHint};
+use clap::{Args, Subcommand, ValueEnum, ValueHint};
 use rq_archive::Tiers;
 use rq_terminal::settings::duration;
 
@@ -154,6 +154,7 @@ pub struct ArchiveServe {
 
 /// The arguments of `rqctl archive watch`.
 #[derive(Args, Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct ArchiveWatch {
     /// Database file or directory. Applications need WAL mode, and a busy timeout because checkpoints lock briefly
     #[arg(value_hint = ValueHint::AnyPath)]
@@ -170,6 +171,12 @@ pub struct ArchiveWatch {
     /// First restore every database that is archived but missing
     #[arg(long)]
     pub restore: bool,
+    /// What to do at the start if the archive has commits that a database lacks, as on an old volume
+    #[arg(long, value_name = "ACTION", default_value = "warn")]
+    pub if_stale: StaleAction,
+    /// If another watcher is running on this volume, run the command at once, and archive when that watcher has exited
+    #[arg(long, conflicts_with = "once")]
+    pub overlap: bool,
     /// Switch databases to WAL mode
     #[arg(long)]
     pub enable_wal: bool,
@@ -199,10 +206,21 @@ pub struct ArchiveWatch {
     pub proof_interval: Duration,
 }
 
+/// The value of `--if-stale`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum StaleAction {
+    /// Keep the database, and print the command that restores the newer data
+    Warn,
+    /// Set the database aside, and restore it; implies --restore
+    Restore,
+    /// Exit with code 11
+    Fail,
+}
+
 impl ArchiveWatch {
     /// Whether missing databases are restored first.
     pub(crate) fn restores(&self) -> bool {
-        self.restore || !self.command.is_empty()
+        self.restore || self.if_stale == StaleAction::Restore || !self.command.is_empty()
     }
 }
 

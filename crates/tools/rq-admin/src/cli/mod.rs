@@ -17,7 +17,7 @@ pub use rq_health::{Check, Severity, certificates::EXPIRY_DAYS};
 
 pub use self::{
     activity::{Query, StatementOrder},
-    archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, Store, parse_store},
+    archive::{Archive, ArchiveServe, ArchiveUrl, ArchiveWatch, StaleAction, Store, parse_store},
     backup::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
         parse_location,

@@ -15,15 +15,17 @@ use rq_sync::lock;
 
 use super::{
     FileProgress, FileStatus, Resources, Selection,
+    life::{Event, Life, Phase},
+    origin::FileOrigin,
     source::{DatabaseStamp, Source},
 };
 use crate::{
-    Archive, Error,
+    Archive, Error, FileCopy,
     service::{
         BACKOFF, ServiceState,
         maintenance::Maintenance,
         plain::PlainFile,
-        record::{Recorder, is_refusal},
+        record::Recorder,
         spool::SpooledFile,
         upload::{Chain, Uploads},
     },
@@ -37,7 +39,7 @@ const FAILURES_TOLERATED: u32 = 2;
 /// A step of archiving. A file runs at most one task of each kind at a time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Task {
-    /// Claims the archive, and stores the first restore point.
+    /// Decides whether to claim the archive, and if so stores the first restore point.
     Start,
     /// Writes a restore point to the spool.
     Record,
@@ -68,6 +70,8 @@ impl Task {
 /// A database and its archive.
 pub(super) struct WatchedFile {
     pub(super) plain: Arc<PlainFile>,
+    /// The attributes with which the file was found.
+    pub(super) found: FileCopy,
     pub(super) shared: Arc<ServiceState>,
     pub(super) resources: Arc<Resources>,
     pub(super) source: Mutex<Source>,
@@ -85,24 +89,18 @@ pub(super) struct Session {
 }
 
 /// The state of a file's tasks.
-#[derive(Default)]
 pub(super) struct Schedule {
     tasks: [TaskState; Task::ALL.len()],
     pub(super) session: Option<Arc<Session>>,
     pub(super) claimed_before: bool,
-    pub(super) presence: Presence,
-    /// The number of the snapshot that has every commit before the watcher was closed.
+    pub(super) life: Life,
+    /// The txid of the newest point at the last decision, and when that point was first seen.
+    pub(super) newest_seen: Option<(u64, Instant)>,
+    /// When a file on standby checks whether the archive has become vacant.
+    pub(super) next_decision: Option<Instant>,
+    /// The number of the snapshot that has every commit before the watcher was closed; 0 if there
+    /// is nothing to archive.
     pub(super) final_index: Option<u64>,
-}
-
-/// Whether a database exists. A new file with the name of a deleted one is another [`WatchedFile`].
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Presence {
-    #[default]
-    Present,
-    Deleted,
-    /// The deletion is recorded.
-    Retired,
 }
 
 #[derive(Default)]
@@ -124,7 +122,17 @@ struct TaskFailure {
 }
 
 impl WatchedFile {
-    pub(super) fn new(path: PathBuf, archive: Archive, resources: &Arc<Resources>) -> Arc<Self> {
+    pub(super) fn new(
+        path: PathBuf,
+        archive: Archive,
+        origin: Option<FileOrigin>,
+        resources: &Arc<Resources>,
+    ) -> Arc<Self> {
+        let found = FileCopy::of(&path).unwrap_or_default();
+        let origin = origin.unwrap_or_else(|| FileOrigin {
+            bytes: path.metadata().map_or(0, |file| file.len()),
+            ..FileOrigin::default()
+        });
         let settings = &resources.options.settings;
         Arc::new_cyclic(|file: &Weak<Self>| {
             let file = file.clone();
@@ -132,8 +140,24 @@ impl WatchedFile {
             let plain = Arc::new(PlainFile::new(path, &settings.scratch, hurry));
             let shared = ServiceState::new(archive, Arc::clone(&plain) as _, settings.clone());
             lock(&shared.status).behind_since = Some(Timestamp::now());
-            let (source, maintenance, schedule) = Default::default();
-            Self { plain, shared, resources: Arc::clone(resources), source, maintenance, schedule }
+            let schedule = Schedule {
+                tasks: Default::default(),
+                session: None,
+                claimed_before: false,
+                life: Life::new(shared.started, origin.baseline),
+                newest_seen: None,
+                next_decision: None,
+                final_index: None,
+            };
+            Self {
+                plain,
+                found,
+                shared,
+                resources: Arc::clone(resources),
+                source: Source::new(origin.bytes).into(),
+                maintenance: Mutex::default(),
+                schedule: schedule.into(),
+            }
         })
     }
 
@@ -144,20 +168,20 @@ impl WatchedFile {
             matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
         });
         let mut schedule = lock(&self.schedule);
-        if is_missing && self.is_in_directory() && schedule.presence == Presence::Present {
-            schedule.presence = Presence::Deleted;
+        if is_missing && self.is_in_directory() && !schedule.life.is_deleted() {
+            schedule.life.apply(Event::Deleted);
             self.shared.is_closing.store(true, Relaxed);
             self.shared.is_stopped.store(true, Relaxed);
             self.plain.stop_waiting();
         }
-        if schedule.presence != Presence::Present {
-            let (presence, is_idle) =
-                (schedule.presence, !schedule.tasks.iter().any(|task| task.is_running));
+        let phase = schedule.life.phase();
+        if schedule.life.is_deleted() {
+            let is_idle = !schedule.tasks.iter().any(|task| task.is_running);
             drop(schedule);
-            if is_idle && presence == Presence::Deleted {
+            if is_idle && phase == Phase::Deleted {
                 self.request(Task::Retire);
             }
-            return presence == Presence::Deleted;
+            return phase == Phase::Deleted;
         }
         let is_stale = || {
             self.shared.is_taken.swap(false, Relaxed) || self.shared.needs_snapshot.load(Relaxed)
@@ -173,7 +197,10 @@ impl WatchedFile {
         drop(schedule);
         for (task, (is_requested, has_failed)) in Task::ALL.into_iter().zip(states) {
             let is_due = || match &session {
-                None => task == Task::Start,
+                None if task != Task::Start => false,
+                None => {
+                    phase != Phase::Standby || self.is_standby_over(stamp.as_ref().ok().copied())
+                }
                 Some(session) => {
                     has_failed || self.is_due(task, session, stamp.as_ref().ok().copied())
                 }
@@ -213,27 +240,33 @@ impl WatchedFile {
         });
         let schedule = lock(&self.schedule);
         let task = |task: Task| &schedule.tasks[task as usize];
-        let writing: &[Task] = match schedule.presence {
-            Presence::Present => &[Task::Start, Task::Record, Task::Upload, Task::Shortcut],
-            Presence::Deleted | Presence::Retired => &[Task::Retire],
+        let writing: &[Task] = if schedule.life.is_deleted() {
+            &[Task::Retire]
+        } else {
+            &[Task::Start, Task::Record, Task::Upload, Task::Shortcut]
         };
+        let is_on_standby = schedule.life.phase() == Phase::Standby;
         let failure = writing.iter().find_map(|kind| task(*kind).failure.as_ref());
-        let is_complete = schedule.presence == Presence::Present
+        let is_complete = !schedule.life.is_deleted()
             && !has_shortcut
             && schedule.final_index.is_some_and(|index| self.plain.is_archived(index))
             && writing.iter().all(|kind| task(*kind).requested.is_none())
             && !self.shared.head_continues.load(Relaxed);
         let progress = match failure {
-            Some(TaskFailure { progress: FileProgress::Refused, count: 1.., .. }) => {
-                FileProgress::Refused
-            }
+            Some(TaskFailure {
+                progress: progress @ (FileProgress::Refused | FileProgress::Displaced),
+                count: 1..,
+                ..
+            }) => *progress,
             Some(failure) if failure.count > FAILURES_TOLERATED => failure.progress,
             None if is_complete => FileProgress::Complete,
-            _ if self.plain.is_archived(1) => FileProgress::Running,
+            _ if is_on_standby || self.plain.is_archived(1) => FileProgress::Running,
             _ => FileProgress::Starting,
         };
         let mut archive = lock(&self.shared.status).clone();
         let message = |failure: &TaskFailure| failure.message.clone();
+        // The next commit of a file on standby will be archived.
+        archive.writing |= is_on_standby;
         archive.error = failure.map(message).or(archive.error);
         archive.upkeep_error =
             task(Task::Maintain).failure.as_ref().map(message).or(archive.upkeep_error);
@@ -300,10 +333,10 @@ impl WatchedFile {
             lock(&self.schedule).tasks[task as usize].failure = None;
             return;
         };
-        let claimed_before = lock(&self.schedule).claimed_before;
         let progress = match &error {
             Error::Database(_) => FileProgress::DatabaseFails,
-            _ if is_refusal(&self.shared, &error, claimed_before) => FileProgress::Refused,
+            Error::Displaced => FileProgress::Displaced,
+            _ if error.needs_operator() => FileProgress::Refused,
             _ => FileProgress::StoreFails,
         };
         let mut schedule = lock(&self.schedule);
@@ -313,6 +346,10 @@ impl WatchedFile {
             }
             if !matches!(error, Error::Store(_) | Error::Database(_)) {
                 self.end_session(&mut schedule);
+                if matches!(error, Error::Fenced) {
+                    // The next decision shows whether anything is wrong.
+                    return;
+                }
                 task = Task::Start;
             }
         }
@@ -329,6 +366,7 @@ impl WatchedFile {
     fn end_session(&self, schedule: &mut Schedule) {
         schedule.session.take().iter().for_each(|session| session.uploads.abandon());
         schedule.tasks.iter_mut().for_each(|task| task.failure = None);
+        schedule.life.apply(Event::ClaimLost);
         schedule.final_index = None;
         lock(&self.shared.status).behind_since.get_or_insert_with(Timestamp::now);
     }

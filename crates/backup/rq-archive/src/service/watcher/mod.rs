@@ -2,36 +2,47 @@
 //!
 //! [`Watcher::poll`] finds databases (`scan`), and compares the attributes of their files with those at the last
 //! snapshot (`source`). Each file then requests the tasks that are due (`file`, `tasks`), which run on shared threads (`pool`).
+//! Whether a file may write its archive is decided by a pure state machine (`life`), from the facts
+//! that `origin` and `claiming` gather.
 //!
 //! - An idle file costs two `stat` calls per poll. It has no thread, and in a directory makes no request.
 //! - A task that fails returns its thread, and is requested again after a delay. So no file holds up another.
 //! - Each kind of task has its own threads, so a slow store or a restore test delays no snapshot.
 
+mod claiming;
 mod file;
+mod life;
+mod origin;
 mod pool;
 mod scan;
 mod source;
 mod tasks;
 
 use std::{
-    collections::BTreeMap,
-    path::PathBuf,
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use rq_sqlite::WatchedDatabase;
 
+pub use self::origin::{FileOrigin, Supersession};
 use self::{
     file::{Task, WatchedFile},
     pool::Pool,
     scan::Scanner,
 };
 use super::{POLL_INTERVAL, Settings, status::Status};
-use crate::Archive;
+use crate::{Archive, provenance::wal_metadata};
 
 /// The longest time between two polls.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+/// How often an open database is checked for a checkpoint of its application.
+const CHECKPOINT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Receives the path of a file, and the point that the file supersedes.
+type SupersessionHandler = Arc<dyn Fn(&Path, &Supersession) + Send + Sync>;
 
 /// Which databases are archived.
 #[derive(Clone)]
@@ -53,6 +64,10 @@ pub struct WatchOptions {
     pub enables_wal: bool,
     /// The settings of every archive.
     pub settings: Settings,
+    /// How long an archive must have had no new point before its watcher counts as gone.
+    pub takeover_delay: Duration,
+    /// Called before a file supersedes a point whose commits the file may lack.
+    pub report_supersession: SupersessionHandler,
 }
 
 /// The state of one watched database.
@@ -78,6 +93,8 @@ pub enum FileProgress {
     DatabaseFails,
     /// Nothing is archived until the operator acts.
     Refused,
+    /// Nothing is archived while another watcher writes the archive.
+    Displaced,
     /// Every commit before [`Watcher::close`] is archived.
     Complete,
 }
@@ -89,6 +106,10 @@ pub struct Watcher {
     scanner: Scanner,
     /// The databases by relative path, or why a database can have no archive.
     files: BTreeMap<String, Result<Arc<WatchedFile>, String>>,
+    /// The origins of the databases that the first scan finds.
+    origins: BTreeMap<String, FileOrigin>,
+    /// The paths of the databases that have vanished, and left commits in their WALs.
+    orphaned_wals: BTreeSet<PathBuf>,
     is_closing: bool,
 }
 
@@ -108,6 +129,11 @@ impl WatchOptions {
         if name.is_empty() { self.path.clone() } else { self.path.join(name) }
     }
 
+    /// The relative paths of the databases. This process must not have opened any of them.
+    pub fn find_databases(&self) -> Vec<String> {
+        Scanner::default().scan(self, &|_| false)
+    }
+
     fn poll_interval(&self) -> Duration {
         self.settings.interval.clamp(Duration::from_millis(1), POLL_INTERVAL_MAX)
     }
@@ -115,12 +141,25 @@ impl WatchOptions {
 
 impl Watcher {
     /// Finds the databases. With [`WatchOptions::enables_wal`] it converts them, before an application can lock them.
-    pub fn new(archive: Archive, options: WatchOptions) -> Self {
+    pub fn new(
+        archive: Archive,
+        options: WatchOptions,
+        origins: BTreeMap<String, FileOrigin>,
+    ) -> Self {
         let (is_store_checked, open_databases, scanner, files) = Default::default();
         let pools = Task::ALL.map(|task| Pool::new(task.threads_max()));
         let resources = Arc::new(Resources { options, pools, is_store_checked, open_databases });
-        let mut watcher = Self { archive, resources, scanner, files, is_closing: false };
+        let mut watcher = Self {
+            archive,
+            resources,
+            scanner,
+            files,
+            origins,
+            orphaned_wals: BTreeSet::new(),
+            is_closing: false,
+        };
         watcher.add_new_files();
+        watcher.origins.clear();
         let options = &watcher.resources.options;
         for name in watcher.files.keys().filter(|_| options.enables_wal) {
             // The start of the file tries again, and reports a failure.
@@ -133,9 +172,16 @@ impl Watcher {
     pub fn poll(&mut self) -> Duration {
         let (options, count) = (&self.resources.options, self.files.len());
         self.files.retain(|name, file| match file {
-            Ok(file) => file.poll(),
+            Ok(file) => {
+                let is_needed = file.poll();
+                if !is_needed {
+                    self.orphaned_wals.insert(options.path_of(name));
+                }
+                is_needed
+            }
             Err(_) => options.path_of(name).exists(),
         });
+        self.orphaned_wals.retain(|path| !path.exists() && wal_metadata(path).is_some());
         if self.files.len() < count {
             // A new file may already have the name of a deleted one.
             self.scanner.forget_listings();
@@ -144,6 +190,17 @@ impl Watcher {
             self.add_new_files();
         }
         if self.is_closing { POLL_INTERVAL } else { self.resources.options.poll_interval() }
+    }
+
+    /// Lets the checkpoints of applications proceed, which block their writers while they wait for
+    /// this process. Call it between polls. Returns the time until the next call.
+    pub fn yield_to_checkpoints(&self) -> Duration {
+        let delay = |file: &Arc<WatchedFile>| {
+            let has_yielded =
+                file.source.try_lock().is_ok_and(|mut source| source.yield_to_checkpoint());
+            if has_yielded { POLL_INTERVAL } else { CHECKPOINT_CHECK_INTERVAL }
+        };
+        self.files.values().flatten().map(delay).min().unwrap_or(POLL_INTERVAL_MAX)
     }
 
     /// Begins to archive the last commits. Keep polling until each file is [`FileProgress::Complete`], or has failed.
@@ -168,18 +225,29 @@ impl Watcher {
             .collect()
     }
 
-    /// A message for each directory or file that could not be searched for databases.
+    /// A message for each directory or file that could not be searched for databases, and for each
+    /// WAL that was found without its database.
     pub fn search_errors(&self) -> Vec<String> {
-        self.scanner.errors()
+        let orphans = self.orphaned_wals.iter().map(|path| {
+            format!(
+                "{}-wal still has commits. If its database was renamed, the renamed file and its archive lack them: stop the application, and rename the database back. If it was deleted, delete the -wal and -shm files too",
+                path.display()
+            )
+        });
+        self.scanner.errors().into_iter().chain(orphans).collect()
     }
 
     fn add_new_files(&mut self) {
         let options = &self.resources.options;
         for name in self.scanner.scan(options, &|name| self.files.contains_key(name)) {
-            let file = self
-                .archive
-                .child(&name)
-                .map(|archive| WatchedFile::new(options.path_of(&name), archive, &self.resources));
+            let file = self.archive.child(&name).map(|archive| {
+                WatchedFile::new(
+                    options.path_of(&name),
+                    archive,
+                    self.origins.remove(&name),
+                    &self.resources,
+                )
+            });
             file.iter().filter(|_| self.is_closing).for_each(|file| file.close());
             self.files.insert(name, file.map_err(|error| format!("{error}; rename the file")));
         }

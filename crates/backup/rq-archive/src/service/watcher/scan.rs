@@ -146,10 +146,14 @@ impl Listing {
     }
 }
 
-/// Whether a path belongs to a watcher, to the file system, or to an unfinished restore, or is a WAL or its index.
+/// Whether a path belongs to a watcher, to the file system, or to an unfinished restore, or is a WAL, its
+/// index, or a stale file that was set aside.
 fn is_auxiliary(name: &str, is_directory: bool) -> bool {
-    let endings: &[&str] =
-        if is_directory { &[".rq-archive", "lost+found"] } else { &["-wal", "-shm", ".partial"] };
+    let endings: &[&str] = if is_directory {
+        &[".rq-archive", "lost+found"]
+    } else {
+        &["-wal", "-shm", ".partial", ".rq-stale"]
+    };
     endings.iter().any(|ending| name.ends_with(ending))
 }
 

@@ -58,6 +58,8 @@ pub(super) struct Source {
     last_change: Option<Instant>,
     /// Whether the file may be another than the archived one.
     pub(super) may_be_new: bool,
+    /// The size of the database when it was found; 0 once a snapshot has been recorded.
+    pub(super) initial_bytes: u64,
 }
 
 impl FileStamp {
@@ -98,6 +100,15 @@ impl DatabaseStamp {
 }
 
 impl Source {
+    pub(super) fn new(initial_bytes: u64) -> Self {
+        Self { initial_bytes, ..Self::default() }
+    }
+
+    /// See [`WatchedDatabase::yield_to_checkpoint`].
+    pub(super) fn yield_to_checkpoint(&mut self) -> bool {
+        self.open.as_mut().is_some_and(|(open, _)| open.yield_to_checkpoint())
+    }
+
     /// Whether the database may differ from the last recorded snapshot. `current` was taken before this call.
     pub(super) fn has_changed(&self, current: Option<DatabaseStamp>) -> bool {
         self.recorded.is_none_or(|(stamp, _)| Some(stamp) != current)
@@ -110,13 +121,14 @@ impl Source {
 
     /// Whether the database is open, and should be closed unless it has changed.
     pub(super) fn is_expendable(&self) -> bool {
-        let (Some((_, token)), Some((stamp, _))) = (&self.open, self.recorded) else {
+        let (Some((open, token)), Some((stamp, _))) = (&self.open, self.recorded) else {
             return false;
         };
         let lingers = Arc::strong_count(token) <= LINGERING_MAX
             && !self.lacks_descriptors()
             && self.last_change.is_some_and(|time| time.elapsed() < LINGER_TIME);
         !lingers
+            && open.can_reopen()
             && stamp.database.bytes <= REREAD_BYTES_MAX
             && stamp.database.is_settled()
             && stamp.wal.iter().all(FileStamp::is_settled)

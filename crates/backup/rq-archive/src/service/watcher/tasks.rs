@@ -1,23 +1,19 @@
 //! The work of each [`Task`], and the condition under which it is due.
 
-use std::{
-    fs::DirBuilder,
-    os::unix::fs::DirBuilderExt as _,
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
-};
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use rq_sqlite::{TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
 use super::{
-    file::{Presence, Session, Task, WatchedFile},
+    file::{Session, Task, WatchedFile},
+    life::Event,
     source::{DatabaseStamp, Source},
 };
 use crate::{
-    Database as _, Error, Leadership,
+    Database as _, Error,
     service::{
-        claim::claim, maintenance::Maintenance, proof, record::Recorder, spool::FilePlan,
-        upload::Retries,
+        maintenance::Maintenance, proof, spool::FilePlan, temporary::create_scratch_directory,
     },
 };
 
@@ -84,59 +80,11 @@ impl WatchedFile {
         }
     }
 
-    fn start(self: &Arc<Self>) -> Result<(), Error> {
-        let mut source = lock(&self.source);
-        let claimed = self.claim_archive(&mut source);
-        let session = claimed.inspect_err(|_| source.close(self.has_other_connections()))?;
-        drop(source);
-        match self.record(&session) {
-            Err(Error::Shrunk) => {
-                session.uploads.abandon();
-                return Err(Error::Shrunk);
-            }
-            // `Task::Record` tries again, and reports a failure.
-            Ok(_) | Err(_) => lock(&self.schedule).session = Some(Arc::clone(&session)),
-        }
-        // Uploading here limits the number of first snapshots on the disk.
-        if self.upload(&session).is_err() {
-            self.request(Task::Upload);
-        }
-        Ok(())
-    }
-
-    fn claim_archive(&self, source: &mut Source) -> Result<Arc<Session>, Error> {
-        let (shared, resources) = (&self.shared, &self.resources);
-        if resources.options.enables_wal {
-            WatchedDatabase::enable_wal(&self.plain.path, &shared.settings.scratch)?;
-        }
-        // A file that cannot be archived gets no archive.
-        source.open(&self.plain, &resources.open_databases)?;
-        let mut is_checked = lock(&resources.is_store_checked);
-        if !*is_checked {
-            shared.check_store()?;
-            *is_checked = true;
-        }
-        drop(is_checked);
-        let claimed_before = lock(&self.schedule).claimed_before;
-        let claim = claim(shared, &Leadership { term: None }, claimed_before)?;
-        lock(&self.schedule).claimed_before = true;
-        (source.recorded, source.may_be_new) = (None, !claim.was_released);
-        shared.archive.forget_deletion()?;
-        let (recorder, chain) = Recorder::new(shared, claim, Retries::ByCaller);
-        let uploads = Arc::clone(&recorder.uploads);
-        Ok(Arc::new(Session {
-            recorder: recorder.into(),
-            chain: chain.into(),
-            shortcut: Mutex::default(),
-            uploads,
-        }))
-    }
-
     /// Returns whether a snapshot was taken.
-    fn record(&self, session: &Session) -> Result<bool, Error> {
+    pub(super) fn record(&self, session: &Session) -> Result<bool, Error> {
         let (mut source, is_final) = (lock(&self.source), self.is_closing());
-        let stamp = || DatabaseStamp::of(&self.plain.path).ok();
-        let needs_point = self.needs_point(&source, session, stamp());
+        let stamp = DatabaseStamp::of(&self.plain.path).ok();
+        let needs_point = self.needs_point(&source, session, stamp);
         if needs_point {
             self.take_point(&mut source, session, false)?;
         } else {
@@ -152,11 +100,15 @@ impl WatchedFile {
             // The disk has no space for the last point, and no upload will free any.
             return Err(Error::Database(reason));
         }
+        self.close_if_idle(&mut source);
+        Ok(needs_point)
+    }
+
+    pub(super) fn close_if_idle(&self, source: &mut Source) {
         source.settle_if_descriptors_are_scarce();
-        if self.can_close(&source) && !source.has_changed(stamp()) {
+        if self.can_close(source) && !source.has_changed(DatabaseStamp::of(&self.plain.path).ok()) {
             source.close(false);
         }
-        Ok(needs_point)
     }
 
     fn needs_point(
@@ -178,7 +130,7 @@ impl WatchedFile {
             || Some(self.plain.awaited()) > lock(&session.recorder).index
     }
 
-    fn can_close(&self, source: &Source) -> bool {
+    pub(super) fn can_close(&self, source: &Source) -> bool {
         self.is_in_directory() && source.is_expendable() && !self.has_other_connections()
     }
 
@@ -193,11 +145,11 @@ impl WatchedFile {
         let snapshot = source.snapshot(&self.plain, &self.resources.open_databases);
         source.may_be_new |= snapshot.is_err() && recorder.index.is_some();
         let recorded = snapshot.and_then(|mut moment| {
-            if source.may_be_new && recorder.has_shrunk(&moment) {
+            if source.may_be_new && recorder.has_shrunk(self.largest_size(source, &moment)) {
                 return Err(Error::Shrunk);
             }
             let shortcut = recorder.record(&mut moment, allows_shortcut)?;
-            source.may_be_new = false;
+            (source.may_be_new, source.initial_bytes) = (false, 0);
             // A full spool postpones the point.
             source.recorded.take_if(|_| recorder.index != Some(moment.applied.index));
             Ok(shortcut.map(|draft| (draft, moment)))
@@ -212,15 +164,27 @@ impl WatchedFile {
                 WatchedDatabase::enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
             }
             // The application may have emptied its directory.
-            drop(DirBuilder::new().mode(0o700).create(&self.shared.settings.scratch));
+            drop(create_scratch_directory(&self.shared.settings.scratch));
         }
         recorded
     }
 
+    /// The size that shows whether a file was lost and recreated. A file that was intact when it was
+    /// found may since have been shrunk by a migration.
+    fn largest_size(&self, source: &Source, snapshot: &TrackedSnapshot) -> u64 {
+        let is_same_file =
+            self.plain.file_copy().is_some_and(|copy| copy.is_same_file(&self.found));
+        snapshot.sums.bytes().max(if is_same_file { source.initial_bytes } else { 0 })
+    }
+
     /// Uploads one batch, so that a backlog takes turns with the other files.
-    fn upload(self: &Arc<Self>, session: &Session) -> Result<(), Error> {
+    pub(super) fn upload(self: &Arc<Self>, session: &Session) -> Result<(), Error> {
         let mut chain = lock(&session.chain);
+        let stored = session.uploads.stored();
         session.uploads.advance(&mut chain)?;
+        if session.uploads.stored() > stored {
+            lock(&self.schedule).life.apply(Event::Uploaded);
+        }
         if chain.has_links() {
             self.request(Task::Upload);
         }
@@ -302,7 +266,7 @@ impl WatchedFile {
         if let Err(error @ Error::Store(_)) = finish() {
             return Err(error);
         }
-        lock(&self.schedule).presence = Presence::Retired;
+        lock(&self.schedule).life.apply(Event::Retired);
         Ok(())
     }
 

@@ -145,7 +145,11 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
             );
         }
         Error::Empty | Error::NoPoint(_) => Exit::NotFound,
-        Error::Foreign(_) | Error::Shrunk | Error::Unencrypted | Error::Fenced => Exit::Refused,
+        Error::Foreign(_)
+        | Error::Shrunk
+        | Error::Unencrypted
+        | Error::Fenced
+        | Error::Displaced => Exit::Refused,
         Error::Format(_) => Exit::Incompatible,
     };
     Failure::new(exit, format!("{archive}: {error}"))

@@ -37,6 +37,8 @@ pub(super) enum RestoreAction {
     Test(PathBuf),
     /// The point is restored below `to`, or as `to` if the location is a single archive.
     Write { to: PathBuf, checks: bool },
+    /// Like `Write`, into the path that a watcher archives.
+    WriteForApplication(PathBuf),
 }
 
 /// `restore run --to DIR` and its plan. Returns false, without a change, if the arguments mean another kind of restore.
@@ -179,11 +181,16 @@ fn apply_to(
         RestoreAction::Plan => return Ok(Some(plan.point)),
         RestoreAction::Test(to) => (to, true),
         RestoreAction::Write { to, checks } => (to, *checks),
+        RestoreAction::WriteForApplication(to) => (to, false),
     };
     let path = if name.is_empty() { to.clone() } else { to.join(name) };
-    rq_blob::create_parents(&path).map_err(rq_blob::Error::file(&path))?;
     file::remove_if_empty(&path);
-    catalog.restore_new(plan.point.txid, &path, &mut drop)?;
+    if matches!(action, RestoreAction::WriteForApplication(_)) {
+        catalog.restore_for_application(plan.point.txid, &path)?;
+    } else {
+        rq_blob::create_parents(&path).map_err(rq_blob::Error::file(&path))?;
+        catalog.restore_new(plan.point.txid, &path, &mut drop)?;
+    }
     for (file, reason) in &catalog.damaged {
         warn(&format!(
             "{archive}: {file} is damaged ({reason}); its contents were restored from other files"

@@ -2,15 +2,17 @@
 
 use std::{
     ffi::OsString,
-    future::poll_fn,
-    io::{self, IsTerminal as _},
+    io,
     process::{self, Command},
-    task::Poll,
+    thread,
 };
 
 use rq_terminal::failure::{Exit, Failure};
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait, waitpid};
-use tokio::signal::unix::{self, SignalKind};
+use rustix::process::{
+    Pid, Signal, WaitOptions, kill_process, test_kill_process_group, wait, waitpid,
+};
+use signal_hook::iterator::{SignalsInfo, exfiltrator::WithRawSiginfo};
+use tokio::sync::mpsc::{self, UnboundedReceiver};
 
 /// The signals that are caught. All but the first are forwarded.
 const SIGNALS: [Signal; 8] = [
@@ -31,7 +33,15 @@ const KILLED_CODE: i32 = 128;
 /// A running command.
 pub(super) struct Child {
     id: Pid,
-    signals: Vec<(Signal, unix::Signal)>,
+    signals: UnboundedReceiver<CaughtSignal>,
+    /// The exit code, once the command has been reaped.
+    code: Option<u8>,
+}
+
+struct CaughtSignal {
+    signal: Signal,
+    /// Whether a terminal has sent the signal, to the whole process group.
+    is_from_terminal: bool,
 }
 
 impl Child {
@@ -39,11 +49,9 @@ impl Child {
     pub(super) fn start(command: &[OsString], secret: &str) -> Result<Option<Self>, Failure> {
         let Some((program, arguments)) = command.split_first() else { return Ok(None) };
         let start = || {
-            let catch =
-                |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
-            let signals = SIGNALS.into_iter().map(catch).collect::<io::Result<_>>()?;
+            let signals = catch_signals()?;
             let child = Command::new(program).args(arguments).env_remove(secret).spawn()?;
-            Ok(Some(Self { id: Pid::from_child(&child), signals }))
+            Ok(Some(Self { id: Pid::from_child(&child), signals, code: None }))
         };
         start().map_err(|error: io::Error| {
             let exit =
@@ -53,26 +61,28 @@ impl Child {
     }
 
     /// Forwards signals until the command exits, and returns its exit code.
-    pub(super) async fn wait(mut self) -> Result<u8, Failure> {
+    /// The call can be cancelled and repeated.
+    pub(super) async fn wait(&mut self) -> Result<u8, Failure> {
         loop {
-            let signal = poll_fn(|context| {
-                let arrived = self.signals.iter_mut().find_map(|(signal, stream)| {
-                    stream.poll_recv(context).is_ready().then_some(*signal)
-                });
-                arrived.map_or(Poll::Pending, Poll::Ready)
-            })
-            .await;
+            if let Some(code) = self.code {
+                return Ok(code);
+            }
+            let CaughtSignal { signal, is_from_terminal } =
+                self.signals.recv().await.expect("the thread outlives the receiver");
             if signal == Signal::CHILD {
                 let failed =
                     |error| Failure::new(Exit::Failed, format!("waiting for the command: {error}"));
-                if let Some(code) = self.reap().map_err(failed)? {
-                    return Ok(u8::try_from(code).unwrap_or(u8::MAX));
-                }
-            } else if !(TERMINAL_SIGNALS.contains(&signal) && io::stdin().is_terminal()) {
+                let code = self.reap().map_err(failed)?;
+                self.code = code.map(|code| u8::try_from(code).unwrap_or(u8::MAX));
+            } else if !is_from_terminal || self.has_own_process_group() {
                 // The ID stays valid until the command is reaped.
                 kill_process(self.id, signal).unwrap_or_default();
             }
         }
+    }
+
+    fn has_own_process_group(&self) -> bool {
+        test_kill_process_group(self.id).is_ok()
     }
 
     /// The command's exit code, if it has exited. Process 1 also reaps the orphans of its container.
@@ -93,4 +103,24 @@ impl Child {
         }
         Ok(None)
     }
+}
+
+fn catch_signals() -> io::Result<UnboundedReceiver<CaughtSignal>> {
+    let mut signals = SignalsInfo::<WithRawSiginfo>::new(SIGNALS.map(Signal::as_raw))?;
+    let (sender, receiver) = mpsc::unbounded_channel();
+    thread::Builder::new().name("rq-signals".to_owned()).spawn(move || {
+        for info in &mut signals {
+            // The codes of `kill` and its relatives are zero or negative.
+            #[cfg(target_os = "linux")]
+            let is_from_kernel = info.si_code > 0;
+            #[cfg(not(target_os = "linux"))]
+            let is_from_kernel = info.si_pid == 0;
+            let Some(signal) = Signal::from_named_raw(info.si_signo) else { continue };
+            let is_from_terminal = is_from_kernel && TERMINAL_SIGNALS.contains(&signal);
+            if sender.send(CaughtSignal { signal, is_from_terminal }).is_err() {
+                return;
+            }
+        }
+    })?;
+    Ok(receiver)
 }

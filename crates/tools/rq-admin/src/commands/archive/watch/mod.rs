@@ -5,9 +5,13 @@ mod metrics;
 mod monitor;
 mod restore;
 mod scratch;
+mod stale;
 mod target;
 
-use std::{convert::Infallible, env, future::pending, time::Duration};
+use std::{
+    collections::BTreeMap, convert::Infallible, env, future::pending, ops::ControlFlow,
+    time::Duration,
+};
 
 use rq_archive::{Archive, FileProgress, Selection, WatchOptions, Watcher};
 use rq_outbound::Heartbeat;
@@ -28,7 +32,7 @@ use super::store::{blocking, location, open_at};
 use crate::{
     Context,
     backup::{encryptor::recipients, spool::in_thread},
-    cli::ArchiveWatch,
+    cli::{ArchiveWatch, StaleAction},
     counted,
     signals::{stopped, unless_stopped},
 };
@@ -36,6 +40,15 @@ use crate::{
 /// The time limit for archiving the last changes at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
 const HEARTBEAT_VARIABLE: &str = "RQ_HEARTBEAT_URL";
+
+/// A watcher that has locked its directory, and started its command.
+struct StartedWatch {
+    scratch: Scratch,
+    watcher: Watcher,
+    /// The listener for metrics.
+    listener: Option<TcpListener>,
+    child: Option<Child>,
+}
 
 /// `archive watch`. Returns the exit code.
 pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, Failure> {
@@ -47,7 +60,9 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
             ..failure
         },
     };
-    let options = target::resolve(args, &archive).await.map_err(not_started)?;
+    let options = target::resolve(args, &archive, context.global.identity.clone())
+        .await
+        .map_err(not_started)?;
     // Fail at once on a wrong bucket or key. Later outages of the store are tolerated.
     blocking(&archive, Archive::proof).await.map_err(not_started)?;
     let asks = !args.once && args.keep.warn_if_ambiguous() && terminal::can_ask();
@@ -59,15 +74,82 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
     )? {
         return Ok(0);
     }
-    let listener = metrics::bind(args.metrics_addr).await?;
-    let _scratch = Scratch::take(&options.settings.scratch)?;
-    if args.restores() {
-        restore::restore_missing(context, &archive, &options).await.map_err(not_started)?;
+    let scratch = if args.overlap {
+        let taking = Scratch::take_if_vacant(&options.settings.scratch);
+        unless_stopped(taking, "nothing was archived").await?
+    } else {
+        Some(Scratch::take(&options.settings.scratch)?)
+    };
+    let started = if let Some(scratch) = scratch {
+        let listener = metrics::bind(args.metrics_addr).await?;
+        let watcher = prepare(context, args, &archive, &options).await.map_err(not_started)?;
+        announce(context, args, &options, &watcher, &route);
+        let child = Child::start(&args.command, HEARTBEAT_VARIABLE)?;
+        StartedWatch { scratch, watcher, listener, child }
+    } else {
+        context.say("another watcher is running; archiving starts when it has exited");
+        let mut child = Child::start(&args.command, HEARTBEAT_VARIABLE)?;
+        let scratch = match wait_for_turn(&options, child.as_mut()).await? {
+            ControlFlow::Continue(scratch) => scratch,
+            ControlFlow::Break(code) => return Ok(code),
+        };
+        // The application is running, and must not end for lack of metrics.
+        let listener = metrics::bind(args.metrics_addr).await;
+        let listener = listener.inspect_err(|failure| terminal::warn(&failure.message));
+        let watcher = Watcher::new(archive.clone(), options.clone(), BTreeMap::new());
+        announce(context, args, &options, &watcher, &route);
+        StartedWatch { scratch, watcher, listener: listener.unwrap_or_default(), child }
+    };
+    run(context, args, &archive, &options, started, heartbeat).await
+}
+
+/// Handles stale and missing databases before the application starts, and creates the watcher.
+async fn prepare(
+    context: &Context,
+    args: &ArchiveWatch,
+    archive: &Archive,
+    options: &WatchOptions,
+) -> Result<Watcher, Failure> {
+    let mut origins = BTreeMap::new();
+    if !args.command.is_empty() || args.if_stale != StaleAction::Warn {
+        origins = stale::check(archive, options, args.if_stale).await?;
     }
-    let (watched, location) = (options.clone(), archive.clone());
-    let watcher =
-        unless_stopped(in_thread(move |_| Watcher::new(location, watched)), "nothing was archived")
+    if args.restores() {
+        origins.extend(restore::restore_missing(context, archive, options).await?);
+    }
+    let (archive, options) = (archive.clone(), options.clone());
+    let creating = in_thread(move |_| Watcher::new(archive, options, origins));
+    unless_stopped(creating, "nothing was archived").await
+}
+
+/// Waits until the other watcher has gone. Breaks with the exit code if this one ends first, and
+/// can leave its commits to the other.
+async fn wait_for_turn(
+    options: &WatchOptions,
+    child: Option<&mut Child>,
+) -> Result<ControlFlow<u8, Scratch>, Failure> {
+    let path = &options.settings.scratch;
+    let Some(child) = child else {
+        let inherited = unless_stopped(async { Ok(Scratch::inherit(path).await) }, "").await;
+        return Ok(inherited.map_or(ControlFlow::Break(0), ControlFlow::Continue));
+    };
+    let code = tokio::select! {
+        scratch = Scratch::inherit(path) => return Ok(ControlFlow::Continue(scratch)),
+        code = child.wait() => code?,
+    };
+    let scratch =
+        unless_stopped(Scratch::take_if_vacant(path), "the last changes may not be archived")
             .await?;
+    Ok(scratch.map_or(ControlFlow::Break(code), ControlFlow::Continue))
+}
+
+fn announce(
+    context: &Context,
+    args: &ArchiveWatch,
+    options: &WatchOptions,
+    watcher: &Watcher,
+    route: &str,
+) {
     if !args.once {
         let advice = if args.command.is_empty() { "; press Ctrl-C to stop" } else { "" };
         let count = match options.selection {
@@ -78,16 +160,29 @@ pub(super) async fn watch(context: &Context, args: &ArchiveWatch) -> Result<u8, 
         };
         context.say(&format!("archiving {count}{route}{advice}"));
     }
-    let child = Child::start(&args.command, HEARTBEAT_VARIABLE)?;
+}
+
+/// Archives until the command exits or a signal arrives. Returns the exit code.
+async fn run(
+    context: &Context,
+    args: &ArchiveWatch,
+    archive: &Archive,
+    options: &WatchOptions,
+    started: StartedWatch,
+    heartbeat: Option<Heartbeat>,
+) -> Result<u8, Failure> {
+    let StartedWatch { scratch, watcher, listener, child } = started;
+    scratch.announce_started();
     // Each open database takes several descriptors. The command keeps the original limit.
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap_or_default();
-    let monitor = Monitor::start(watcher, args.path.clone(), context.global.quiet, args.once);
+    let monitor = Monitor::start(watcher, context.global.quiet, args.once);
     let code = tokio::select! {
-        code = until_end(args, &options, child, &monitor) => code?,
+        code = until_end(args, options, child, &monitor) => code?,
         never = serve(args, &monitor, listener, heartbeat.as_ref()) => match never {},
     };
-    match finish(context, args, &archive, &monitor).await {
+    scratch.announce_stopping();
+    match finish(context, args, archive, &monitor).await {
         Err(failure) if code != 0 => terminal::warn(&failure.message),
         finished => finished?,
     }
@@ -131,7 +226,7 @@ async fn until_end(
     child: Option<Child>,
     monitor: &Monitor,
 ) -> Result<u8, Failure> {
-    if let Some(child) = child {
+    if let Some(mut child) = child {
         return child.wait().await;
     }
     if !args.once {
@@ -175,9 +270,10 @@ async fn finish(
             && state.files.values().all(|file| match file.progress {
                 FileProgress::Starting | FileProgress::Running => false,
                 FileProgress::StoreFails => args.once,
-                FileProgress::DatabaseFails | FileProgress::Refused | FileProgress::Complete => {
-                    true
-                }
+                FileProgress::DatabaseFails
+                | FileProgress::Refused
+                | FileProgress::Displaced
+                | FileProgress::Complete => true,
             })
     };
     monitor.close();
@@ -213,7 +309,7 @@ fn check_complete(args: &ArchiveWatch, state: &WatchState) -> Result<(), Failure
     for (name, file) in &state.files {
         exit = match file.progress {
             FileProgress::Complete => continue,
-            FileProgress::Refused => Exit::Refused,
+            FileProgress::Refused | FileProgress::Displaced => Exit::Refused,
             FileProgress::StoreFails | FileProgress::DatabaseFails if args.once => Exit::Failed,
             FileProgress::DatabaseFails if !name.is_empty() => Exit::Failed,
             _ => Exit::TimedOut,

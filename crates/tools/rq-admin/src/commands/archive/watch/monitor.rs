@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
     sync::{
         Arc,
         mpsc::{self, RecvTimeoutError},
@@ -36,13 +35,8 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    /// Starts polling the watcher of `path`. With `is_closing`, only the commits so far are archived.
-    pub(super) fn start(
-        mut watcher: Watcher,
-        path: PathBuf,
-        is_quiet: bool,
-        mut is_closing: bool,
-    ) -> Self {
+    /// Starts polling the watcher. With `is_closing`, only the commits so far are archived.
+    pub(super) fn start(mut watcher: Watcher, is_quiet: bool, mut is_closing: bool) -> Self {
         let files =
             watcher.status().into_keys().map(|name| (name, FileStatus::default())).collect();
         let initial = WatchState {
@@ -65,9 +59,9 @@ impl Monitor {
                     is_closing,
                     polled: Instant::now(),
                 };
-                state.report_changes(&publisher.borrow(), &path, is_quiet);
+                state.report_changes(&publisher.borrow(), is_quiet);
                 publisher.send_replace(Arc::new(state));
-                match requests.recv_timeout(pause) {
+                match wait_for_request(&watcher, &requests, pause) {
                     Ok(()) if !is_closing => {
                         is_closing = true;
                         watcher.close();
@@ -114,7 +108,7 @@ impl WatchState {
             && self.files.values().all(is_well)
     }
 
-    fn report_changes(&self, before: &Self, path: &Path, is_quiet: bool) {
+    fn report_changes(&self, before: &Self, is_quiet: bool) {
         let say = |text: &str| {
             if !is_quiet {
                 terminal::say(text);
@@ -128,7 +122,6 @@ impl WatchState {
             .for_each(|error| terminal::warn(error));
         for name in before.files.keys().filter(|name| !self.files.contains_key(*name)) {
             say(&format!("{name} was deleted; its archive stays"));
-            warn_about_orphaned_wal(&path.join(format!("{name}-wal")));
         }
         let new = Status::default();
         for (name, FileStatus { archive: status, progress }) in &self.files {
@@ -139,8 +132,9 @@ impl WatchState {
             if earlier.is_none() {
                 say(&about("archiving a new database"));
             }
-            let is_newly_refused = *progress == FileProgress::Refused
-                && earlier.is_none_or(|file| file.progress != *progress);
+            let is_newly_refused =
+                matches!(progress, FileProgress::Refused | FileProgress::Displaced)
+                    && earlier.is_none_or(|file| file.progress != *progress);
             let earlier = earlier.map_or(&new, |file| &file.archive);
             for change in errors(earlier).into_iter().zip(errors(status)).filter(|_| reports_errors)
             {
@@ -178,13 +172,19 @@ pub(super) fn lag(status: &Status) -> Duration {
         .unwrap_or_default()
 }
 
-/// While the watcher has a database open, the application's last connection leaves its commits in the WAL.
-fn warn_about_orphaned_wal(wal: &Path) {
-    if wal.metadata().is_ok_and(|file| file.len() > 0) {
-        terminal::warn(&format!(
-            "{} still has commits. If its database was renamed, the renamed file and its archive lack them; always rename or delete the -wal and -shm files too",
-            wal.display()
-        ));
+/// Waits until the next poll is due, and meanwhile lets the application's checkpoints proceed.
+fn wait_for_request(
+    watcher: &Watcher,
+    requests: &mpsc::Receiver<()>,
+    pause: Duration,
+) -> Result<(), RecvTimeoutError> {
+    let began = Instant::now();
+    loop {
+        let delay = watcher.yield_to_checkpoints().min(pause.saturating_sub(began.elapsed()));
+        match requests.recv_timeout(delay) {
+            Err(RecvTimeoutError::Timeout) if began.elapsed() < pause => {}
+            received => return received,
+        }
     }
 }
 

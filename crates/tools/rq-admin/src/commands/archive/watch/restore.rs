@@ -3,11 +3,13 @@
 //! Any doubt is an error, because an application that starts without its database creates an empty one.
 
 use std::{
+    collections::BTreeMap,
     fs, io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
-use rq_archive::{Archive, Selection, WatchOptions};
+use rq_archive::{Archive, FileOrigin, Selection, WatchOptions};
 use rq_terminal::{
     failure::{Exit, Failure},
     terminal::warn,
@@ -24,16 +26,18 @@ use crate::{
     },
 };
 
-/// Restores the missing databases, except those that were deleted on purpose.
+/// Restores the missing databases, except those that were deleted on purpose. Returns the origins of
+/// the restored ones.
 pub(super) async fn restore_missing(
     context: &Context,
     archive: &Archive,
     options: &WatchOptions,
-) -> Result<(), Failure> {
+) -> Result<BTreeMap<String, FileOrigin>, Failure> {
+    let mut origins = BTreeMap::new();
     let mut tree = ArchiveTree::list(archive.clone()).await?;
     if matches!(options.selection, Selection::File) {
         if !is_missing(&options.path) {
-            return Ok(());
+            return Ok(origins);
         }
         tree.names.retain(String::is_empty);
     }
@@ -58,12 +62,32 @@ pub(super) async fn restore_missing(
     for path in tree.names.iter().map(|name| options.path_of(name)) {
         set_journals_aside(&path).map_err(|error| catalog::unreadable(path.display(), &error))?;
     }
-    for (name, point) in
-        apply(&tree, None, RestoreAction::Write { to: options.path.clone(), checks: false }).await?
-    {
-        context.say(&format!("restored {} from {point}", options.path_of(&name).display()));
+    let action = RestoreAction::WriteForApplication(options.path.clone());
+    for (name, point) in apply(&tree, None, action).await? {
+        let path = options.path_of(&name);
+        context.say(&format!("restored {} from {point}", path.display()));
+        warn_if_only_root_has_access(&path);
+        origins.insert(name, FileOrigin::restored(&point));
     }
-    Ok(())
+    Ok(origins)
+}
+
+/// An archive of Litestream or of an earlier release does not record the owner of its file.
+fn warn_if_only_root_has_access(path: &Path) {
+    let is_private = path.metadata().is_ok_and(|file| file.uid() == 0 && file.mode() & 0o066 == 0);
+    if is_private {
+        warn(&format!(
+            "only root can open {}. If the application runs as another user, chown the file and its directory to that user",
+            path.display()
+        ));
+    }
+}
+
+/// A free name for a file that is set aside. `extension` receives the time in seconds.
+pub(super) fn unused_name(path: &Path, extension: impl Fn(i64) -> String) -> PathBuf {
+    let mut names =
+        (catalog::now().as_second()..).map(|time| path.with_added_extension(extension(time)));
+    names.find(|name| name.symlink_metadata().is_err()).expect("the range is endless")
 }
 
 /// Forgets the deletions before anything is restored, so that the next start completes an interrupted restore.
@@ -112,8 +136,7 @@ fn set_journals_aside(database: &Path) -> io::Result<()> {
         let mut journal = PathBuf::from(database);
         journal.as_mut_os_string().push(suffix);
         if !is_missing(&journal) {
-            let aside =
-                journal.with_added_extension(format!("orphaned-{}", catalog::now().as_second()));
+            let aside = unused_name(&journal, |time| format!("orphaned-{time}"));
             fs::rename(&journal, &aside)?;
             warn(&format!(
                 "{} has no database, and was renamed to {}",

@@ -4,12 +4,14 @@ use std::{
     io::{self, ErrorKind},
     path::{self, Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use rq_archive::{Archive, PlainFile, Selection, Settings, WatchOptions};
 use rq_mount_protocol::patterns::Patterns;
 use rq_terminal::failure::{Exit, Failure};
 
+use super::stale::warn_of_supersession;
 use crate::{
     backup::catalog::{is_directory, unreadable},
     cli::ArchiveWatch,
@@ -21,11 +23,14 @@ use crate::{
 
 /// The most data to buffer on disk for a database while the store is unavailable.
 const SPOOL_BYTES: u64 = 1 << 30;
+/// Another watcher counts as gone after this much longer than `--interval` without a restore point.
+const TAKEOVER_DELAY: Duration = Duration::from_secs(30);
 
 /// Decides whether a file or a directory is watched, and checks that the location suits it.
 pub(super) async fn resolve(
     args: &ArchiveWatch,
     archive: &Archive,
+    identity: Option<PathBuf>,
 ) -> Result<WatchOptions, Failure> {
     let name = args.path.display();
     let usage = |message: String| Err(Failure::new(Exit::Usage, message));
@@ -69,7 +74,16 @@ pub(super) async fn resolve(
         spool_bytes: SPOOL_BYTES,
         scratch,
     };
-    Ok(WatchOptions { path, selection, enables_wal: args.enable_wal, settings })
+    Ok(WatchOptions {
+        path,
+        selection,
+        enables_wal: args.enable_wal,
+        settings,
+        takeover_delay: TAKEOVER_DELAY.saturating_add(args.interval),
+        report_supersession: Arc::new(move |path, point| {
+            warn_of_supersession(path, point, identity.as_deref());
+        }),
+    })
 }
 
 /// The archive that a watcher of its directory has made for `file`. A new archive at `root` would hide all such archives.

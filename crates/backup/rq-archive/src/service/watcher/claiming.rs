@@ -1,0 +1,242 @@
+//! [`Task::Start`]: gathers the facts for a [`Decision`] about the claim, and carries it out.
+//!
+//! The source is unlocked during requests to the store, so the application's checkpoints proceed.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Instant,
+};
+
+use jiff::Timestamp;
+use rq_sqlite::WatchedDatabase;
+use rq_sync::lock;
+
+use super::{
+    file::{Session, Task, WatchedFile},
+    life::{Baseline, Decision, Event, FileFacts, Phase, PointFacts},
+    origin::{Supersession, binding_head, is_sole_author, newest_point},
+    source::DatabaseStamp,
+};
+use crate::{
+    Error, FileCopy, Head, Leadership,
+    provenance::{ancestor_of, record_ancestor},
+    service::{
+        claim::{Claim, ClaimAttempt, claim},
+        record::Recorder,
+        upload::Retries,
+    },
+};
+
+/// A decision, and the facts that have led to it.
+#[derive(Clone, Copy)]
+struct Comparison {
+    file: FileFacts,
+    point: PointFacts,
+    decision: Decision,
+}
+
+impl WatchedFile {
+    pub(super) fn start(self: &Arc<Self>) -> Result<(), Error> {
+        let started = self.try_start();
+        if started.is_err() {
+            lock(&self.source).close(self.has_other_connections());
+        }
+        started
+    }
+
+    /// Whether a file on standby needs another decision.
+    pub(super) fn is_standby_over(&self, stamp: Option<DatabaseStamp>) -> bool {
+        let schedule = lock(&self.schedule);
+        if self.is_closing() {
+            return schedule.final_index.is_none();
+        }
+        let is_time = schedule.next_decision.is_some_and(|time| time <= Instant::now());
+        drop(schedule);
+        is_time
+            || self.source.try_lock().is_ok_and(|source| {
+                source.has_changed(stamp) || source.has_abandoned_wal() || self.can_close(&source)
+            })
+    }
+
+    fn try_start(self: &Arc<Self>) -> Result<(), Error> {
+        let is_final = self.is_closing();
+        if self.continues_standby(is_final) {
+            return Ok(());
+        }
+        self.prepare()?;
+        let mut comparison = self.compare_before_claim()?;
+        if self.declines_claim(comparison, is_final)? {
+            return Ok(());
+        }
+        let claimed_before = lock(&self.schedule).claimed_before;
+        let attempt = if claimed_before { ClaimAttempt::Resumed } else { ClaimAttempt::First };
+        let claim = claim(&self.shared, &Leadership { term: None }, attempt)?;
+        lock(&self.schedule).claimed_before = true;
+        // Another watcher may have added a point since the comparison.
+        let (tip, author) = (&claim.tip, claim.head.former_author);
+        let is_compared = comparison.is_some_and(|compared| compared.point.txid == tip.txid);
+        if !is_compared && !claim.was_released && !tip.sums.pages.is_empty() {
+            let point =
+                PointFacts { txid: tip.txid, checksum: tip.sums.total(), time: tip.time, author };
+            comparison = Some(self.compare(point, comparison.is_none())?);
+            if self.declines_claim(comparison, is_final)? {
+                return Ok(());
+            }
+        }
+        self.begin_session(claim, comparison)
+    }
+
+    /// Keeps an unchanged file on standby without a request, so that it can end during an outage.
+    fn continues_standby(&self, is_final: bool) -> bool {
+        if lock(&self.schedule).life.phase() != Phase::Standby {
+            return false;
+        }
+        let mut source = lock(&self.source);
+        source.empty_abandoned_wal();
+        let is_unchanged = !source.has_changed(DatabaseStamp::of(&self.plain.path).ok());
+        if is_unchanged && self.can_close(&source) {
+            source.close(false);
+        }
+        let mut schedule = lock(&self.schedule);
+        let is_time =
+            !is_final && schedule.next_decision.is_some_and(|time| time <= Instant::now());
+        if !is_unchanged || is_time {
+            schedule.life.apply(Event::StandbyEnded);
+            lock(&self.shared.status).behind_since.get_or_insert_with(Timestamp::now);
+            return false;
+        }
+        schedule.final_index = is_final.then_some(0);
+        true
+    }
+
+    fn prepare(&self) -> Result<(), Error> {
+        let (shared, resources) = (&self.shared, &self.resources);
+        if resources.options.enables_wal {
+            WatchedDatabase::enable_wal(&self.plain.path, &shared.settings.scratch)?;
+        }
+        // A file that cannot be archived gets no archive.
+        lock(&self.source).open(&self.plain, &resources.open_databases)?;
+        let mut is_checked = lock(&resources.is_store_checked);
+        if !*is_checked {
+            shared.check_store()?;
+            *is_checked = true;
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if no other copy of the file has a part in the archive.
+    fn compare_before_claim(&self) -> Result<Option<Comparison>, Error> {
+        let archive = &self.shared.archive;
+        let Some(head) = binding_head(archive, &self.plain.path)? else { return Ok(None) };
+        let is_compared = lock(&self.schedule).life.is_compared();
+        if !is_compared && is_sole_author(&head, &self.copy()?) {
+            return Ok(None);
+        }
+        let Some(point) = newest_point(archive, &head)? else { return Ok(None) };
+        self.compare(point, self.is_vacant(&head, &point)).map(Some)
+    }
+
+    /// Whether the archive has had no new point for a while, or needs a writer at once.
+    fn is_vacant(&self, head: &Head, point: &PointFacts) -> bool {
+        let mut schedule = lock(&self.schedule);
+        schedule.newest_seen.take_if(|(txid, _)| *txid != point.txid);
+        let (_, since) = *schedule.newest_seen.get_or_insert((point.txid, Instant::now()));
+        let has_new_keys = head.recipients != self.shared.archive.recipient_names();
+        since.elapsed() >= self.resources.options.takeover_delay
+            || (has_new_keys && !schedule.claimed_before)
+            || !schedule.life.is_compared()
+    }
+
+    /// The attributes of the file. For the first comparison, they are those with which it was found.
+    fn copy(&self) -> Result<FileCopy, Error> {
+        let current =
+            FileCopy::of(&self.plain.path).map_err(|error| Error::Database(error.to_string()))?;
+        let is_first = !lock(&self.schedule).life.is_compared();
+        Ok(if is_first && self.found.is_same_file(&current) { self.found } else { current })
+    }
+
+    fn compare(&self, point: PointFacts, is_vacant: bool) -> Result<Comparison, Error> {
+        let (path, life) = (&self.plain.path, lock(&self.schedule).life);
+        let mut file =
+            FileFacts { copy: self.copy()?, checksum: None, ancestor: ancestor_of(path) };
+        // A displaced file is not read again for each attempt.
+        if life.phase() != Phase::Displaced
+            || life.decide(&file, &point, is_vacant) != Decision::Wait
+        {
+            let snapshot =
+                lock(&self.source).snapshot(&self.plain, &self.resources.open_databases)?;
+            file.checksum = Some(snapshot.sums.total());
+        }
+        if file.equals(&point)
+            && point.author.is_some_and(|author| !file.copy.continues(&author.file))
+        {
+            record_ancestor(path, point.checksum);
+        }
+        Ok(Comparison { file, point, decision: life.decide(&file, &point, is_vacant) })
+    }
+
+    /// Carries out a decision against the claim, and returns whether there was one.
+    fn declines_claim(
+        &self,
+        comparison: Option<Comparison>,
+        is_final: bool,
+    ) -> Result<bool, Error> {
+        let Some(Comparison { file, point, decision }) = comparison else { return Ok(false) };
+        match decision {
+            Decision::Claim | Decision::Supersede => return Ok(false),
+            Decision::Wait => {
+                lock(&self.schedule).life.apply(Event::Waited);
+                return Err(Error::Displaced);
+            }
+            Decision::StandBy => {}
+        }
+        let proof = self.shared.archive.proof()?;
+        self.close_if_idle(&mut lock(&self.source));
+        let baseline = file.equals(&point).then(|| Baseline::new(&file, &point));
+        let mut schedule = lock(&self.schedule);
+        schedule.life.apply(Event::StoodBy(baseline));
+        schedule.final_index = is_final.then_some(0);
+        schedule.next_decision = baseline
+            .and_then(|_| Instant::now().checked_add(self.resources.options.takeover_delay));
+        let mut status = lock(&self.shared.status);
+        (status.txid, status.proof, status.behind_since) = (point.txid, proof, None);
+        Ok(true)
+    }
+
+    fn begin_session(
+        self: &Arc<Self>,
+        claim: Claim,
+        comparison: Option<Comparison>,
+    ) -> Result<(), Error> {
+        let mut source = lock(&self.source);
+        (source.recorded, source.may_be_new) = (None, !claim.was_released);
+        drop(source);
+        self.shared.archive.forget_deletion()?;
+        let (recorder, chain) = Recorder::new(&self.shared, claim, Retries::ByCaller);
+        let session = Arc::new(Session {
+            uploads: Arc::clone(&recorder.uploads),
+            recorder: recorder.into(),
+            chain: chain.into(),
+            shortcut: Mutex::default(),
+        });
+        // After any other error, `Task::Record` tries again, and reports a failure.
+        if let Err(Error::Shrunk) = self.record(&session) {
+            session.uploads.abandon();
+            return Err(Error::Shrunk);
+        }
+        if let Some(Comparison { point, decision: Decision::Supersede, .. }) = comparison {
+            let superseded = Supersession::of(&self.shared.archive, &point);
+            (self.resources.options.report_supersession)(&self.plain.path, &superseded);
+        }
+        let baseline = comparison.map(|compared| Baseline::new(&compared.file, &compared.point));
+        let mut schedule = lock(&self.schedule);
+        schedule.life.apply(Event::Claimed(baseline.unwrap_or_default()));
+        schedule.session = Some(Arc::clone(&session));
+        drop(schedule);
+        // Uploading here limits the number of first snapshots on the disk.
+        if self.upload(&session).is_err() {
+            self.request(Task::Upload);
+        }
+        Ok(())
+    }
+}

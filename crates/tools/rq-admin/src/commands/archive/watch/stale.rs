@@ -1,0 +1,144 @@
+//! `archive watch --if-stale`: handles databases that lack commits of their archives.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use rq_archive::{Archive, Error, FileOrigin, Supersession, WatchOptions};
+use rq_sqlite::FileUsage;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+
+use super::restore::unused_name;
+use crate::{
+    backup::catalog::{unreadable, whole_seconds},
+    cli::StaleAction,
+    command_line,
+    commands::archive::tree::ArchiveTree,
+    signals::unless_stopped,
+};
+
+/// Compares the databases with their archives. Returns the origins of those that stay in place.
+pub(super) async fn check(
+    archive: &Archive,
+    options: &WatchOptions,
+    action: StaleAction,
+) -> Result<BTreeMap<String, FileOrigin>, Failure> {
+    let mut origins =
+        unless_stopped(examine(archive, options, action), "nothing was changed").await?;
+    let stale = origins
+        .iter()
+        .filter_map(|(name, origin)| Some((options.path_of(name), origin.stale.clone()?)));
+    let stale: Vec<_> = stale.collect();
+    match action {
+        StaleAction::Warn => {
+            for (path, point) in &stale {
+                (options.report_supersession)(path, point);
+            }
+        }
+        StaleAction::Fail if stale.is_empty() => {}
+        StaleAction::Fail => {
+            let refusals: Vec<_> = stale.iter().map(|(path, point)| refusal(path, point)).collect();
+            return Err(Failure::new(Exit::Refused, refusals.join("\n")));
+        }
+        StaleAction::Restore => {
+            for (path, point) in &stale {
+                require_unused(path, point)?;
+            }
+            for (path, point) in &stale {
+                let aside = set_aside(path).map_err(|error| unreadable(path.display(), &error))?;
+                warn(&format!(
+                    "{}. The file was renamed to {}",
+                    describe(path, point),
+                    aside.display()
+                ));
+            }
+            origins.retain(|_, origin| origin.stale.is_none());
+        }
+    }
+    Ok(origins)
+}
+
+/// Warns that a file supersedes a restore point. `identity` is the key file of the archive.
+pub(super) fn warn_of_supersession(path: &Path, point: &Supersession, identity: Option<&Path>) {
+    let at = format!("tx{}", point.txid);
+    let to = format!("{at}-{}", path.file_name().unwrap_or_default().display());
+    let mut words = vec!["rqctl", "restore", "run", &point.url, "--at", &at, "--to", &to];
+    if let Some(identity) = identity.and_then(Path::to_str) {
+        words.extend(["--identity", identity]);
+    }
+    warn(&format!(
+        "{}. The next restore point of this file supersedes {at}. To restore {at} before it is pruned: {}",
+        describe(path, point),
+        command_line(&words)
+    ));
+}
+
+async fn examine(
+    archive: &Archive,
+    options: &WatchOptions,
+    action: StaleAction,
+) -> Result<BTreeMap<String, FileOrigin>, Failure> {
+    let mut names = options.find_databases();
+    // The watcher reports the names that can have no archive.
+    names.retain(|name| archive.child(name).is_ok());
+    let (tree, options) = (ArchiveTree { root: archive.clone(), names }, options.clone());
+    let examine = move |name: &str, archive: &Archive| {
+        match FileOrigin::examine(archive, &options.path_of(name), &options.settings.scratch) {
+            // The watcher reports the failure, and compares the file once that is possible.
+            Err(error) if action == StaleAction::Warn || matches!(error, Error::Database(_)) => {
+                Ok(None)
+            }
+            examined => Ok(Some((name.to_owned(), examined?))),
+        }
+    };
+    tree.map(examine).await.into_iter().filter_map(Result::transpose).collect()
+}
+
+fn describe(path: &Path, point: &Supersession) -> String {
+    format!(
+        "{} is stale: it may lack commits of tx{}, which was archived from another copy at {}",
+        path.display(),
+        point.txid,
+        whole_seconds(point.time)
+    )
+}
+
+fn refusal(path: &Path, point: &Supersession) -> String {
+    format!(
+        "{}. To continue with the archived data, use --if-stale restore. To continue with the file: {}",
+        describe(path, point),
+        command_line(&["rqctl", "archive", "release", &point.url])
+    )
+}
+
+fn require_unused(path: &Path, point: &Supersession) -> Result<(), Failure> {
+    let obstacle = match FileUsage::of(path).map_err(|error| unreadable(path.display(), &error))? {
+        FileUsage::Unused => return Ok(()),
+        FileUsage::Open => "another process has it open; stop that process",
+        FileUsage::Unknown => {
+            "another process may have it open; stop the application, and move the file and its -wal and -shm files away"
+        }
+    };
+    let message =
+        format!("{}. The file cannot be set aside, because {obstacle}", describe(path, point));
+    Err(Failure::new(Exit::Refused, message))
+}
+
+/// Renames a database and its journals. After a crash in between, the restore moves the journals.
+fn set_aside(database: &Path) -> io::Result<PathBuf> {
+    let aside = unused_name(database, |time| format!("{time}.rq-stale"));
+    for suffix in ["", "-wal", "-shm", "-journal"] {
+        let (mut from, mut to) = (database.as_os_str().to_owned(), aside.as_os_str().to_owned());
+        from.push(suffix);
+        to.push(suffix);
+        if fs::exists(&from)? {
+            fs::rename(from, to)?;
+        }
+    }
+    Ok(aside)
+}

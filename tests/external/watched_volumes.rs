@@ -1,0 +1,73 @@
+//! `archive watch` as root, on the volumes of containers, whose applications run as another user.
+
+use std::fs;
+
+use crate::{Suite, desk::Desk, full_disk::Disk};
+
+const WATCH: &str = "rqctl archive watch data vault --interval 50ms";
+const AS_USER: &str = "setpriv --reuid 1234 --regid 1234 --clear-groups";
+const SQLITE: &str = "sqlite3 -cmd '.timeout 60000'";
+const CREATE: &str = "'PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 1 AS v'";
+
+/// The tests of this module.
+pub(crate) fn suites() -> Vec<Suite> {
+    let need = || Disk::mount().map(drop);
+    vec![
+        Suite { name: "watched_volumes::a_small_volume", need, run: small_volume },
+        Suite { name: "watched_volumes::another_user", need, run: another_user },
+        Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
+    ]
+}
+
+fn small_volume() {
+    let desk = Desk::new();
+    let script = format!(
+        "mkdir data; mount -t tmpfs -o size=256m volume data
+         sqlite3 data/a.db {CREATE} 'UPDATE t SET v = zeroblob(20500000)'; {WATCH} --once"
+    );
+    fs::write(desk.path("script"), script).unwrap();
+    desk.expect("unshare -m sh -e script", 0, "archived 1 database");
+}
+
+fn another_user() {
+    for volume in ["chmod 777 data", "chown 1234 data"] {
+        let desk = Desk::new();
+        let new_volume = format!("chmod 755 .; umask 077; rm -rf data; mkdir data; {volume}");
+        desk.ok(&format!(
+            "{new_volume}; {AS_USER} mkdir data/sub; {WATCH} -- {AS_USER} {SQLITE} data/sub/a.db {CREATE}"
+        ));
+        // `tar` is repeated, because it also fails if a file changes meanwhile.
+        let script = format!(
+            "{AS_USER} {SQLITE} data/sub/a.db 'UPDATE t SET v = 2'
+             until grep -qs '\"time\":\"' vault/sub/a.db/rq/proof.json && [ ! -s data/sub/a.db-wal ]; do sleep 0.1; done
+             until {AS_USER} tar -c data > backup.tar; do sleep 0.1; done"
+        );
+        fs::write(desk.path("script"), script).unwrap();
+        // Docker does not give root the capability for leases.
+        desk.ok(&format!(
+            "{new_volume}; setpriv --bounding-set -lease {WATCH} -- timeout 60 sh -e script"
+        ));
+        // Earlier releases did not record the owner.
+        let head = "vault/sub/a.db/rq/head.json";
+        let output = desk.ok(&format!(
+            "jq 'del(.author)' {head} > head; mv head {head}; {new_volume}; {WATCH} -q -- true"
+        ));
+        assert_eq!(output.contains("only root can open"), volume.contains("777"), "{output}");
+    }
+}
+
+fn one_off_container() {
+    let desk = Desk::new();
+    let script = format!(
+        "until rqctl archive verify vault/a.db && [ -e vault/a.db/rq/sums ]; do sleep 0.1; done; cp vault/a.db/rq/head.json head
+         unshare -m sh -ec 'mount -t tmpfs volume data; {WATCH} -- test -s data/a.db'
+         [ \"$(jq .process head)\" = \"$(jq .process vault/a.db/rq/head.json)\" ]
+         {SQLITE} data/a.db 'UPDATE t SET v = 2'"
+    );
+    fs::write(desk.path("script"), script).unwrap();
+    desk.ok(&format!(
+        "mkdir data; sqlite3 data/a.db {CREATE}; {WATCH} -- timeout 120 sh -e script"
+    ));
+    desk.ok("rqctl restore run vault --to copy/");
+    assert_eq!(desk.ok("sqlite3 copy/a.db 'SELECT v FROM t'"), "2");
+}
