@@ -123,7 +123,8 @@ fn connector(
 /// A server redirects the name of a directory to that name with a slash. Behind a proxy, the target
 /// may have the wrong scheme or host.
 fn follow_unless_directory(attempt: redirect::Attempt<'_>) -> redirect::Action {
-    if attempt.url().path().strip_suffix('/') == attempt.previous().last().map(Url::path) {
+    let has_slash = |url: &Url| url.path().ends_with('/');
+    if has_slash(attempt.url()) && !attempt.previous().iter().any(has_slash) {
         return attempt.stop();
     }
     redirect::Policy::default().redirect(attempt)

@@ -125,7 +125,9 @@ impl Baseline {
     /// The baseline before the application starts. A stale file is not archived until it changes,
     /// unless it was put in place after the newest point, as by a restore of an earlier one.
     pub(super) fn at_start(file: &FileFacts, point: &PointFacts) -> Self {
-        if file.is_stale(point) && file.copy.modified <= point.time {
+        // A checkpoint changes the modification time of an old file too.
+        let is_new = file.copy.modified > point.time && file.copy.created > Some(point.time);
+        if file.is_stale(point) && !is_new {
             return Self { point: point.checksum, unchanged: file.checksum };
         }
         Self::new(file, point)

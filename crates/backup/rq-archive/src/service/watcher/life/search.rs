@@ -7,7 +7,6 @@ use std::collections::HashSet;
 
 use super::*;
 
-const COMMITS_MAX: u32 = 3;
 const STARTS_MAX: i64 = 3;
 
 #[derive(Clone, Copy, Debug)]
@@ -106,6 +105,7 @@ impl World {
         }
         let copy = FileCopy {
             inode: self.starts.cast_unsigned(),
+            created: Some(self.now()),
             modified: self.now(),
             ..FileCopy::default()
         };
@@ -210,7 +210,7 @@ impl World {
 }
 
 /// Returns the number of states, or a violation with the steps that lead to it.
-fn search(rule: Rule) -> Result<usize, String> {
+fn search(rule: Rule, commits_max: u32) -> Result<usize, String> {
     let mut seen = HashSet::from([World::new()]);
     let mut pending = std::collections::VecDeque::from([(World::new(), Vec::new())]);
     while let Some((world, history)) = pending.pop_front() {
@@ -223,7 +223,7 @@ fn search(rule: Rule) -> Result<usize, String> {
                 let history = || [&history[..], &[(host, step)]].concat();
                 next.step(host, step, rule).map_err(|fault| format!("{fault}: {:?}", history()))?;
                 if next != world
-                    && next.commits <= COMMITS_MAX
+                    && next.commits <= commits_max
                     && next.starts <= STARTS_MAX
                     && seen.insert(next)
                 {
@@ -237,7 +237,12 @@ fn search(rule: Rule) -> Result<usize, String> {
 
 #[test]
 fn the_archive_follows_the_serving_container_and_never_goes_back_silently() {
-    println!("{} states", search(Life::decide).unwrap());
+    println!("{} states", search(Life::decide, 2).unwrap());
+}
+
+#[test]
+fn tier2_the_rules_hold_in_longer_histories() {
+    println!("{} states", search(Life::decide, 3).unwrap());
 }
 
 #[test]
@@ -251,7 +256,7 @@ fn the_search_finds_the_faults_of_simpler_rules() {
         (never_resumes, "does not follow"),
     ];
     for (rule, expected) in rules {
-        let fault = search(rule).unwrap_err();
+        let fault = search(rule, 2).unwrap_err();
         assert!(fault.contains(expected), "{fault}");
     }
 }
