@@ -4100,6 +4100,10 @@ module completions {
     url?: directory           # Archive location: a directory, or a URL like `s3://BUCKET/PREFIX`. An encrypted archive is read with --identity [default: the cluster's archive, or the profile's store]
   ]
 
+  def "nu-complete rqctl archive watch if_stale" [] {
+    [ "warn" "restore" "fail" ]
+  }
+
   def "nu-complete rqctl archive watch tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -4120,6 +4124,8 @@ module completions {
   export extern "rqctl archive watch" [
     --pattern: string         # Archive only the databases that match, like `*.db` or `tenants/**/main.db`; may be repeated
     --restore                 # First restore every database that is archived but missing
+    --if-stale: string@"nu-complete rqctl archive watch if_stale" # What to do at the start if the archive has commits that a database lacks, as on an old volume
+    --overlap                 # If another watcher is running on this volume, run the command at once, and archive when that watcher has exited
     --enable-wal              # Switch databases to WAL mode
     --metrics-addr: string    # Serve Prometheus metrics for each database at /metrics, without authentication
     --heartbeat-url: string   # Request this URL every minute while all is well [default: `RQ_HEARTBEAT_URL`, which keeps it out of ps]

@@ -231,7 +231,7 @@ fn the_parameters_of_a_url_apply_to_every_file_below_it() {
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");
     assert_eq!(manifest().lines().next(), before.lines().next());
     let denied = Fault::Says(403, "AccessDenied");
-    server.plan(&[("HEAD", "db.gz", denied), announcement, ("PUT", "db.gz", denied)]);
+    server.plan(&[("HEAD", "db.gz", denied), ("PUT", "db.gz", denied)]);
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");
     assert!(manifest().contains("matches its manifest"));
     server.plan(&[

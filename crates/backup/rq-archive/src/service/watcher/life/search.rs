@@ -129,7 +129,7 @@ impl World {
         else {
             match step {
                 Step::Start | Step::StartRestoringStale | Step::StartBesideApplication => {
-                    self.start(host, step)
+                    self.start(host, step);
                 }
                 Step::LoseDisk => self.replace_disk(host, None),
                 Step::RollBackDisk if host == 0 => self.replace_disk(host, Some(first_file())),
@@ -175,7 +175,7 @@ impl World {
                 });
             }
             (Step::Upload, Phase::Writing) if self.claimant != life.process => {
-                life.apply(Event::ClaimLost)
+                life.apply(Event::ClaimLost);
             }
             (Step::Upload, Phase::Writing) if content != self.newest.checksum => {
                 if container.is_one_off {
