@@ -44,7 +44,7 @@ pub(super) struct WalIndex(Arc<File>);
 ///
 /// If SQLite finds no lock on the index, it truncates the file, and a process that has mapped the
 /// index but lost its locks dies of SIGBUS. The pin is a lock that SQLite takes for another process.
-/// An unused index is not pinned: it may date from before a power failure, and must be rebuilt.
+/// An unused index of unknown age is not pinned: after a power failure, it must be rebuilt.
 pub(super) struct IndexPin {
     index: Option<WalIndex>,
     /// Whether the pin has opened the descriptor, so that no earlier connection depends on it.
@@ -66,7 +66,9 @@ impl IndexPin {
             thread::sleep(LOCKING_TIME);
             usage = index.usage();
         }
-        if usage == FileUsage::Open {
+        // Rebuilding a valid index would read the whole WAL, and erase the traces of checkpoints.
+        let is_worth_keeping = is_valid && index.state().is_ok_and(|wal| wal.frames > 0);
+        if usage == FileUsage::Open || is_worth_keeping {
             // This fails only while the index is being rebuilt, for which SQLite waits.
             index.control_lock(libc::F_OFD_SETLK, libc::F_RDLCK, USERS_LOCK);
         }

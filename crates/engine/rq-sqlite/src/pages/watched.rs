@@ -255,7 +255,7 @@ impl WatchedDatabase {
     }
 
     /// Reconnects, which shows whether the database is open elsewhere. If not, SQLite rebuilds the
-    /// WAL index. The old index would impose its size on a new file.
+    /// index of an empty WAL. The old index would impose its size on a new file.
     fn reconnect(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
         let (readers, before, change) = (open.readers.clone(), open.observation, open.change);
         let recorded = open.recorded;
@@ -268,6 +268,12 @@ impl WatchedDatabase {
         let mut open = OpenDatabase { change, ..open };
         if open.observation.wal == before.wal {
             open.recorded = recorded;
+            if before.wal.frames > 0 {
+                // The WAL is untouched, so it explains no change of the database file.
+                open.observation = before;
+                open.observe()?;
+                return Ok(open);
+            }
         } else if before.wal.frames > 0 && open.observation.wal.salt != before.wal.salt {
             // The WAL has restarted while there was no guard.
             self.tracker = Tracker::new(&open.readers);
