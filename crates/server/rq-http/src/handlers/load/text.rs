@@ -11,6 +11,7 @@ use rq_sql::{
         storage_setting,
     },
     split::statements,
+    token::tokens,
 };
 
 /// The first lines by which dumps of other databases are recognized.
@@ -46,14 +47,13 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
     // Blanks keep all positions unchanged.
     let mut whole = String::with_capacity(text.len());
     let (mut is_open, mut needs_copy, mut last) = (false, false, Kind::Empty);
-    let (mut defers, mut virtual_tables) = (false, HashSet::new());
+    let (mut savepoints, mut virtual_tables) = (Vec::new(), HashSet::new());
+    let (mut defers, mut has_unchecked_keys) = (false, false);
     for span in statements(text) {
         let kind = kind(span.text);
         let sets = |pragma: &str| matches!(&kind, Kind::Pragma { name, has_argument: true, .. } if name.eq_ignore_ascii_case(pragma));
-        // A COMMIT checks deferred foreign keys and ends the deferring. A blanked one does neither.
-        let ends_deferring = sets("defer_foreign_keys") || last == Kind::Commit && !span.is_empty;
-        needs_copy |= defers && ends_deferring;
-        defers |= sets("defer_foreign_keys");
+        let is_in_transaction = is_open || !savepoints.is_empty();
+        has_unchecked_keys |= defers && !is_in_transaction;
         // `.schema` of sqlite3 lists the shadow tables after their virtual table. A write may not name them.
         let table = name_after(span.text, &["CREATE", "TABLE", "IF", "NOT", "EXISTS"]);
         let owner = table.as_deref().and_then(|name| name.rsplit_once('_'));
@@ -64,22 +64,24 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
         );
         needs_copy |= creates_internal_table(span.text);
         let is_blank = match kind {
-            Kind::Begin if !is_open => true,
-            Kind::Commit if is_open => true,
+            Kind::Begin if !is_in_transaction => true,
+            // An open savepoint needs the real COMMIT, which releases it.
+            Kind::Commit if is_open && savepoints.is_empty() => true,
+            // Ending the deferral forgets its violations, which a blanked COMMIT has not checked.
+            Kind::Pragma { .. } if sets("defer_foreign_keys") => {
+                has_unchecked_keys && is_off(span.text)
+            }
             Kind::Pragma { .. } if storage_setting(span.text).is_some() => true,
             // SQLite ignores `PRAGMA foreign_keys` within a transaction. With the BEGIN blanked, it would take effect.
-            Kind::Pragma { .. } => is_open && sets("foreign_keys"),
-            // A savepoint needs the real COMMIT, which releases it.
-            Kind::Begin
-            | Kind::Commit
-            | Kind::Rollback
-            | Kind::Vacuum { .. }
-            | Kind::Savepoint { .. } => {
+            Kind::Pragma { .. } => is_in_transaction && sets("foreign_keys"),
+            Kind::Begin | Kind::Commit | Kind::Rollback | Kind::Vacuum { .. } => {
                 needs_copy = true;
                 false
             }
             _ => false,
         };
+        defers |= sets("defer_foreign_keys");
+        track_savepoints(&mut savepoints, &kind);
         match kind {
             Kind::Begin => is_open = true,
             Kind::Commit | Kind::Rollback => is_open = false,
@@ -99,8 +101,30 @@ pub(super) fn as_one_transaction(text: &str) -> Result<Option<String>, &'static 
             "the script ends with ROLLBACK, so it would have no effect: sqlite3 ends a dump that way if the database is corrupt",
         ),
         _ if is_open => Err("the script ends inside a transaction: its COMMIT is missing"),
-        _ => Ok((!needs_copy).then_some(whole)),
+        _ => Ok((!needs_copy && savepoints.is_empty()).then_some(whole)),
     }
+}
+
+/// Updates the lowercase names of the open savepoints.
+fn track_savepoints(open: &mut Vec<String>, statement: &Kind<'_>) {
+    match statement {
+        Kind::Savepoint { name } => open.push(name.to_ascii_lowercase()),
+        Kind::Release { name } | Kind::RollbackTo { name } => {
+            let position = open.iter().rposition(|known| known.eq_ignore_ascii_case(name));
+            let keeps_itself = matches!(statement, Kind::RollbackTo { .. });
+            // SQLite rejects an unknown name, which ends the script.
+            open.truncate(position.map_or(0, |position| position + usize::from(keeps_itself)));
+        }
+        _ => {}
+    }
+}
+
+/// Whether a PRAGMA does not clearly turn its setting on.
+fn is_off(pragma: &str) -> bool {
+    !tokens(pragma).any(|token| {
+        let word = token.name().unwrap_or(token.text.into());
+        ["on", "true", "yes", "1"].iter().any(|value| word.eq_ignore_ascii_case(value))
+    })
 }
 
 /// Whether a script creates tables with foreign keys, and leaves their enforcement to the node.
