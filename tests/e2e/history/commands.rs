@@ -91,7 +91,7 @@ fn the_writes_of_a_bad_release_are_undone_together() {
         &node,
         "ALTER TABLE orders RENAME TO o; DELETE FROM o WHERE id = 3; ALTER TABLE o RENAME TO orders",
     );
-    desk.expect(&format!("rqctl undo {rename} --yes"), 11, "rqctl restore run");
+    desk.expect(&format!("rqctl undo {rename} --dry-run"), 0, "1 row of orders can be reverted");
     let line = format!("rqctl undo --like {} --since '5 minutes ago'", ids[1]);
     let refusal = desk.expect(&format!("{line} --yes"), 11, "may be hidden");
     desk.expect(
@@ -123,4 +123,47 @@ fn the_shell_undoes_its_own_writes_newest_first() {
     desk.expect("rqsh --yes -c .undo", 11, "no write to undo");
     assert_ne!(desk.run("rqsh --yes -c 'DELETE FROM orders' -c .und").0, 0);
     assert_eq!(node.value("SELECT count(*) FROM orders"), 0);
+}
+
+#[test]
+fn like_reverts_only_the_same_statement_and_names_transactions_with_it() {
+    let (node, desk) = shop();
+    let wrong = write(&node, "UPDATE orders SET updated_at = id + 1 * 2 WHERE id = 1");
+    let mixed = write(
+        &node,
+        "UPDATE orders SET updated_at = id + 1 * 2 WHERE id = 2; DELETE FROM orders WHERE id = 9",
+    );
+    write(&node, "UPDATE orders SET updated_at = (id + 1) * 2 WHERE id = 3");
+    for command in ["history", "undo --yes"] {
+        desk.expect(
+            &format!("rqctl {command} --like {wrong}"),
+            0,
+            &format!("different ones: {mixed}."),
+        );
+    }
+    let values = || node.value("SELECT group_concat(updated_at) FROM orders WHERE id < 4");
+    assert_eq!(values(), "0,4,8");
+    desk.ok(&format!("rqctl undo {mixed} --yes"));
+    assert_eq!(values(), "0,0,8");
+}
+
+#[test]
+fn a_restore_is_advised_only_if_the_archive_has_its_point() {
+    const BOXES: &str = "CREATE VIRTUAL TABLE boxes USING rtree (id, low, high); INSERT INTO boxes VALUES (1, 2, 3)";
+    let (node, mut desk) = shop();
+    write(&node, BOXES);
+    let line = format!("rqctl undo {} --yes", write(&node, "DELETE FROM boxes"));
+    assert!(!desk.expect(&line, 11, "rqctl runbook roll-back").contains("rqctl restore"));
+
+    let node = Node::builder().flags(["-archive", &desk.name("archive")]).start();
+    desk.connect(&node);
+    write(&node, BOXES);
+    let is_archived = || desk.run("rqctl diff archive --exit-code").0 == 0;
+    rq_tests::wait_until("the write is archived", is_archived);
+    let line = format!("rqctl undo {} --yes", write(&node, "DELETE FROM boxes"));
+    let refusal = desk.expect(&line, 11, "rqctl restore run");
+    let restore = after(&refusal, "later writes: ");
+    let question = desk.expect(restore, 11, "--confirm=");
+    desk.ok(&format!("{restore} --confirm={}", after(&question, "--confirm=")));
+    assert_eq!(node.value("SELECT count(*) FROM boxes"), 1);
 }

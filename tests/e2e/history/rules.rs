@@ -114,13 +114,14 @@ const CASES: &[[&str; 4]] = &[
     ["UPDATE p SET a = 5", "DROP TABLE p", "refused", "no longer exists"],
     ["UPDATE p SET a = 5", "ALTER TABLE p RENAME TO q; ALTER TABLE q RENAME TO p", "unconfirmed", "renamed"],
     ["UPDATE k SET a = 5", "ALTER TABLE k RENAME a TO z; ALTER TABLE k ADD a DEFAULT 5", "unconfirmed", "column k.a"],
-    ["DROP TABLE k", "CREATE TABLE k (z)", "refused", "already exists; rename"],
+    ["DROP TABLE k", "CREATE TABLE k (z)", "refused", "already exists"],
     ["UPDATE k SET a = 5", "CREATE TABLE n AS SELECT * FROM k; DROP TABLE k; ALTER TABLE n RENAME TO k", "unconfirmed", "dropped"],
     ["UPDATE k SET a = 5", "ALTER TABLE k RENAME TO o; CREATE TABLE k (a); INSERT INTO k SELECT * FROM o; DROP TABLE o", "unconfirmed", "renamed"],
     ["UPDATE k SET a = 5", "DROP TABLE k; CREATE TABLE k (a); INSERT INTO k VALUES (6)", "conflicts", "no longer has the value"],
     ["UPDATE p SET a = 5", "VACUUM", "done", ""],
     ["UPDATE k SET a = 5", "VACUUM", "refused", "renumbered"],
-    ["DELETE FROM c; CREATE INDEX i ON k (a)", "UPDATE p SET b = 6", "refused", r#""undoable_tables":["c"]"#],
+    ["DELETE FROM c; CREATE INDEX i ON k (a)", "UPDATE p SET b = 6", "done", "index i: dropped"],
+    ["DELETE FROM c; CREATE VIRTUAL TABLE v USING fts5 (a)", "DROP TABLE v", "refused", r#""undoable_tables":["c"]"#],
     ["INSERT INTO box VALUES (1, 2, 3)", "UPDATE p SET b = 6", "refused", "box, whose rows cannot"],
     ["INSERT INTO bare (rowid, a) VALUES (1, 'x')", "UPDATE p SET b = 6", "refused", "bare, whose rows cannot"],
 ];
@@ -161,7 +162,7 @@ fn the_children_that_a_rebuild_deleted_come_back_alone() {
         "PRAGMA foreign_keys = ON; BEGIN; CREATE TABLE new (id INTEGER PRIMARY KEY, mail TEXT COLLATE NOCASE UNIQUE);
          INSERT INTO new SELECT id, mail FROM p; DROP TABLE p; ALTER TABLE new RENAME TO p; COMMIT",
     );
-    assert_eq!(listed(&node, &rebuild)["cannot_undo"], "the write changed the schema");
+    assert_eq!(listed(&node, &rebuild)["cannot_undo"], json!(null));
     let report = undo_with(&node, &[&rebuild], json!({ "writes": { "tables": ["C"] } }));
     assert!(
         report["outcome"] == "done" && report["warnings"].to_string().contains("changes to p stay"),

@@ -134,7 +134,7 @@ pub enum Command {
     Transaction(Transaction),
     /// List recent writes: who changed which rows, when, and with which statement
     History(History),
-    /// Revert wrong writes, and keep all later ones
+    /// Revert wrong writes or a bad migration, and keep all later writes
     Undo(Undo),
     /// Compare the cluster, backups and restore points: the schema, and the rows of each table
     ///

@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 use crate::{
     Filter, Note, Write, WriteId,
     landmarks::Landmarks,
+    migration::Migration,
     row::{Change, Operation, RowKey, Side, Table},
 };
 
@@ -52,6 +53,8 @@ pub struct HistoryRequest {
     pub limit: usize,
     /// The maximum number of changed rows that are returned with each write.
     pub rows: usize,
+    /// Whether to list only changes of the schema, with their losses.
+    pub is_schema_only: bool,
 }
 
 /// The result of a search.
@@ -110,6 +113,15 @@ pub struct WriteDocument {
     /// Whether a limit has cut `rows` short.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more_rows: bool,
+    /// The changed definitions, such as "table users: dropped column phone".
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub schema: Vec<String>,
+    /// In a list of migrations: all writes of the rebuild of which this write is a part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub migration: Vec<WriteId>,
+    /// In a list of migrations: what the migration has lost, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<Vec<String>>,
 }
 
 /// The changed rows of one table.
@@ -147,6 +159,7 @@ pub struct ForgetRequest {
 /// A request to undo writes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent of each other")]
 pub struct UndoRequest {
     /// The writes to revert.
     pub writes: Criteria,
@@ -160,6 +173,12 @@ pub struct UndoRequest {
     pub dry_run: bool,
     /// A unique name that makes the request safe to repeat.
     pub token: String,
+    /// Whether to keep added tables and columns in new tables, if later writes have changed them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub set_aside: bool,
+    /// The name of a new table for the lost values of one table. Nothing is reverted then.
+    #[serde(rename = "as", skip_serializing_if = "Option::is_none")]
+    pub copy: Option<String>,
 }
 
 /// The plan or the result of an undo.
@@ -189,6 +208,44 @@ pub struct UndoReport {
     pub hidden: Vec<String>,
     /// Sentences that say what the undo leaves as it is.
     pub warnings: Vec<String>,
+    /// Whether the writes are judged as a migration, by their net effect.
+    #[serde(default)]
+    pub is_migration: bool,
+    /// How the undo changes the definitions.
+    #[serde(default)]
+    pub schema: Vec<String>,
+    /// The later changes that keep the schema from being rolled back.
+    #[serde(default)]
+    pub schema_conflicts: Vec<SchemaConflict>,
+    /// The new tables in which later changes are kept, each with what it holds.
+    #[serde(default)]
+    pub set_aside: BTreeMap<String, String>,
+    /// Other writes that must be undone first or together.
+    #[serde(default)]
+    pub required_writes: Vec<WriteId>,
+    /// Other writes that seem to be statements of the same migration.
+    #[serde(default)]
+    pub related_writes: Vec<WriteId>,
+    /// The tables that may have lost rows or values, without the journals of migration tools.
+    #[serde(default)]
+    pub damaged_tables: Vec<String>,
+    /// The indexes that the undo cannot bring up to date.
+    #[serde(default)]
+    pub stale_indexes: Vec<String>,
+    /// A name for the copy, if the requested one is taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_name: Option<String>,
+}
+
+/// A conflict that cannot be skipped, because a later write would be lost.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SchemaConflict {
+    /// The cause.
+    pub reason: String,
+    /// The first few of the later writes.
+    pub writes: Vec<WriteId>,
+    /// Whether `set_aside` resolves the conflict.
+    pub can_set_aside: bool,
 }
 
 /// How a request to undo has ended. Only `Done` changes the database.
@@ -242,6 +299,9 @@ pub struct TablePlan {
     pub created: bool,
     /// Whether the table is dropped again.
     pub dropped: bool,
+    /// Those of `columns` that the migration has added, and that lose their new values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub added_columns: Vec<String>,
 }
 
 /// A row that cannot be reverted, with its three versions.
@@ -259,8 +319,8 @@ pub struct ConflictDocument {
 }
 
 impl Criteria {
-    /// The filter for these criteria, given the shape of the write that `like` names.
-    pub(crate) fn filter(&self, shape: Option<u64>) -> Filter {
+    /// The filter for these criteria, except for `like`.
+    pub(crate) fn filter(&self) -> Filter {
         let mut ids = self.ids.clone();
         ids.sort_unstable();
         ids.dedup();
@@ -271,7 +331,6 @@ impl Criteria {
             tables: self.tables.clone(),
             user: self.by.clone(),
             min_rows: self.min_rows,
-            shape,
             ..Filter::default()
         }
     }
@@ -279,6 +338,33 @@ impl Criteria {
     /// Whether the criteria choose some writes, and not the whole history of the tables.
     pub fn is_selective(&self) -> bool {
         *self != Self { tables: self.tables.clone(), before: self.before, ..Self::default() }
+    }
+}
+
+impl UndoRequest {
+    /// Checks that the options fit together.
+    ///
+    /// # Errors
+    /// They do not. The message names the keys of the JSON document.
+    pub fn check(&self) -> Result<(), &'static str> {
+        if !self.writes.is_selective() {
+            return Err("writes must have ids, since, until, by, min_rows or like");
+        }
+        if self.set_aside && !self.writes.tables.is_empty() {
+            return Err(
+                "set_aside is for rolling a schema back, and so cannot be used with tables",
+            );
+        }
+        let Some(name) = &self.copy else { return Ok(()) };
+        if self.writes.tables.len() != 1 || self.skip_conflicts || !self.keep_columns.is_empty() {
+            return Err(
+                "as needs exactly one of tables, and neither skip_conflicts nor keep_columns",
+            );
+        }
+        if name.trim().is_empty() || name.len() > 1000 || name.contains('\0') {
+            return Err("as must be the name of a new table, of at most 1,000 bytes");
+        }
+        Ok(())
     }
 }
 
@@ -334,6 +420,9 @@ impl WriteDocument {
                 .map(|obstacle| format!("the write {obstacle}")),
             rows: Vec::new(),
             more_rows: false,
+            schema: Migration::new(&[(write, true)], &[]).describe(Side::After),
+            migration: Vec::new(),
+            lost: None,
         }
     }
 }

@@ -21,6 +21,11 @@ impl WriteId {
     pub fn of_request(index: u64, number: usize) -> Self {
         Self { index, position: number as u64 + 1 }
     }
+
+    /// Lists IDs as a command line does.
+    pub fn list<'a>(ids: impl IntoIterator<Item = &'a Self>) -> String {
+        ids.into_iter().map(Self::to_string).collect::<Vec<_>>().join(" ")
+    }
 }
 
 impl fmt::Display for WriteId {

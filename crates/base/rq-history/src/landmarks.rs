@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{NoteKind, Page, UNDO_BYTES_MAX, UndoMark, Write, WriteId, has_name};
+use crate::{NoteKind, Page, SchemaEvent, UNDO_BYTES_MAX, UndoMark, Write, WriteId, has_name};
 
 /// The landmarks that a search has passed on its way from the newest write to older ones.
 #[derive(Debug, Default)]
@@ -68,10 +68,18 @@ impl Landmarks {
     /// whose subject is the write.
     pub(crate) fn obstacle(&self, write: &Write, tables: &[String]) -> Option<String> {
         let is_wanted = |name: &str| tables.is_empty() || has_name(tables, name);
+        let virtual_table = write.schema_events.iter().find_map(SchemaEvent::virtual_table);
+        if let Some(name) = virtual_table.filter(|_| tables.is_empty()) {
+            return Some(format!(
+                "changed the schema by creating or dropping the virtual table {name}"
+            ));
+        }
+        if tables.is_empty() && write.has_note(NoteKind::SchemaChanged) && write.lacks_definitions()
+        {
+            return Some("changed the schema, and the old definitions are not recorded".to_owned());
+        }
         let note = write.notes.iter().find(|note| match note.kind() {
-            NoteKind::SchemaChanged | NoteKind::TableRemoved | NoteKind::ColumnRemoved => {
-                tables.is_empty()
-            }
+            NoteKind::SchemaChanged | NoteKind::TableRemoved | NoteKind::ColumnRemoved => false,
             NoteKind::TableUnrecorded => is_wanted(&note.table),
             _ => !note.is_reversible(),
         });
@@ -80,6 +88,10 @@ impl Landmarks {
         }
         if let Some(restore) = self.restore.filter(|restore| *restore > write.id) {
             return Some(format!("precedes the restore of the whole database in write {restore}"));
+        }
+        if write.has_note(NoteKind::SchemaChanged) && !write.lacks_definitions() {
+            // Any further obstacle depends on the net effect.
+            return None;
         }
         if tables.is_empty() && write.row_bytes() > UNDO_BYTES_MAX {
             return Some(format!("is too large: an undo holds {} MiB", UNDO_BYTES_MAX >> 20));

@@ -6,6 +6,7 @@
 //! 2. `rq-node` adds the [`Origin`], and stores each [`Write`] in a file that a [`SegmentSummary`] describes.
 //! 3. A search reads [`Page`]s of the writes that match a [`Filter`], and returns a [`document`].
 //! 4. [`undo`] chooses writes, finds their conflicts with later ones, and builds the log entry.
+//!    If the writes have changed the schema, [`migration`] first computes their net effect.
 //!
 //! The protobuf messages of this crate are stored and sent between nodes, so field numbers are never reused.
 
@@ -13,15 +14,20 @@ pub mod document;
 mod id;
 mod landmarks;
 pub mod listing;
+pub mod migration;
 pub mod row;
+mod schema_event;
 mod search;
+mod shape;
 pub mod status;
 pub mod undo;
 mod viewer;
 mod write;
 
 pub use id::WriteId;
-pub use search::{Filter, Page, SegmentSummary, shape_of};
+pub use schema_event::{CopySource, SchemaEvent, StoredObject};
+pub use search::{Filter, Page, SegmentSummary};
+pub use shape::Shape;
 pub use viewer::Viewer;
 pub use write::{
     Chunk, Definition, Note, NoteKind, Origin, TableChanges, UNDO_BYTES_MAX, UndoMark, Write,
@@ -42,4 +48,9 @@ fn hash(bytes: &[u8]) -> u64 {
 /// Whether a list has the name, as SQL compares names.
 fn has_name(names: &[String], name: &str) -> bool {
     names.iter().any(|candidate| candidate.eq_ignore_ascii_case(name))
+}
+
+/// A count with a noun that has a regular plural.
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

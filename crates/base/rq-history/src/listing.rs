@@ -3,10 +3,11 @@
 use std::ops::ControlFlow;
 
 use crate::{
-    Damaged, Filter, Page, Viewer, Write, WriteId,
+    Damaged, Filter, Page, Shape, Viewer, Write, WriteId,
     document::{Gap, HistoryRequest, RowDocument, WriteDocument, WriteList},
     landmarks::Landmarks,
-    row::Change,
+    migration::MigrationList,
+    row::{Cell, Change, Operation},
 };
 
 /// The estimated memory of a value in a document, without its content.
@@ -81,6 +82,9 @@ pub struct Listing {
     viewer: Viewer,
     landmarks: Landmarks,
     coverage: Coverage,
+    shape: Option<Shape>,
+    /// Present if only migrations are listed. The caller adds their losses to the finished list.
+    pub migrations: Option<MigrationList>,
     list: WriteList,
     bytes: usize,
     /// The estimated memory of the list after which further rows and writes are omitted.
@@ -91,11 +95,11 @@ impl Listing {
     /// Begins a search. `shape` is that of the write which the criteria name as `like`.
     pub fn new(
         request: HistoryRequest,
-        shape: Option<u64>,
+        shape: Option<Shape>,
         viewer: Viewer,
         bytes_max: usize,
     ) -> Self {
-        let mut filter = Filter { row: request.row.clone(), ..request.criteria.filter(shape) };
+        let mut filter = Filter { row: request.row.clone(), ..request.criteria.filter() };
         let mut list = WriteList::default();
         if !viewer.sees_all {
             filter.since_ms = filter.since_ms.max(Some(viewer.own_writes_since_ms()));
@@ -105,13 +109,26 @@ impl Listing {
             );
         }
         let (landmarks, coverage) = Default::default();
-        Self { filter, request, viewer, landmarks, coverage, list, bytes: 0, bytes_max }
+        let migrations = request.is_schema_only.then(|| MigrationList::new(&mut filter));
+        Self {
+            filter,
+            request,
+            viewer,
+            landmarks,
+            coverage,
+            shape,
+            migrations,
+            list,
+            bytes: 0,
+            bytes_max,
+        }
     }
 
     /// Ends the search.
     pub fn finish(mut self) -> WriteList {
         self.discard_false_match();
         self.list.warnings.extend(self.coverage.warnings());
+        self.list.warnings.extend(self.shape.as_ref().and_then(Shape::warning));
         WriteList { gaps: self.coverage.gaps, ..self.list }
     }
 
@@ -134,17 +151,36 @@ impl Visitor for Listing {
     fn write(&mut self, write: &Write) -> ControlFlow<(), bool> {
         self.discard_false_match();
         let is_too_new = self.request.criteria.before.is_some_and(|before| write.id >= before);
-        if is_too_new || !self.viewer.may_see(write) {
+        if !self.viewer.may_see(write) {
+            return ControlFlow::Continue(false);
+        }
+        if let Some(migrations) = &mut self.migrations {
+            let is_wanted = migrations.add(write, self.list.writes.last().map(|last| last.id));
+            // The last listed write may be a part of a rebuild that began earlier.
+            if self.list.more && migrations.has_context() {
+                return ControlFlow::Break(());
+            }
+            if !is_wanted || self.list.more {
+                return ControlFlow::Continue(false);
+            }
+        }
+        if is_too_new || self.shape.as_mut().is_some_and(|shape| !shape.matches(write)) {
             return ControlFlow::Continue(false);
         }
         if self.list.writes.len() >= self.request.limit || self.bytes > self.bytes_max {
             self.list.more = true;
-            return ControlFlow::Break(());
+            return if self.migrations.is_some() {
+                ControlFlow::Continue(false)
+            } else {
+                ControlFlow::Break(())
+            };
         }
         let document = WriteDocument::new(write, &self.landmarks);
-        self.bytes += document.statements.iter().map(String::len).sum::<usize>()
-            + document.undoes.len() * size_of::<WriteId>()
-            + (document.tables.len() + 4) * VALUE_BYTES;
+        self.bytes +=
+            document.statements.iter().chain(&document.schema).map(String::len).sum::<usize>()
+                + write.schema_events.iter().map(prost::Message::encoded_len).sum::<usize>()
+                + document.undoes.len() * size_of::<WriteId>()
+                + (document.tables.len() + 4) * VALUE_BYTES;
         self.list.writes.push(document);
         ControlFlow::Continue(self.request.rows > 0 || self.filter.row.is_some())
     }
@@ -171,7 +207,13 @@ impl Visitor for Listing {
             let length = bytes.len();
             let change = Change::decode(&mut bytes, &tables)?;
             let table = &tables[change.table];
-            if write.tables[change.table].is_index || !self.filter.matches_change(table, &change) {
+            // A dropped column is recorded even where it was NULL.
+            let is_unchanged =
+                change.operation == Operation::Update && !change.cells.iter().any(Cell::differs);
+            if is_unchanged
+                || write.tables[change.table].is_index
+                || !self.filter.matches_change(table, &change)
+            {
                 continue;
             }
             if document.rows.len() >= self.request.rows || self.bytes > self.bytes_max {
@@ -191,7 +233,7 @@ pub struct ShapeLookup {
     /// The permissions of the caller.
     pub viewer: Viewer,
     /// The shape, if the write has statements and the caller has access to it.
-    pub shape: Option<u64>,
+    pub shape: Option<Shape>,
 }
 
 impl Visitor for ShapeLookup {
@@ -203,7 +245,7 @@ impl Visitor for ShapeLookup {
         if !write.statements.is_empty()
             && (self.viewer.may_see(write) || self.viewer.may_undo(write))
         {
-            self.shape = Some(crate::shape_of(write));
+            self.shape = Some(Shape::of(write));
         }
         ControlFlow::Break(())
     }

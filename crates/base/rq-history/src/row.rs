@@ -46,6 +46,20 @@ pub struct Column {
     pub collation: String,
 }
 
+/// How a column converts the values that it stores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Affinity {
+    Blob,
+    Text,
+    /// Also SQLite's `INTEGER`, which stores the same values.
+    Numeric,
+    Real,
+}
+
+/// A hash of a key, long enough to stand for the key itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct KeyHash([u8; 12]);
+
 /// What happened to a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
@@ -90,6 +104,35 @@ pub struct Change<'a> {
 
 /// The columns and values that identify a row.
 pub type RowKey<'a> = Vec<(usize, ValueRef<'a>)>;
+
+impl Column {
+    pub(crate) fn affinity(&self) -> Affinity {
+        match u8::try_from(self.affinity) {
+            Ok(..=b'A') => Affinity::Blob,
+            Ok(b'B') => Affinity::Text,
+            Ok(b'E') => Affinity::Real,
+            _ => Affinity::Numeric,
+        }
+    }
+}
+
+impl KeyHash {
+    /// Hashes values. Keys of different domains never match.
+    pub fn new<'a>(domain: usize, values: impl IntoIterator<Item = ValueRef<'a>>) -> Self {
+        let mut bytes = Vec::with_capacity(64);
+        encode_varint(domain as u64, &mut bytes);
+        for value in values {
+            encode_value(value, &mut bytes);
+        }
+        let [hash @ .., _, _, _, _] = twox_hash::XxHash3_128::oneshot(&bytes).to_le_bytes();
+        Self(hash)
+    }
+
+    pub(crate) fn short(self) -> u64 {
+        let [start @ .., _, _, _, _] = self.0;
+        u64::from_le_bytes(start)
+    }
+}
 
 impl Table {
     /// The encoded table, for [`TableChanges::description`](crate::TableChanges::description).
@@ -136,7 +179,12 @@ impl Table {
     }
 }
 
-impl Cell<'_> {
+impl<'a> Cell<'a> {
+    /// A cell with the same value on both sides.
+    pub fn unchanged(column: usize, value: ValueRef<'a>) -> Self {
+        Self { column, before: value, after: value }
+    }
+
     /// Whether an update has changed the value.
     #[inline]
     pub fn differs(&self) -> bool {
@@ -300,7 +348,7 @@ fn encode_value_header<'a>(value: ValueRef<'a>, bytes: &mut Vec<u8>) -> &'a [u8]
     &[]
 }
 
-fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
+pub(crate) fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
     Ok(match decode_size(bytes)? {
         0 => ValueRef::Null,
         1 => {
@@ -323,7 +371,7 @@ fn decode_value<'a>(bytes: &mut &'a [u8]) -> Result<ValueRef<'a>, Damaged> {
 
 /// Replaces prost's function, which copies each byte through `BufMut`.
 #[inline]
-fn encode_varint(mut number: u64, bytes: &mut Vec<u8>) {
+pub(crate) fn encode_varint(mut number: u64, bytes: &mut Vec<u8>) {
     while number >= 0x80 {
         bytes.push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use rq_sql::token::{Token, TokenKind, tokens};
 
 use crate::{
     Damaged, Note, NoteKind, Write, WriteId,
     document::key_text,
     has_name, hash,
     row::{self, Change, Side, Table},
+    shape::coarse_shape,
 };
 
 /// The size of a Bloom filter for each key. With [`PROBES`], one search in 500 reads a segment in vain.
@@ -37,7 +37,7 @@ pub struct Filter {
     /// The minimum number of changed rows, in `tables` if those are given.
     #[prost(uint64, tag = "6")]
     pub min_rows: u64,
-    /// See [`shape_of`].
+    /// The statements, as version 0.6.0 requests them. Later versions compare them after the search.
     #[prost(fixed64, optional, tag = "7")]
     pub shape: Option<u64>,
     /// The key of a changed row, with commas between its parts. The caller must check the rows of a large write.
@@ -46,6 +46,9 @@ pub struct Filter {
     /// Whether a write with a [`Note`] matches regardless of the other conditions.
     #[prost(bool, tag = "9")]
     pub includes_notes: bool,
+    /// Whether only the writes of migrations are needed. Others may still be returned.
+    #[prost(bool, tag = "10")]
+    pub seeks_migrations: bool,
 }
 
 /// The result of searching consecutive log entries.
@@ -111,6 +114,10 @@ impl Filter {
             && self.row.as_ref().is_none_or(|row| key_texts(table, change).any(|key| key == *row))
     }
 
+    pub(crate) fn matches_write(&self, write: &Write) -> bool {
+        self.matches_origin(write) && self.matches_effect(write)
+    }
+
     fn overlaps(&self, oldest_ms: i64, newest_ms: i64) -> bool {
         self.since_ms.is_none_or(|since| newest_ms >= since)
             && self.until_ms.is_none_or(|until| oldest_ms <= until)
@@ -124,9 +131,11 @@ impl Filter {
 
     fn matches_effect(&self, write: &Write) -> bool {
         let tables = write.changed_tables().filter(|table| self.matches_table(&table.name));
-        (self.tables.is_empty() || write.table_names().any(|name| self.matches_table(name)))
+        (self.tables.is_empty()
+            || write.data_table_names().any(|name| self.matches_table(name))
+            || (self.seeks_migrations && write.table_names().any(|name| self.matches_table(name))))
             && tables.map(crate::TableChanges::rows).sum::<u64>() >= self.min_rows
-            && self.shape.is_none_or(|shape| shape == shape_of(write))
+            && self.shape.is_none_or(|shape| shape == coarse_shape(write))
     }
 
     fn may_match_row(&self, write: &Write) -> bool {
@@ -230,6 +239,7 @@ impl SegmentSummary {
                 && filter.row.as_ref().is_none_or(|row| self.may_have_key(key_hash(table, row)))
         };
         let matches_effect = self.most_rows >= filter.min_rows
+            && (!filter.seeks_migrations || self.has_notes || self.has_other_keys)
             && (filter.tables.is_empty() || self.tables.iter().any(may_have_row));
         (filter.includes_notes && self.has_notes)
             || (matches_origin && (matches_effect || self.has_unknown_tables))
@@ -240,34 +250,6 @@ impl SegmentSummary {
             |(byte, mask): (usize, u8)| self.keys.get(byte).is_some_and(|bits| bits & mask != 0);
         self.has_other_keys || probes(key, self.keys.len()).all(is_set)
     }
-}
-
-/// A number that is equal for writes whose statements differ only in their values, their repetition and their spacing.
-pub fn shape_of(write: &Write) -> u64 {
-    let mut shapes = BTreeSet::new();
-    for sql in &write.statements {
-        let mut shape = String::new();
-        let mut expects_value = false;
-        for token in tokens(sql.trim_end_matches('…')).filter(Token::is_significant) {
-            let is_value = matches!(
-                token.kind,
-                TokenKind::Number
-                    | TokenKind::String
-                    | TokenKind::Blob
-                    | TokenKind::Variable
-                    | TokenKind::Illegal
-            ) || (expects_value && (token.text == "-" || token.is_word("null")));
-            // Without their punctuation, lists of any length are alike.
-            if !is_value && !["(", ")", ",", ";"].contains(&token.text) {
-                shape.push_str(&token.text.to_ascii_lowercase());
-                shape.push(' ');
-            }
-            expects_value = ["(", ",", "="].contains(&token.text);
-        }
-        shapes.insert(shape);
-    }
-    shapes.remove("");
-    hash(Vec::from_iter(shapes).join(";").as_bytes())
 }
 
 fn lacks_rows(write: &Write) -> bool {
@@ -291,21 +273,4 @@ fn probes(key: u64, length: usize) -> impl Iterator<Item = (usize, u8)> {
             key.wrapping_add(probe.wrapping_mul(key.rotate_left(32))) % (8 * length as u64).max(1);
         (usize::try_from(bit / 8).unwrap_or_default(), 1 << (bit % 8))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_shape_ignores_values_and_nothing_else() {
-        let shape =
-            |sql: &str| shape_of(&Write { statements: vec![sql.to_owned()], ..Write::default() });
-        assert_eq!(
-            shape("INSERT INTO t VALUES (-1, NULL), (?, 'a…"),
-            shape("insert into t values(2,x'00');")
-        );
-        assert_ne!(shape("UPDATE t SET a = a - 1"), shape("UPDATE t SET a = a + 1"));
-        assert_ne!(shape("DELETE FROM t"), shape("DELETE FROM t WHERE id = 1"));
-    }
 }

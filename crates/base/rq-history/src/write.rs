@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::{Damaged, WriteId, row::Table};
+use crate::{Damaged, SchemaEvent, WriteId, row::Table};
 
 /// The maximum size of the uncompressed rows of one undo, which is one log entry.
 pub const UNDO_BYTES_MAX: u64 = 512 << 20;
@@ -63,6 +63,9 @@ pub struct Write {
     /// Present if the write is an undo.
     #[prost(message, optional, tag = "9")]
     pub undo: Option<UndoMark>,
+    /// The changes of the schema, in order. Version 0.6.0 recorded only their `notes`.
+    #[prost(message, repeated, tag = "10")]
+    pub schema_events: Vec<SchemaEvent>,
 }
 
 /// How many rows of one table a write has changed.
@@ -86,6 +89,12 @@ pub struct TableChanges {
     /// Whether the table is an external-content full-text index. Its rows are only the IDs of the indexed documents.
     #[prost(bool, tag = "6")]
     pub is_index: bool,
+    /// How many of the write's schema events precede these changes.
+    #[prost(uint32, tag = "7")]
+    pub events_before: u32,
+    /// Whether the changes only hold the values of a dropped column, as updates to NULL.
+    #[prost(bool, tag = "8")]
+    pub is_dropped_column: bool,
 }
 
 /// The location of compressed changes in the file of a large write.
@@ -147,7 +156,7 @@ pub enum NoteKind {
     ColumnRemoved = 3,
     /// A table was dropped. Its rows are recorded as deleted.
     TableDropped = 4,
-    /// An undo created a table again.
+    /// An undo created a table: a dropped one, or a copy of lost values.
     TableRecreated = 5,
     /// A table was written whose rows cannot be recorded.
     TableUnrecorded = 6,
@@ -205,7 +214,7 @@ impl Note {
             NoteKind::TableRemoved => format!("renamed or dropped the table {table}"),
             NoteKind::ColumnRemoved => format!("renamed or dropped the column {table}.{column}"),
             NoteKind::TableDropped => format!("dropped the table {table}"),
-            NoteKind::TableRecreated => format!("created the table {table} again"),
+            NoteKind::TableRecreated => format!("created the table {table}"),
             NoteKind::TableUnrecorded => format!("changed {table}, whose rows cannot be recorded"),
             NoteKind::TooLarge => "was too large to record (-limit-history-bytes)".to_owned(),
             NoteKind::Vacuum => "was a VACUUM".to_owned(),
@@ -233,6 +242,11 @@ impl TableChanges {
     pub fn rows(&self) -> u64 {
         self.inserted + self.updated + self.deleted
     }
+
+    /// Whether the changes have deleted or overwritten any of the user's values.
+    pub(crate) fn loses_values(&self) -> bool {
+        !self.is_index && self.updated + self.deleted > 0
+    }
 }
 
 impl Write {
@@ -247,10 +261,36 @@ impl Write {
         self.tables.iter().filter(|table| !table.is_index && table.rows() > 0)
     }
 
-    /// The names of all tables that the write concerns, possibly with repetitions.
-    pub(crate) fn table_names(&self) -> impl Iterator<Item = &String> {
+    /// The tables whose data the write concerns, possibly with repetitions.
+    pub(crate) fn data_table_names(&self) -> impl Iterator<Item = &String> {
         let changed = self.tables.iter().filter(|table| table.rows() > 0).map(|table| &table.name);
         changed.chain(self.notes.iter().map(|note| &note.table).filter(|name| !name.is_empty()))
+    }
+
+    /// The tables whose data or definitions the write concerns, possibly with repetitions.
+    pub(crate) fn table_names(&self) -> impl Iterator<Item = &String> {
+        let objects = self.schema_events.iter().flat_map(SchemaEvent::objects);
+        self.data_table_names().chain(objects.map(|object| &object.table))
+    }
+
+    pub(crate) fn changes_schema(&self) -> bool {
+        self.notes.iter().any(|note| note.kind() == NoteKind::SchemaChanged || note.is_reversible())
+    }
+
+    /// Whether the write has changed definitions that its record does not hold.
+    pub(crate) fn lacks_definitions(&self) -> bool {
+        let events = &self.schema_events;
+        self.changes_schema()
+            && (events.is_empty() || events.iter().any(|event| event.is_incomplete))
+    }
+
+    /// A copy that keeps neither the rows nor the buffer of its page in memory.
+    pub(crate) fn without_rows(&self) -> Self {
+        let mut summary = Self { rows: Bytes::new(), chunks: Vec::new(), ..self.clone() };
+        for table in &mut summary.tables {
+            table.description = Bytes::copy_from_slice(&table.description);
+        }
+        summary
     }
 
     pub(crate) fn row_count(&self) -> u64 {

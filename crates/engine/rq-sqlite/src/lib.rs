@@ -90,6 +90,7 @@ mod connection;
 mod copy;
 mod cost;
 mod database;
+mod definitions;
 mod entry;
 mod entry_context;
 mod error;

@@ -38,32 +38,12 @@ pub(super) enum Cause {
     Rejected(String),
 }
 
-/// A set of columns that needs no allocation for most tables.
-#[derive(Debug, Default)]
-struct ColumnSet {
-    first: u64,
-    others: BTreeSet<usize>,
-}
-
-impl ColumnSet {
-    fn insert(&mut self, column: usize) {
-        if column < 64 {
-            self.first |= 1 << column;
-        } else {
-            self.others.insert(column);
-        }
-    }
-
-    fn contains(&self, column: usize) -> bool {
-        if column < 64 { self.first & (1 << column) != 0 } else { self.others.contains(&column) }
-    }
-}
-
 /// What the chosen changes so far have done under one key.
 #[derive(Debug, Default)]
 struct KeyState {
     last_change: usize,
-    columns: ColumnSet,
+    /// A bit for each of the first 64 columns. The others are in [`Conflicts::further_columns`].
+    columns: u64,
     is_inserted: bool,
 }
 
@@ -76,6 +56,8 @@ struct ChosenChange {
     /// The next change in the circular list of the group.
     next: usize,
     is_skipped: bool,
+    /// Whether the change is skipped because a later chosen one has taken it back.
+    is_cancelled: bool,
 }
 
 /// The state of the rules.
@@ -83,6 +65,10 @@ struct ChosenChange {
 pub(super) struct Conflicts {
     changes: Vec<ChosenChange>,
     keys: HashMap<u64, KeyState>,
+    /// The keys and columns for which a [`KeyState`] has no bit.
+    further_columns: BTreeSet<(u64, usize)>,
+    /// The number of references and parent keys in all chosen changes.
+    link_count: usize,
     /// For each parent key, the changes whose inverse makes a row refer to it, in ascending order.
     restored_references: HashMap<u64, VecDeque<usize>>,
     /// For each parent key, the changes whose inverse removes it, in ascending order.
@@ -98,6 +84,23 @@ pub(super) struct Conflicts {
 }
 
 impl Conflicts {
+    /// The estimated memory, at the moment when the hash tables grow.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let other_keys =
+            self.further_columns.len() + self.kept_references.len() + self.lost_parents.len();
+        48 * self.changes.len()
+            + 112 * self.keys.len()
+            + 176 * self.parent_key_count()
+            + 16 * self.link_count
+            + 32 * other_keys
+            + 192 * self.rows.len()
+    }
+
+    /// The number of distinct parent keys that the undo needs or removes.
+    pub(super) fn parent_key_count(&self) -> usize {
+        self.restored_references.len() + self.removed_parents.len()
+    }
+
     /// Adds the next chosen change.
     pub(super) fn choose(&mut self, footprint: &Footprint) {
         let number = self.changes.len();
@@ -106,6 +109,7 @@ impl Conflicts {
             earlier: number,
             next: number,
             is_skipped: false,
+            is_cancelled: false,
         });
         let new_key = footprint.new_key.filter(|key| Some(*key) != footprint.old_key);
         let mut is_inserted = footprint.old_key.is_none();
@@ -116,7 +120,11 @@ impl Conflicts {
                 .or_insert_with(|| KeyState { last_change: number, ..KeyState::default() });
             let previous = std::mem::replace(&mut state.last_change, number);
             for column in footprint.columns.iter().chain(&footprint.linked_columns) {
-                state.columns.insert(*column);
+                if *column < 64 {
+                    state.columns |= 1 << column;
+                } else {
+                    self.further_columns.insert((key, *column));
+                }
             }
             is_inserted |= state.is_inserted;
             state.is_inserted = is_inserted;
@@ -128,9 +136,12 @@ impl Conflicts {
         if let Some((old_key, new_key)) = footprint.old_key.zip(new_key)
             && let [Some(old), Some(new)] = self.keys.get_disjoint_mut([&old_key, &new_key])
         {
-            new.columns.first |= old.columns.first;
-            new.columns.others.extend(&old.columns.others);
+            new.columns |= old.columns;
+            let further = self.further_columns.range((old_key, 0)..=(old_key, usize::MAX));
+            let moved: Vec<_> = further.map(|(_, column)| (new_key, *column)).collect();
+            self.further_columns.extend(moved);
         }
+        self.link_count += footprint.old_references.len() + footprint.new_parent_keys.len();
         for key in &footprint.old_references {
             self.restored_references.entry(*key).or_default().push_back(number);
         }
@@ -154,13 +165,15 @@ impl Conflicts {
             found.extend(
                 state_of(footprint.new_key).map(|state| (state.last_change, Cause::KeyReused)),
             );
-        } else if let Some(state) = state_of(footprint.old_key) {
-            let shared: Vec<_> = footprint
-                .columns
-                .iter()
-                .copied()
-                .filter(|column| state.columns.contains(*column))
-                .collect();
+        } else if let Some((key, state)) = footprint.old_key.zip(state_of(footprint.old_key)) {
+            let is_set = |column: &usize| {
+                if *column < 64 {
+                    state.columns & (1 << column) != 0
+                } else {
+                    self.further_columns.contains(&(key, *column))
+                }
+            };
+            let shared: Vec<_> = footprint.columns.iter().copied().filter(is_set).collect();
             if state.is_inserted && !footprint.columns.is_empty() {
                 found.push((state.last_change, Cause::InsertedRowUpdated));
             } else if !shared.is_empty() {
@@ -202,6 +215,9 @@ impl Conflicts {
         mut cause: Cause,
         write: Option<&Arc<LaterWrite>>,
     ) {
+        if self.changes[change].is_cancelled {
+            return;
+        }
         let row = self.changes[change].row;
         match (self.rows.get(&row).map(|known| &known.cause), &mut cause) {
             (None, _) => self.unsettled.push(row),
@@ -242,6 +258,24 @@ impl Conflicts {
         }
     }
 
+    /// The only chosen change under a key, unless it is in conflict.
+    pub(super) fn sole_change(&self, key: u64) -> Option<usize> {
+        let number = self.keys.get(&key)?.last_change;
+        (self.changes[number].next == number && !self.rows.contains_key(&number)).then_some(number)
+    }
+
+    /// Treats the [`Self::sole_change`] under a key as if it had never been made.
+    pub(super) fn cancel(&mut self, key: u64) {
+        if let Some(state) = self.keys.remove(&key) {
+            let change = &mut self.changes[state.last_change];
+            (change.is_skipped, change.is_cancelled) = (true, true);
+        }
+    }
+
+    pub(super) fn is_cancelled(&self, change: usize) -> bool {
+        self.changes[change].is_cancelled
+    }
+
     pub(super) fn is_skipped(&self, change: usize) -> bool {
         self.changes[change].is_skipped
     }
@@ -251,7 +285,11 @@ impl Conflicts {
         self.changes[change].row
     }
 
-    fn join_groups(&mut self, left: usize, right: usize) {
+    /// Makes two changes stay or go together.
+    pub(super) fn join_groups(&mut self, left: usize, right: usize) {
+        if self.is_cancelled(left) || self.is_cancelled(right) {
+            return;
+        }
         let (left, right) = (self.first_of_group(left), self.first_of_group(right));
         // Swapping the successors of two members joins two circular lists.
         if let Ok([first, second]) =

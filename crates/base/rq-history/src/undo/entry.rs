@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{Definition, UndoMark, row::Table};
+use crate::{CopySource, Definition, UndoMark, row::Table};
 
 /// An undo, which takes effect whole or not at all.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -31,6 +31,78 @@ pub struct UndoEntry {
     /// The tables to drop at the end, which must be empty by then.
     #[prost(string, repeated, tag = "8")]
     pub drops: Vec<String>,
+    /// What to do before the rows are changed.
+    #[prost(message, repeated, tag = "9")]
+    pub first_steps: Vec<Step>,
+    /// What to do after the rows are changed.
+    #[prost(message, repeated, tag = "10")]
+    pub last_steps: Vec<Step>,
+}
+
+impl UndoEntry {
+    /// Whether the entry has steps, which need apply rules 8.
+    pub fn has_steps(&self) -> bool {
+        !self.first_steps.is_empty() || !self.last_steps.is_empty()
+    }
+}
+
+/// A part of rolling a schema back.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Step {
+    /// The table concerned.
+    #[prost(string, tag = "1")]
+    pub table: String,
+    /// What to do.
+    #[prost(oneof = "Action", tags = "2, 3, 4, 5")]
+    pub action: Option<Action>,
+}
+
+/// The kinds of [`Step`]. None changes the definition of another table.
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub enum Action {
+    /// Runs a statement.
+    #[prost(string, tag = "2")]
+    Run(String),
+    /// Drops the column with this name.
+    #[prost(string, tag = "3")]
+    DropColumn(String),
+    /// Replaces the table's definition by one that differs only in names and quotes.
+    #[prost(string, tag = "4")]
+    Redefine(String),
+    /// Creates the table, and fills it from another one.
+    #[prost(message, boxed, tag = "5")]
+    Rebuild(Box<TableCopy>),
+}
+
+/// How a table is rebuilt. The entry's changes to the table are made while its rows are copied.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct TableCopy {
+    /// `CREATE TABLE`, and then the other statements that must precede the rows.
+    #[prost(string, repeated, tag = "1")]
+    pub statements: Vec<String>,
+    /// The table to create. Its primary key is the key by which changes find their rows.
+    #[prost(message, required, tag = "2")]
+    pub table: Table,
+    /// Where the rows come from.
+    #[prost(message, required, tag = "3")]
+    pub source: CopySource,
+    /// Encoded updates that hold the values of dropped columns, and old hidden row IDs. Unlike
+    /// other changes, they are never in conflict.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub restored_values: Bytes,
+    /// The highest hidden row ID that an old row asks for.
+    #[prost(sint64, tag = "5")]
+    pub highest_rowid: i64,
+}
+
+impl Step {
+    pub(super) fn new(table: &str, action: Action) -> Self {
+        Self { table: table.to_owned(), action: Some(action) }
+    }
+
+    pub(super) fn run(table: &str, sql: String) -> Self {
+        Self::new(table, Action::Run(sql))
+    }
 }
 
 /// An external-content full-text index.

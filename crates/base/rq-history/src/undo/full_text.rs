@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use rq_sql::ValueRef;
+use rq_sql::{ValueRef, schema::SchemaObject};
 
 use super::{
     conflicts::Conflicts,
@@ -21,12 +21,15 @@ use crate::row::{Change, Operation, Side};
 pub(super) struct IndexHistory {
     pub(super) index: ExternalIndex,
     /// The table and the column with the IDs of the documents; `None` if the content is a view.
-    id_column: Option<(usize, usize)>,
+    pub(super) id_column: Option<(usize, usize)>,
     documents: BTreeMap<i64, Document>,
-    indexing: Indexing,
+    pub(super) indexing: Indexing,
+    /// The columns of the content that decide whether a row is indexed.
+    condition_columns: Vec<usize>,
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent of each other")]
 struct Document {
     /// The last chosen change of the document's row.
     change: Option<usize>,
@@ -35,10 +38,14 @@ struct Document {
     is_touched_later: bool,
     /// Whether the last chosen change has removed the document's row.
     is_deleted: bool,
+    /// Whether a chosen change has set a column of the triggers' condition.
+    has_reverted_condition: bool,
+    /// Whether a change that stays has set such a column.
+    has_staying_condition: bool,
 }
 
 impl IndexHistory {
-    pub(super) fn new(index: ExternalIndex, schema: &Schema) -> Self {
+    pub(super) fn new(index: ExternalIndex, schema: &Schema, objects: &[SchemaObject]) -> Self {
         let id_column = schema.table(&index.content).and_then(|position| {
             let table = &schema.tables[position];
             let rowid = if table.has_hidden_rowid { Some(&0) } else { table.primary_key.first() };
@@ -47,8 +54,11 @@ impl IndexHistory {
                 table.column(&index.id_column).or(rowid.map(|column| *column as usize))?,
             ))
         });
+        let (indexing, names) = Indexing::of(&index, objects);
+        let content = id_column.map(|(table, _)| &schema.tables[table]);
         Self {
-            indexing: Indexing::of(&index.name, &schema.triggers),
+            indexing,
+            condition_columns: names.iter().filter_map(|name| content?.column(name)).collect(),
             index,
             id_column,
             documents: BTreeMap::new(),
@@ -60,13 +70,32 @@ impl IndexHistory {
         let Some((_, column)) = self.id_column.filter(|(table, _)| *table == change.table) else {
             return;
         };
+        let sets_condition = self.sets_condition(change);
         for side in [Side::Before, Side::After] {
             if let Some(ValueRef::Integer(id)) = change.value(column, side) {
                 let document = self.documents.entry(id).or_default();
                 document.change = Some(number);
+                document.has_reverted_condition |= sets_condition;
                 document.is_deleted = side == Side::Before;
             }
         }
+    }
+
+    /// Adds a change of any table that stays.
+    pub(super) fn add_staying_row(&mut self, change: &Change<'_>) {
+        if let Some((_, column)) = self.id_column.filter(|(table, _)| *table == change.table)
+            && self.sets_condition(change)
+            && let Some(ValueRef::Integer(id)) = change.value(column, Side::After)
+        {
+            self.documents.entry(id).or_default().has_staying_condition = true;
+        }
+    }
+
+    fn sets_condition(&self, change: &Change<'_>) -> bool {
+        change
+            .cells
+            .iter()
+            .any(|cell| cell.differs() && self.condition_columns.contains(&cell.column))
     }
 
     /// Adds a change of the index itself.
@@ -79,17 +108,34 @@ impl IndexHistory {
                 .map_or(change.operation != Operation::Insert, |(before, _)| before);
             document.indexed = Some((before, change.operation != Operation::Delete));
         } else if let Some(document) = self.documents.get_mut(&id) {
-            document.is_touched_later = true;
+            document.is_touched_later |= document.change.is_some();
         }
     }
 
-    /// Whether the index follows the reverted rows with a text that the undo cannot compute. A view can compute it.
-    pub(super) fn needs_computed_text(&self) -> bool {
-        self.indexing == Indexing::ComputedText
-            && self.id_column.is_some()
-            && self.documents.values().any(|document| {
+    pub(super) fn document_count(&self) -> usize {
+        self.documents.len()
+    }
+
+    /// Whether the chosen writes have changed the index.
+    pub(super) fn is_changed(&self) -> bool {
+        self.documents.values().any(|document| document.indexed.is_some())
+    }
+
+    /// Why the undo cannot do the work of the triggers.
+    pub(super) fn obstacle(&self, conflicts: &Conflicts) -> Option<&'static str> {
+        let mut reverted = self
+            .documents
+            .values()
+            .filter(|document| document.change.is_none_or(|change| !conflicts.is_skipped(change)));
+        if self.indexing == Indexing::Unproven {
+            let is_affected = |document: &Document| {
                 document.indexed.is_some() || document.is_touched_later || document.is_deleted
-            })
+            };
+            return reverted.any(is_affected).then_some("its triggers compute the text");
+        }
+        reverted
+            .any(|document| document.has_reverted_condition && document.has_staying_condition)
+            .then_some("a later change also decides which rows its triggers index")
     }
 
     /// Handles the rows that were deleted without a change to the index, which may have been created since. Returns

@@ -1,6 +1,7 @@
 //! Plans an undo: the inverse of each row change, newest first, without the rows that are in conflict.
 //!
 //! 1. A [`Selection`] searches backward for the chosen writes, and for the undos that cancel later writes.
+//!    If the schema has changed, a survey follows, from which `goal` decides what to revert.
 //! 2. A [`Planner`] reads forward from the first chosen write. It keeps the chosen changes, and compares each change
 //!    that stays with those before it (`conflicts`). Its memory depends on the chosen changes alone.
 //! 3. [`Planner::finish`] tries the inverse changes on the [`Database`], until no further row fails (`trial`).
@@ -19,19 +20,39 @@
 //!
 //! A change that is skipped or left out stays, and so is a later change for those before it. A write and its whole undo
 //! cancel each other if both come after the change in question.
+//!
+//! # Migrations
+//!
+//! If a table was rebuilt or has lost a column, the rules apply to its net changes (`net_changes`).
+//! Rolling the schema back (`rollback`) has two more conflicts, which cannot be skipped (`later`):
+//!
+//! 7. a later change touched a table that the migration created, or a column that it added;
+//! 8. a later row does not fit the old definition.
 
+pub mod advice;
 mod conflicts;
+mod copy;
 mod entry;
 mod full_text;
+mod goal;
+mod index_review;
 mod index_triggers;
+mod later;
+mod limits;
+mod mapping;
+mod net_changes;
+mod overview;
 mod planner;
 mod report;
+mod rollback;
+mod routing;
 mod schema;
 mod selection;
 mod trial;
 
-pub use entry::{ExternalIndex, IndexUpdate, Membership, UndoEntry};
+pub use entry::{Action, ExternalIndex, IndexUpdate, Membership, Step, TableCopy, UndoEntry};
+pub use limits::UndoLimits;
 pub use planner::Planner;
 pub use schema::{ForeignKey, Link, Schema};
 pub use selection::Selection;
-pub use trial::{Database, Plan, ReferenceCheck, TrialResult};
+pub use trial::{Checks, Database, Misfit, Plan, ReferenceCheck, TrialResult};

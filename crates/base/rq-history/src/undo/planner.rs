@@ -7,28 +7,35 @@ use std::{
 };
 
 use bytes::Bytes;
-use prost::Message as _;
 
 use super::{
     conflicts::{Conflicts, LaterWrite},
     full_text::IndexHistory,
+    goal::Goal,
+    later::LaterChanges,
+    mapping::{Mapping, Replacement},
+    net_changes::RestoredValues,
+    rollback::is_hidden_by_preview,
+    routing::HeldDeletion,
     schema::{Link, Schema},
     selection::{Selection, add_sentence},
 };
 use crate::{
-    Damaged, Filter, NoteKind, Page, UNDO_BYTES_MAX, Write, WriteId,
+    Damaged, Filter, NoteKind, Page, SchemaEvent, Write, WriteId,
     document::Gap,
     has_name,
     landmarks::renumbered,
     listing::Visitor,
-    row::{self, Cell, Change, Operation, Table},
+    row::{Cell, Change, Operation, Table, is_identical},
 };
 
 /// The forward search. It can be continued until it has reached the last applied entry.
 #[derive(Debug, Default)]
 pub struct Planner {
-    /// The filter with which to read the pages: the chosen tables, and those linked to them.
+    /// The filter with which to read the pages.
     pub filter: Filter,
+    /// The chosen tables, and those linked to them.
+    pub(super) relevant_tables: Vec<String>,
     pub(super) selection: Selection,
     pub(super) schema: Schema,
     /// The foreign keys from and to the chosen tables.
@@ -43,21 +50,30 @@ pub struct Planner {
     /// The number of the first change of each chosen write that was read.
     pub(super) first_changes: BTreeMap<WriteId, usize>,
     /// The tables and columns of `keep_columns`.
-    kept_columns: BTreeSet<(usize, usize)>,
+    pub(super) kept_columns: BTreeSet<(usize, usize)>,
     /// The tables and columns whose recorded values the undo uses.
     used_columns: BTreeSet<(usize, usize)>,
     /// The mapping of each encoded description of a table.
-    mappings: HashMap<Bytes, Option<Arc<Mapping>>>,
+    pub(super) mappings: HashMap<Bytes, Option<Arc<Mapping>>>,
     /// The tables that were dropped or renamed, by their position in the schema.
-    replacements: BTreeMap<usize, Replacement>,
+    pub(super) replacements: BTreeMap<usize, Replacement>,
     pub(super) has_later_schema_change: bool,
     has_new_landmarks: bool,
+    /// The full-text tables that store their own text.
+    pub(super) full_text_tables: BTreeSet<usize>,
+    /// The virtual tables that later writes have created.
+    pub(super) newer_virtual_tables: BTreeSet<String>,
+    pub(super) held_deletion: Option<HeldDeletion>,
+    /// What later writes have done to the tables of a migration.
+    pub(super) later: LaterChanges,
+    /// The values of dropped columns, by the position of the table in the schema.
+    pub(super) restored: BTreeMap<usize, RestoredValues>,
 }
 
 /// The changes to revert, oldest first, with the tables and columns of the current schema.
 #[derive(Debug, Default)]
 pub(super) struct ChosenChanges {
-    bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
     offsets: Vec<usize>,
 }
 
@@ -72,68 +88,11 @@ impl ChosenChanges {
     }
 }
 
-/// How another table has taken a table's name.
-#[derive(Clone, Copy, Debug)]
-enum Replacement {
-    /// A chosen write has dropped the table, so later rows under its name belong to another one.
-    Unrelated,
-    /// A later write has removed the table, as a rebuild does. The first write that inserts rows has copied them back.
-    Rebuilt { removal: WriteId, copy: Option<WriteId> },
-}
-
-impl Replacement {
-    /// Whether a change only moves a row between tables, or concerns another table. Rules 5 and 6 still apply.
-    fn explains(&mut self, write: WriteId, operation: Operation) -> bool {
-        match (self, operation) {
-            (Self::Unrelated, _) => true,
-            (Self::Rebuilt { removal, .. }, Operation::Delete) => *removal == write,
-            (Self::Rebuilt { copy, .. }, Operation::Insert) => *copy.get_or_insert(write) == write,
-            (Self::Rebuilt { .. }, Operation::Update) => false,
-        }
-    }
-}
-
-/// Where a recorded table and its columns are in the current schema.
-#[derive(Debug)]
-struct Mapping {
-    table: usize,
-    columns: Vec<Option<usize>>,
-    has_same_key: bool,
-}
-
-impl Mapping {
-    fn new(recorded: &Table, schema: &Schema) -> Option<Self> {
-        let table = schema.table(&recorded.name)?;
-        let current = &schema.tables[table];
-        let mut columns: Vec<_> = recorded
-            .columns
-            .iter()
-            .map(|column| {
-                current.column(&column.name).filter(|column| !current.is_hidden_rowid(*column))
-            })
-            .collect();
-        if recorded.has_hidden_rowid {
-            *columns.first_mut()? = current.has_hidden_rowid.then_some(0);
-        }
-        let key = recorded.primary_key.iter().map(|column| *columns.get(*column as usize)?);
-        let has_same_key = key.eq(current.primary_key.iter().map(|column| Some(*column as usize)));
-        Some(Self { table, columns, has_same_key })
-    }
-
-    fn apply(&self, change: &mut Change<'_>) {
-        change.table = self.table;
-        change.cells.retain_mut(|cell| {
-            let Some(column) = self.columns[cell.column] else { return false };
-            cell.column = column;
-            true
-        });
-        change.cells.sort_unstable_by_key(|cell| cell.column);
-    }
-}
-
 impl Planner {
     /// Begins the search.
-    pub fn new(selection: Selection, schema: Schema) -> Self {
+    pub fn new(selection: Selection, mut schema: Schema) -> Self {
+        schema.foreign_keys.retain(|key| !is_hidden_by_preview(&key.child));
+        schema.indexes.retain(|index| !is_hidden_by_preview(&index.name));
         let mut planner = Self::default();
         let mut tables = selection.tables.clone();
         for (number, key) in schema.foreign_keys.iter().enumerate() {
@@ -149,16 +108,13 @@ impl Planner {
                 tables.extend(ends);
             }
         }
-        for index in &schema.indexes {
-            if has_name(&selection.tables, &index.content) || schema.table(&index.content).is_none()
-            {
-                tables.push(index.name.clone());
-                planner.indexes.push(IndexHistory::new(index.clone(), &schema));
-            }
-        }
-        let filter = Filter { tables, includes_notes: true, ..Filter::default() };
         let cancelled = selection.landmarks.cancelled(&selection.chosen);
-        planner = Self { filter, selection, schema, cancelled, ..planner };
+        planner = Self { relevant_tables: tables, selection, schema, cancelled, ..planner };
+        planner.find_indexes();
+        planner.track_net_rows();
+        let mut tables = planner.relevant_tables.clone();
+        tables.extend(planner.selection.recorded_names());
+        planner.filter = Filter { tables, includes_notes: true, ..Filter::default() };
         for name in planner.selection.request.keep_columns.clone() {
             if let Err(message) = planner.keep_column(&name) {
                 planner.selection.refuse(message.into());
@@ -207,7 +163,7 @@ impl Planner {
     }
 
     /// The number of the first chosen change for which a write that is not chosen counts as a later change.
-    fn first_affected_change(&self, write: WriteId) -> Option<usize> {
+    pub(super) fn first_affected_change(&self, write: WriteId) -> Option<usize> {
         let since = self.cancelled.get(&write).copied().unwrap_or_default();
         self.first_changes.range(since..).next().map(|(_, first)| *first)
     }
@@ -216,10 +172,17 @@ impl Planner {
     fn examine_notes(&mut self, write: &Write, is_chosen: bool) {
         for note in &write.notes {
             // The linked tables of a chosen write are checked by their rows, so that a table rebuild can be undone.
-            let tables = if is_chosen { &self.selection.tables } else { &self.filter.tables };
+            let tables = if is_chosen { &self.selection.tables } else { &self.relevant_tables };
             let hides = match note.kind() {
                 NoteKind::SchemaChanged => {
-                    self.has_later_schema_change = true;
+                    // A rollback also brings back the references that were dangling before.
+                    self.has_later_schema_change |=
+                        !is_chosen || self.selection.goal != Goal::Rollback;
+                    false
+                }
+                NoteKind::TableRemoved | NoteKind::ColumnRemoved
+                    if is_chosen && self.selection.goal != Goal::Rows =>
+                {
                     false
                 }
                 NoteKind::TableDropped | NoteKind::TableRecreated if is_chosen => false,
@@ -236,7 +199,9 @@ impl Planner {
                                 .is_some_and(|column| self.used_columns.contains(&(table, column)))
                     }) && has_name(tables, &note.table)
                 }
-                NoteKind::TooLarge => write.table_names().any(|name| has_name(tables, name)),
+                NoteKind::TooLarge => {
+                    write.table_names().any(|name| has_name(&self.filter.tables, name))
+                }
                 _ => note.hides_all_rows() || has_name(tables, &note.table),
             };
             if hides {
@@ -244,7 +209,8 @@ impl Planner {
             }
         }
         if !is_chosen
-            && let Some(name) = write.table_names().find(|name| has_name(&self.blind_tables, name))
+            && let Some(name) =
+                write.data_table_names().find(|name| has_name(&self.blind_tables, name))
         {
             self.hide(format!("{name} was changed later, and one of its foreign keys uses a column that is not stored"));
         }
@@ -277,18 +243,8 @@ impl Planner {
         }
     }
 
-    fn mapping(&mut self, description: &Bytes) -> Option<Arc<Mapping>> {
-        let mapping = self.mappings.entry(description.clone()).or_insert_with(|| {
-            let recorded = Table::decode(&**description)
-                .ok()
-                .filter(|table| self.filter.matches_table(&table.name))?;
-            Mapping::new(&recorded, &self.schema).map(Arc::new)
-        });
-        mapping.clone()
-    }
-
     /// Checks that a recorded change can be reverted in today's table. The error completes a sentence about the write.
-    fn check(
+    pub(super) fn check(
         &self,
         id: WriteId,
         recorded: &Table,
@@ -297,7 +253,7 @@ impl Planner {
     ) -> Result<(), String> {
         let name = &recorded.name;
         let mapping =
-            mapping.ok_or_else(|| format!("changed the table {name}, which no longer exists; if that table was renamed, rename it back first"))?;
+            mapping.ok_or_else(|| format!("changed the table {name}, which no longer exists"))?;
         let lost = change.cells.iter().find(|cell| {
             mapping.columns[cell.column].is_none()
                 && (change.operation != Operation::Update || cell.differs())
@@ -315,17 +271,29 @@ impl Planner {
         }
         if let Some(vacuum) = self.selection.landmarks.vacuum.filter(|vacuum| *vacuum > id)
             && recorded.is_keyed_by_rowid(change)
-            && !self.selection.creates.iter().any(|definition| definition.table == *name)
+            && !self.selection.recreates(name)
         {
             return Err(renumbered(name, vacuum));
-        }
-        if self.changes.bytes.len() as u64 > UNDO_BYTES_MAX {
-            return Err(format!("makes the undo larger than {} MiB", UNDO_BYTES_MAX >> 20));
         }
         Ok(())
     }
 
-    fn choose(&mut self, mut change: Change<'_>, write: &Arc<LaterWrite>) {
+    /// Whether a migration inserts a row just as it has deleted it, as after saving it from a cascade.
+    fn puts_row_back(&self, key: u64, change: &Change<'_>) -> bool {
+        if self.selection.goal == Goal::Rows || change.operation != Operation::Insert {
+            return false;
+        }
+        let Some(number) = self.conflicts.sole_change(key) else { return false };
+        let deleted = self.changes.get(number, &self.schema);
+        let is_same = |(old, new): (&Cell<'_>, &Cell<'_>)| {
+            old.column == new.column && is_identical(old.before, new.after)
+        };
+        deleted.operation == Operation::Delete
+            && deleted.cells.len() == change.cells.len()
+            && deleted.cells.iter().zip(&change.cells).all(is_same)
+    }
+
+    pub(super) fn choose(&mut self, mut change: Change<'_>, write: &Arc<LaterWrite>) {
         let position = change.table;
         let table = &self.schema.tables[position];
         if change.operation == Operation::Update {
@@ -336,6 +304,9 @@ impl Planner {
                     cell.after = cell.before;
                 }
                 self.conflicts.leave_out(&self.schema.footprint(&self.links, &kept), write);
+                for index in &mut self.indexes {
+                    index.add_staying_row(&kept);
+                }
                 self.selection.is_partial = true;
             }
             change.cells.retain(|cell| !is_kept(cell));
@@ -347,11 +318,15 @@ impl Planner {
                 return;
             }
         }
+        let footprint = self.schema.footprint(&self.links, &change);
+        if let Some(key) = footprint.new_key.filter(|key| self.puts_row_back(*key, &change)) {
+            return self.conflicts.cancel(key);
+        }
         self.used_columns.extend(change.cells.iter().map(|cell| (position, cell.column)));
         for index in &mut self.indexes {
             index.add_row(self.changes.count(), &change);
         }
-        self.conflicts.choose(&self.schema.footprint(&self.links, &change));
+        self.conflicts.choose(&footprint);
         self.changes.offsets.push(self.changes.bytes.len());
         change.encode(&mut self.changes.bytes);
     }
@@ -363,22 +338,35 @@ impl Visitor for Planner {
     fn page(&mut self, page: &Page) {
         self.has_new_landmarks |=
             page.landmarks.iter().any(|write| write.id.index > self.selection.last_index);
-        if page.is_gap {
+        if page.is_gap && self.selection.goal != Goal::Copy {
             self.hide(Gap { first: page.first, last: page.last }.to_string());
         }
     }
 
     fn write(&mut self, write: &Write) -> ControlFlow<(), bool> {
+        self.release_deletion();
         if self.selection.report.refusal.is_some() {
             return ControlFlow::Break(());
+        }
+        self.has_new_landmarks |= self.selection.goal != Goal::Rows
+            && write.id.index > self.selection.last_index
+            && write.changes_schema();
+        if self.selection.chosen.last() < Some(&write.id) {
+            self.complete_migration();
         }
         // The selection may have read the write from a member with a higher limit.
         let is_chosen =
             self.selection.chosen.contains(&write.id) && !write.has_note(NoteKind::TooLarge);
         if is_chosen {
             self.first_changes.insert(write.id, self.changes.count());
-        } else if self.first_affected_change(write.id).is_none() {
+        } else if self.selection.goal == Goal::Copy
+            || self.first_affected_change(write.id).is_none()
+        {
             return ControlFlow::Continue(false);
+        }
+        if !is_chosen {
+            let names = write.schema_events.iter().filter_map(SchemaEvent::virtual_table);
+            self.newer_virtual_tables.extend(names.map(str::to_owned));
         }
         self.examine_notes(write, is_chosen);
         self.track_replacements(write, is_chosen);
@@ -386,49 +374,11 @@ impl Visitor for Planner {
     }
 
     fn rows(&mut self, write: &Write, bytes: &[u8]) -> Result<bool, Damaged> {
-        let tables = write.described_tables()?;
-        let mappings: Vec<_> =
-            write.tables.iter().map(|table| self.mapping(&table.description)).collect();
-        let is_chosen = self.selection.chosen.contains(&write.id);
-        let first_affected = self.first_affected_change(write.id).unwrap_or_default();
-        let user =
-            write.user().filter(|user| !user.is_empty() && self.selection.viewer.may_see(write));
-        let later = Arc::new(LaterWrite { id: write.id, user: user.map(str::to_owned) });
-        for change in row::changes(bytes, &tables) {
-            let mut change = change?;
-            let (recorded, mapping) = (&tables[change.table], mappings[change.table].as_deref());
-            if write.tables[change.table].is_index {
-                if let Some(history) =
-                    self.indexes.iter_mut().find(|history| history.index.name == recorded.name)
-                {
-                    history.add_document(&change, is_chosen);
-                }
-                continue;
-            }
-            let is_reverted = is_chosen && self.selection.wants_table(&recorded.name);
-            if is_reverted && let Err(obstacle) = self.check(write.id, recorded, &change, mapping) {
-                let message = format!("write {} cannot be undone, because it {obstacle}", write.id);
-                self.selection.refuse(self.selection.refusal_with_restore(message));
-                return Ok(false);
-            }
-            let Some(mapping) = mapping else { continue };
-            mapping.apply(&mut change);
-            if is_reverted {
-                self.choose(change, &later);
-            } else if is_chosen {
-                self.conflicts.leave_out(&self.schema.footprint(&self.links, &change), &later);
-            } else if !self
-                .replacements
-                .get_mut(&change.table)
-                .is_some_and(|replacement| replacement.explains(write.id, change.operation))
-            {
-                self.conflicts.keep(
-                    &self.schema.footprint(&self.links, &change),
-                    &later,
-                    first_affected,
-                );
-            }
-        }
-        Ok(true)
+        self.route_rows(write, bytes)?;
+        Ok(self.has_memory_for(0))
+    }
+
+    fn accepts_chunk(&mut self, length: u64) -> bool {
+        self.has_memory_for(usize::try_from(length).unwrap_or(usize::MAX).saturating_mul(3))
     }
 }

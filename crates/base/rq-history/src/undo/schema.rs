@@ -1,14 +1,14 @@
 //! The current schema, and the keys and references that a change has under it.
 
-use rq_sql::ValueRef;
+use rq_sql::{ValueRef, schema::SchemaObject};
 
 use super::entry::ExternalIndex;
 use crate::{
     hash,
-    row::{Change, Column, Side, Table, encode_value},
+    row::{Change, Column, RowKey, Side, Table, encode_value},
 };
 
-/// The schema that an undo finds, including the tables that it creates again.
+/// The schema in which an undo changes the rows, with the tables that it creates or rolls back.
 #[derive(Debug, Default)]
 pub struct Schema {
     /// SQLite's schema version before the undo.
@@ -19,12 +19,14 @@ pub struct Schema {
     pub foreign_keys: Vec<ForeignKey>,
     /// The external-content full-text indexes.
     pub indexes: Vec<ExternalIndex>,
-    /// The definitions of the triggers.
-    pub triggers: Vec<String>,
+    /// All definitions, before any of them is rolled back.
+    pub objects: Vec<SchemaObject>,
+    /// The foreign keys, before any definition is rolled back.
+    pub current_foreign_keys: Vec<ForeignKey>,
 }
 
 /// A foreign key as it is declared.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct ForeignKey {
     /// The table that declares the key.
     pub child: String,
@@ -94,15 +96,7 @@ impl Schema {
 
     pub(super) fn footprint(&self, links: &[Link], change: &Change<'_>) -> Footprint {
         let table = &self.tables[change.table];
-        let row_key = |side| {
-            let mut bytes = Vec::with_capacity(64);
-            bytes.extend(change.table.to_le_bytes());
-            for (column, value) in table.key(change, side)? {
-                bytes.extend(column.to_le_bytes());
-                encode_value(value, &mut bytes);
-            }
-            Some(hash(&bytes))
-        };
+        let row_key = |side| Some(row_hash(change.table, &table.key(change, side)?));
         let set_cells = change
             .cells
             .iter()
@@ -159,6 +153,17 @@ impl Link {
         }
         hash(&bytes)
     }
+}
+
+/// The hash by which the rules know a row.
+pub(super) fn row_hash(table: usize, key: &RowKey<'_>) -> u64 {
+    let mut bytes = Vec::with_capacity(64);
+    bytes.extend(table.to_le_bytes());
+    for (column, value) in key {
+        bytes.extend(column.to_le_bytes());
+        encode_value(*value, &mut bytes);
+    }
+    hash(&bytes)
 }
 
 /// The values of a reference or a parent key; `None` if one is NULL or unknown.

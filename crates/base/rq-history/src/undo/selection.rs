@@ -2,12 +2,16 @@
 
 use std::{collections::BTreeSet, ops::ControlFlow};
 
+use rq_sql::schema::is_migration_journal;
+
+use super::{goal::Goal, limits::UndoLimits, overview::Overview};
 use crate::{
-    Damaged, Definition, Filter, NoteKind, Page, Viewer, Write, WriteId,
+    Damaged, Definition, Filter, NoteKind, Page, Shape, Viewer, Write, WriteId,
     document::{Refusal, UndoOutcome, UndoReport, UndoRequest, WriteDocument},
     has_name,
     landmarks::Landmarks,
     listing::{Coverage, Visitor},
+    migration::{Migration, Survey},
 };
 
 /// The maximum number of writes in one undo.
@@ -40,25 +44,36 @@ pub struct Selection {
     coverage: Coverage,
     /// The named writes that the search has not found yet.
     missing: BTreeSet<WriteId>,
+    shape: Option<Shape>,
+    pub(super) limits: UndoLimits,
+    pub(super) overview: Overview,
+    pub(super) goal: Goal,
+    /// The tables that the chosen writes have migrated, or that had other names for a while.
+    pub(super) migration: Migration,
 }
 
 impl Selection {
     /// Begins the search. `shape` is that of the write which the request names as `like`.
-    pub fn new(request: UndoRequest, shape: Option<u64>, viewer: Viewer) -> Self {
-        let mut filter = request.writes.filter(shape);
+    pub fn new(
+        request: UndoRequest,
+        shape: Option<Shape>,
+        viewer: Viewer,
+        limits: UndoLimits,
+    ) -> Self {
+        let mut filter = request.writes.filter();
         if !filter.ids.is_empty() {
             // A named write is examined even if its tables are unknown.
             filter.tables.clear();
         }
         let missing = filter.ids.iter().copied().collect();
-        Self { filter, request, viewer, missing, ..Self::default() }
+        Self { filter, request, viewer, missing, shape, limits, ..Self::default() }
     }
 
-    /// Ends the search, and returns the index of the first chosen write.
+    /// Ends the search, and returns the survey that [`Self::prepare`] needs, if any.
     ///
     /// # Errors
     /// There is nothing to plan. The report says why.
-    pub fn finish(&mut self) -> Result<u64, Box<UndoReport>> {
+    pub fn finish(&mut self) -> Result<Option<Survey>, Box<UndoReport>> {
         if let Some(id) = self.landmarks.undo_with_token(&self.request.token) {
             return Err(Box::new(UndoReport {
                 outcome: UndoOutcome::Done,
@@ -84,9 +99,14 @@ impl Selection {
         if self.filter.ids.is_empty() {
             self.report.warnings.extend(self.coverage.warnings());
         }
+        self.report.warnings.extend(self.shape.as_ref().and_then(Shape::warning));
+        self.report.damaged_tables = self.overview.damaged_tables();
         match (self.chosen.first(), &self.report.refusal) {
-            (Some(first), None) => return Ok(first.index),
-            (None, None) => self.report.outcome = UndoOutcome::NothingToUndo,
+            (Some(_), None) => return Ok(self.survey()),
+            (None, None) => {
+                self.report.warnings.append(&mut self.overview.leftovers);
+                self.report.outcome = UndoOutcome::NothingToUndo;
+            }
             (_, Some(_)) => {}
         }
         Err(Box::new(std::mem::take(&mut self.report)))
@@ -94,11 +114,33 @@ impl Selection {
 
     /// A refusal that advises restoring the chosen tables.
     pub fn refusal_with_restore(&self, message: String) -> Refusal {
+        let mut restore_tables = self.report.damaged_tables.clone();
+        restore_tables.retain(|name| self.wants_table(name));
+        for table in self.migration.changed_tables() {
+            // No restore point before the migration has a table under its new name.
+            let is_renamed = table.before.as_ref().is_none_or(|old| old.name != table.name());
+            restore_tables.retain(|name| !is_renamed || name != table.name());
+        }
+        let first = self.chosen.first().filter(|_| !restore_tables.is_empty());
         Refusal {
-            restore_index: self.chosen.first().map(|first| first.index - 1),
-            restore_tables: self.tables.clone(),
+            restore_index: first.map(|first| first.index - 1),
+            restore_tables,
             ..message.into()
         }
+    }
+
+    /// The report of an undo that fails with this refusal.
+    pub fn rejected(&self, refusal: Refusal) -> UndoReport {
+        UndoReport {
+            damaged_tables: self.report.damaged_tables.clone(),
+            required_writes: self.report.required_writes.clone(),
+            ..UndoReport::rejected(UndoOutcome::Refused, refusal)
+        }
+    }
+
+    /// The size of the recorded rows of the chosen writes.
+    pub fn row_bytes(&self) -> u64 {
+        self.overview.row_bytes
     }
 
     pub(super) fn wants_table(&self, name: &str) -> bool {
@@ -121,8 +163,11 @@ impl Selection {
             self.report.outcome = UndoOutcome::Unauthorized;
             return Err(format!("undoing write {id} needs the permission load: it is not your own write of the last hour. To choose only your writes, add --by").into());
         }
-        if let Some(undo) =
-            self.landmarks.undone_by.get(&id).filter(|undo| !self.chosen.contains(undo))
+        if let Some(undo) = self
+            .landmarks
+            .undone_by
+            .get(&id)
+            .filter(|undo| !self.chosen.contains(undo) && self.request.copy.is_none())
         {
             let message = format!("write {id} was already undone by write {undo}");
             if is_named && self.filter.ids.len() == 1 {
@@ -134,14 +179,22 @@ impl Selection {
         if !is_named && write.has_note(NoteKind::Vacuum) {
             return Ok(());
         }
-        if let Some(obstacle) = self.landmarks.obstacle(write, &self.request.writes.tables) {
+        let tables = &self.request.writes.tables;
+        self.overview.add(write, &self.request);
+        // Nothing that has happened since matters for a copy of the old values.
+        let landmarks =
+            if self.request.copy.is_some() { &Landmarks::default() } else { &self.landmarks };
+        if let Some(obstacle) = landmarks.obstacle(write, tables) {
             return Err(self.refusal_of(write, &obstacle));
         }
+        if !is_named && tables.is_empty() && write.has_note(NoteKind::SchemaChanged) {
+            let obstacle = "changed the schema, which is rolled back only for writes that are named by their IDs";
+            return Err(Refusal { restore_index: None, ..self.refusal_of(write, obstacle) });
+        }
         if !write.table_names().any(|name| self.wants_table(name)) {
-            self.warn(format!(
-                "write {id} has not changed {}",
-                self.request.writes.tables.join(" or ")
-            ));
+            let warning = format!("write {id} has not changed {}", tables.join(" or "));
+            add_sentence(&mut self.overview.leftovers, warning);
+            self.overview.other_writes.push(id);
             return Ok(());
         }
         if self.chosen.len() == WRITES_MAX {
@@ -155,21 +208,24 @@ impl Selection {
     }
 
     fn refusal_of(&self, write: &Write, obstacle: &str) -> Refusal {
-        let mut names: BTreeSet<_> =
-            write.changed_tables().map(|table| table.name.clone()).collect();
+        let mut restore_tables = self.overview.damaged_tables();
         let is_undoable = |name: &&String| {
             write.notes.iter().all(|note| note.table != **name)
                 && self.landmarks.obstacle(write, std::slice::from_ref(name)).is_none()
         };
-        let candidates: BTreeSet<_> = names.iter().chain(&self.tables).collect();
-        let undoable_tables = candidates.into_iter().filter(is_undoable).cloned().collect();
-        names.extend(
-            write.notes.iter().map(|note| note.table.clone()).filter(|name| !name.is_empty()),
-        );
+        let undoable_tables = restore_tables.iter().filter(is_undoable).cloned().collect();
+        for name in write.notes.iter().map(|note| &note.table).filter(|name| !name.is_empty()) {
+            let is_old = !self.overview.new_tables.contains(&name.to_ascii_lowercase());
+            if is_old && !is_migration_journal(name) && !restore_tables.contains(name) {
+                restore_tables.push(name.clone());
+            }
+        }
+        let has_losses =
+            !restore_tables.is_empty() || write.notes.iter().any(crate::Note::hides_all_rows);
         Refusal {
             message: format!("write {} cannot be undone, because it {obstacle}", write.id),
-            restore_index: (!write.has_note(NoteKind::Vacuum)).then(|| write.id.index - 1),
-            restore_tables: names.into_iter().collect(),
+            restore_index: has_losses.then(|| write.id.index - 1),
+            restore_tables,
             undoable_tables,
         }
     }
@@ -190,13 +246,17 @@ impl Selection {
                 self.add_table(&table.name);
             } else {
                 self.is_partial = true;
-                self.warn(format!("the changes to {} stay", table.name));
+                add_sentence(
+                    &mut self.overview.leftovers,
+                    format!("the changes to {} stay", table.name),
+                );
             }
         }
         for note in &write.notes {
             if !(note.is_reversible() && self.wants_table(&note.table)) {
                 self.is_partial = true;
-                self.warn(format!("write {} also {}; that stays", write.id, note.predicate()));
+                let warning = format!("write {} also {}; that stays", write.id, note.predicate());
+                add_sentence(&mut self.overview.leftovers, warning);
                 continue;
             }
             self.add_table(&note.table);
@@ -212,7 +272,7 @@ impl Selection {
         }
     }
 
-    fn add_table(&mut self, name: &str) {
+    pub(super) fn add_table(&mut self, name: &str) {
         if !has_name(&self.tables, name) {
             self.tables.push(name.to_owned());
         }
@@ -230,6 +290,7 @@ impl Visitor for Selection {
 
     fn write(&mut self, write: &Write) -> ControlFlow<(), bool> {
         if self.request.writes.before.is_none_or(|before| write.id < before)
+            && self.shape.as_mut().is_none_or(|shape| shape.matches(write))
             && let Err(refusal) = self.examine(write)
         {
             self.refuse(refusal);

@@ -1,23 +1,28 @@
 //! Builds the log entry, and tries it on the database, which decides rules 5 and 6.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
+use prost::Message as _;
 use rq_sql::{Value, ValueRef};
 
 use super::{
     conflicts::Cause,
-    entry::{ExternalIndex, UndoEntry},
+    entry::UndoEntry,
+    goal::Goal,
     planner::Planner,
     schema::{Link, Schema, values_of},
 };
 use crate::{
-    UndoMark,
+    UndoMark, WriteId,
     document::{UndoOutcome, UndoReport},
     row::{Change, Operation, RowKey, Side, Table},
 };
 
 /// The maximum number of trials. Each blocks other writes, and each but the last finds further conflicts.
 const TRIALS_MAX: usize = 32;
+/// The estimated memory of a key in a [`ReferenceCheck`], and of a change that has failed.
+const CHECKED_KEY_BYTES: usize = 256;
+const FAILURE_BYTES: usize = 320;
 
 /// The database in the state after the last entry that the planner has read.
 pub trait Database {
@@ -32,7 +37,7 @@ pub trait Database {
         &mut self,
         entry: &UndoEntry,
         schema: &Schema,
-        checks: &[ReferenceCheck<'_>],
+        checks: &Checks<'_>,
     ) -> Result<TrialResult, Self::Error>;
 
     /// Reads all columns of a row.
@@ -40,6 +45,32 @@ pub trait Database {
     /// # Errors
     /// The table cannot be read.
     fn read(&mut self, table: &Table, key: &RowKey<'_>) -> Result<Option<Vec<Value>>, Self::Error>;
+}
+
+/// What a trial verifies besides the constraints.
+#[derive(Debug, Default)]
+pub struct Checks<'a> {
+    /// The references that the undo restores, and the parents that it removes.
+    pub references: Vec<ReferenceCheck<'a>>,
+    /// The foreign keys that come back, each with the [`Link::key`]s that later writes have touched.
+    pub returning_keys: Vec<(&'a Link, &'a HashMap<u64, WriteId>)>,
+    /// The full-text indexes that must agree with their content, before and after the undo.
+    pub indexes: Vec<String>,
+    /// The number of failed changes at which the trial ends.
+    pub failures_max: usize,
+}
+
+/// A row that the old definition of its table does not accept.
+#[derive(Debug, Default)]
+pub struct Misfit {
+    /// The name of the table.
+    pub table: String,
+    /// The columns and values of the row's key, if the row is known.
+    pub key: Vec<(usize, Value)>,
+    /// The write at fault, if it is known.
+    pub write: Option<WriteId>,
+    /// The cause.
+    pub reason: String,
 }
 
 /// The values of a foreign key to which no row may refer after the undo, unless a parent has them.
@@ -60,6 +91,20 @@ pub struct TrialResult {
     pub occupied_tables: Vec<String>,
     /// Whether an indexed document got another ID, so that older records no longer describe it.
     pub has_moved_documents: bool,
+    /// The first few rows that do not fit.
+    pub misfits: Vec<Misfit>,
+    /// Those of [`Checks::indexes`] that do not agree with their content.
+    pub inconsistent_indexes: Vec<String>,
+}
+
+impl TrialResult {
+    /// Whether nothing has failed.
+    pub fn is_clean(&self) -> bool {
+        self.failures.is_empty()
+            && self.occupied_tables.is_empty()
+            && self.misfits.is_empty()
+            && self.inconsistent_indexes.is_empty()
+    }
 }
 
 /// The result of planning.
@@ -71,6 +116,8 @@ pub struct Plan {
     pub entry: Option<UndoEntry>,
     /// A line of JSON for each row that the entry skips.
     pub skipped_rows: Vec<u8>,
+    /// See [`UndoEntry::has_steps`]. This is known after a dry run too.
+    pub has_steps: bool,
 }
 
 impl From<UndoReport> for Plan {
@@ -91,79 +138,105 @@ impl Planner {
             let message = format!("the rows of write {id} are not in the history");
             self.selection.refuse(self.selection.refusal_with_restore(message));
         }
+        self.release_deletion();
         if self.selection.report.refusal.is_some() {
             return Ok(self.selection.report.into());
+        }
+        self.complete_migration();
+        let writes = self.selection.chosen.iter().copied().collect();
+        let mark =
+            UndoMark { writes, is_whole: false, token: self.selection.request.token.clone() };
+        let mut outline = UndoEntry { base, mark, ..UndoEntry::default() };
+        if let Some(name) = self.selection.request.copy.clone() {
+            return self.plan_copy(&name, outline, database);
         }
         if self.has_later_schema_change {
             self.keep_tables(&self.selection.drops.clone(), "the schema was changed later");
         }
-        let leaves_stale_index = self.review_indexes();
-        let Some(entry) = self.run_trials(base, database)? else {
-            let message = format!(
-                "each skipped row put further rows in conflict, {TRIALS_MAX} times in a row"
-            );
-            return Ok(UndoReport::rejected(
-                UndoOutcome::Refused,
-                self.selection.refusal_with_restore(message),
-            )
-            .into());
+        self.choose_net_changes();
+        self.review_later_changes();
+        if self.selection.goal == Goal::Rollback {
+            self.plan_rollback(&mut outline);
+        }
+        self.review_indexes(&mut outline);
+        let Some(entry) = self.run_trials(&outline, database)? else {
+            return Ok(self.selection.report.into());
         };
-        let request = &self.selection.request;
-        let is_empty = entry.rows.is_empty() && entry.creates.is_empty() && entry.drops.is_empty();
-        let outcome = if !self.conflicts.rows.is_empty() && (is_empty || !request.skip_conflicts) {
+        self.forbid_skipping_unmatched_rows();
+        let (request, report) = (&self.selection.request, &self.selection.report);
+        let is_empty = entry.rows.is_empty()
+            && entry.creates.is_empty()
+            && entry.drops.is_empty()
+            && !entry.has_steps();
+        let has_conflicts =
+            !self.conflicts.rows.is_empty() && (is_empty || !request.skip_conflicts);
+        let needs_confirmation = !report.stale_indexes.is_empty() || !report.hidden.is_empty();
+        let outcome = if has_conflicts || !report.schema_conflicts.is_empty() {
             UndoOutcome::Conflicts
         } else if is_empty {
             UndoOutcome::NothingToUndo
-        } else if (leaves_stale_index || !self.selection.report.hidden.is_empty())
-            && !request.confirm
-        {
+        } else if needs_confirmation && !request.confirm {
             UndoOutcome::Unconfirmed
         } else {
             UndoOutcome::Planned
         };
         let entry = (outcome == UndoOutcome::Planned && !request.dry_run).then_some(entry);
-        self.into_plan(outcome, entry, database)
+        Ok(Plan { has_steps: outline.has_steps(), ..self.into_plan(outcome, entry, database)? })
     }
 
-    /// Warns of the full-text indexes that the undo may not bring up to date. Returns whether that is certain for one.
-    fn review_indexes(&mut self) -> bool {
-        let count = self.indexes.len();
-        self.indexes.retain_mut(|history| {
-let ExternalIndex { name, content, .. } = history.index.clone();
-if history.needs_computed_text() {
-self.selection.report.warnings.push(format!("the triggers of the full-text index {name} compute its text, which an undo cannot do. Afterwards, empty {name} and fill it again; until then, searches and writes of the reverted rows of {content} can fail"));
-return false; }
-if self.has_later_schema_change && history.adopt_deleted_rows() {
-self.selection.warn(format!("restored rows of {content} that were not in the full-text index {name} stay out of it; if the index is newer than the write, rebuild it")); }
-true });
-        self.indexes.len() < count
-    }
-
+    /// Returns the entry of the last trial; `None` after a refusal.
     fn run_trials<D: Database>(
         &mut self,
-        base: u64,
+        outline: &UndoEntry,
         database: &mut D,
     ) -> Result<Option<UndoEntry>, D::Error> {
         for _ in 0..TRIALS_MAX {
-            self.conflicts.settle(|number| {
-                self.schema.footprint(&self.links, &self.changes.get(number, &self.schema))
-            });
+            self.settle_conflicts();
+            if !self.has_memory_for(self.checked_key_count() * CHECKED_KEY_BYTES) {
+                return Ok(None);
+            }
             let numbers: Vec<_> = (0..self.changes.count())
                 .rev()
                 .filter(|number| !self.conflicts.is_skipped(*number))
                 .collect();
-            let mut entry = self.entry(base, &numbers);
-            let result = database.trial(&entry, &self.schema, &self.reference_checks(&numbers))?;
-            if result.failures.is_empty() && result.occupied_tables.is_empty() {
+            let mut entry = self.entry(outline, &numbers);
+            if !self.fits_log(entry.encoded_len()) {
+                return Ok(None);
+            }
+            let failures_max = self.free_memory_bytes() / FAILURE_BYTES + 1;
+            let checks = Checks {
+                references: self.reference_checks(&numbers),
+                returning_keys: self.returning_keys(),
+                indexes: self.unverified_indexes(&entry),
+                failures_max,
+            };
+            let result = database.trial(&entry, &self.schema, &checks)?;
+            if result.is_clean() || !result.misfits.is_empty() {
                 entry.mark.is_whole &= !result.has_moved_documents;
+                self.report_misfits(result.misfits);
                 return Ok(Some(entry));
             }
+            if !self.has_memory_for(result.failures.len() * FAILURE_BYTES) {
+                return Ok(None);
+            }
             self.keep_tables(&result.occupied_tables, "it has other rows");
+            for index in result.inconsistent_indexes {
+                self.leave_stale(&index, "the index holds other text than its content");
+            }
             for (position, reason) in result.failures {
                 self.conflicts.mark(numbers[position], Cause::Rejected(reason), None);
             }
         }
+        let message =
+            format!("each skipped row put further rows in conflict, {TRIALS_MAX} times in a row");
+        self.selection.refuse(self.selection.refusal_with_restore(message));
         Ok(None)
+    }
+
+    pub(super) fn settle_conflicts(&mut self) {
+        self.conflicts.settle(|number| {
+            self.schema.footprint(&self.links, &self.changes.get(number, &self.schema))
+        });
     }
 
     fn keep_tables(&mut self, tables: &[String], reason: &str) {
@@ -176,12 +249,9 @@ true });
     }
 
     /// Builds the entry that reverts the changes with these numbers.
-    fn entry(&self, base: u64, numbers: &[usize]) -> UndoEntry {
+    fn entry(&self, outline: &UndoEntry, numbers: &[usize]) -> UndoEntry {
         let is_whole = !self.selection.is_partial && self.conflicts.rows.is_empty();
-        let writes = self.selection.chosen.iter().copied().collect();
         let mut entry = UndoEntry {
-            base,
-            mark: UndoMark { writes, is_whole, token: self.selection.request.token.clone() },
             creates: self.selection.creates.clone(),
             drops: self.selection.drops.clone(),
             indexes: self
@@ -189,10 +259,11 @@ true });
                 .iter()
                 .filter_map(|index| index.update(&self.conflicts, is_whole))
                 .collect(),
-            ..UndoEntry::default()
+            ..outline.clone()
         };
+        entry.mark.is_whole = is_whole;
         let mut positions = vec![None; self.schema.tables.len()];
-        let mut rows = Vec::new();
+        let mut rows = Vec::with_capacity(self.changes.bytes.len());
         for number in numbers {
             let mut change = self.inverse(*number);
             let table = &self.schema.tables[change.table];
@@ -226,10 +297,23 @@ true });
         change
     }
 
+    fn checks_all_references(&self) -> bool {
+        self.has_later_schema_change || !self.selection.report.hidden.is_empty()
+    }
+
+    fn checked_key_count(&self) -> usize {
+        let count = self.conflicts.parent_key_count();
+        if self.checks_all_references() {
+            count
+        } else {
+            count.min(self.conflicts.lost_parents.len())
+        }
+    }
+
     /// Lists the references that the undo may leave dangling. If all later changes are known, a missing parent that
     /// none of them has removed was missing before the write too, and such a reference may come back.
     fn reference_checks(&self, numbers: &[usize]) -> Vec<ReferenceCheck<'_>> {
-        let checks_all = self.has_later_schema_change || !self.selection.report.hidden.is_empty();
+        let checks_all = self.checks_all_references();
         if self.links.is_empty() || (!checks_all && self.conflicts.lost_parents.is_empty()) {
             return Vec::new();
         }

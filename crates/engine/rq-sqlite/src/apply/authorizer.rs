@@ -14,6 +14,7 @@ use std::{
     },
 };
 
+use rq_sql::schema::ObjectKind;
 use rq_sync::lock;
 use rusqlite::{
     Connection,
@@ -291,6 +292,7 @@ fn check_client(
         _ => check_common(context, facts, now)?,
     }
     describe_schema(&context.action, facts);
+    describe_drop(context, facts);
     Ok(Authorization::Allow)
 }
 
@@ -387,6 +389,25 @@ fn check_function(function: &str, rules: u32) -> Result<(), String> {
     }
     let denied = DENIED_FUNCTIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(function));
     denied.map_or(Ok(()), |(name, reason)| Err(format!("function {name}(): {reason}")))
+}
+
+/// Records what a statement drops. SQLite names a table before its triggers.
+fn describe_drop(context: &AuthContext<'_>, facts: &mut StatementFacts) {
+    let (kind, name) = match context.action {
+        AuthAction::DropTable { table_name } | AuthAction::DropVtable { table_name, .. } => {
+            (ObjectKind::Table, table_name)
+        }
+        AuthAction::DropIndex { index_name, .. } => (ObjectKind::Index, index_name),
+        AuthAction::DropView { view_name } => (ObjectKind::View, view_name),
+        AuthAction::DropTrigger { trigger_name, .. } => (ObjectKind::Trigger, trigger_name),
+        AuthAction::AlterTable { database_name: "main", .. } => {
+            // For this action, SQLite passes the column in the place of the database.
+            facts.dropped_column = context.database_name.map(str::to_owned);
+            return;
+        }
+        _ => return,
+    };
+    facts.dropped_object.get_or_insert_with(|| (kind, name.to_owned()));
 }
 
 /// Records changes to the schema, or to the statistics that a connection caches with it.

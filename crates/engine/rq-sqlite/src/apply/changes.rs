@@ -196,15 +196,16 @@ impl ChangeRecorder {
 
     /// Remembers the schema before a statement that may change it.
     pub(crate) fn watch_schema(&mut self, connection: &Connection, facts: &StatementFacts) {
-        let is_on = self.history().is_on();
-        self.schema_watch = is_on.then(|| SchemaWatch::begin(connection, facts)).flatten();
+        let watch = SchemaWatch::begin(connection, facts, &mut self.history());
+        self.schema_watch = watch;
     }
 
     /// Records how the schema differs from that at [`Self::watch_schema`].
     pub(crate) fn record_schema_changes(&mut self, connection: &Connection) {
-        for note in self.schema_watch.take().into_iter().flat_map(|watch| watch.finish(connection))
-        {
-            self.history().add_note(note);
+        let Some(watch) = self.schema_watch.take() else { return };
+        let history = &mut *self.history();
+        for note in watch.finish(connection, history) {
+            history.add_note(note);
         }
     }
 

@@ -4,6 +4,8 @@
 //! not guesses about its text. Only what the client wrote itself counts here, not what triggers and
 //! foreign keys do on its behalf, unless a field says otherwise.
 
+use rq_sql::schema::ObjectKind;
+
 use crate::statement::pragma::Setting;
 
 /// What the authorizer observed while one statement was compiled: its kind, and what it accesses.
@@ -29,6 +31,10 @@ pub(crate) struct StatementFacts {
     pub(crate) alters: bool,
     /// The table that the statement alters or drops.
     pub(crate) redefines: Option<String>,
+    /// The column that the statement drops.
+    pub(crate) dropped_column: Option<String>,
+    /// The object that the statement drops.
+    pub(crate) dropped_object: Option<(ObjectKind, String)>,
     /// Whether the statement writes to the temporary database.
     pub(crate) temporary: bool,
     /// Whether the statement contains a SELECT.

@@ -8,7 +8,8 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, open_copy},
-    copy::survey::{read_definitions, with_dependent_views},
+    copy::survey::with_dependent_views,
+    definitions::read_definitions,
     error::SqliteError,
     library::prepare_library,
 };

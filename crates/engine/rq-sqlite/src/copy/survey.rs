@@ -4,14 +4,15 @@ use std::path::Path;
 
 use rq_sql::{
     schema::{ObjectKind, SchemaObject},
-    tables::{LIST_DEFINITIONS, LIST_TABLES, count_of},
+    tables::{LIST_TABLES, count_of},
     token::tokens,
 };
 
 use crate::{
-    connection::{Access, name_at, open_copy},
+    connection::{Access, open_copy},
     copy::adopt::{self, AdoptError},
     copy::integrity::CheckReport,
+    definitions::read_definitions,
     error::SqliteError,
     library::prepare_library,
 };
@@ -82,22 +83,6 @@ pub fn list_definitions(path: &Path) -> Result<Vec<SchemaObject>, AdoptError> {
     let connection = adopt::open(path)?;
     read_definitions(&connection)
         .map_err(|error| AdoptError::Sqlite(SqliteError::from(error).message))
-}
-
-/// Lists the objects in the order of their creation.
-pub(super) fn read_definitions(
-    connection: &rusqlite::Connection,
-) -> rusqlite::Result<Vec<SchemaObject>> {
-    let mut statement = connection.prepare(&format!("{LIST_DEFINITIONS} ORDER BY rowid"))?;
-    let mut rows = statement.query([])?;
-    let mut objects = Vec::new();
-    while let Some(row) = rows.next()? {
-        if let Some(kind) = ObjectKind::parse(&name_at(row, 0)?) {
-            let (name, sql, table) = (name_at(row, 1)?, name_at(row, 2)?, name_at(row, 3)?);
-            objects.push(SchemaObject { kind, name, table, sql });
-        }
-    }
-    Ok(objects)
 }
 
 /// The lowercase names of some tables, and of the views that name them, directly or through views.

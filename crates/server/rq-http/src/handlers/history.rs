@@ -93,9 +93,7 @@ fn parse_body(body: &[u8]) -> Result<UndoRequest, String> {
     }
     let request: UndoRequest = serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body))
         .map_err(|error| format!(r#"{error}; the body must be JSON in UTF-8, such as {{"writes": {{"ids": ["5012.3"]}}}}"#))?;
-    if !request.writes.is_selective() {
-        return Err("writes must have ids, since, until, by, min_rows or like".to_owned());
-    }
+    request.check()?;
     if request.token.len() > TOKEN_BYTES_MAX {
         return Err(format!("token is longer than {TOKEN_BYTES_MAX} bytes"));
     }
@@ -122,18 +120,22 @@ fn parse_query(query: &str) -> Result<HistoryRequest, String> {
             "like" => criteria.like = Some(parse(name, &value)?),
             "before" => criteria.before = Some(parse(name, &value)?),
             "row" => request.row = Some(value),
+            "schema" => request.is_schema_only = value.is_empty() || parse(name, &value)?,
             "limit" => request.limit = parse(name, &value)?,
             "rows" => rows = Some(parse(name, &value)?),
             "" | "pretty" | "timeout" => {}
             _ => {
                 return Err(format!(
-                    "unknown parameter {name:?}; use id, since, until, table, by, min_rows, like, before, row, limit or rows"
+                    "unknown parameter {name:?}; use id, since, until, table, by, min_rows, like, before, row, schema, limit or rows"
                 ));
             }
         }
     }
     if request.row.is_some() && request.criteria.tables.len() != 1 {
         return Err("row needs exactly one table".to_owned());
+    }
+    if request.row.is_some() && request.is_schema_only {
+        return Err("row cannot be used with schema".to_owned());
     }
     request.rows = rows.unwrap_or(if request.row.is_some() { DEFAULT_LIMIT } else { 0 });
     Ok(request)

@@ -34,6 +34,8 @@ pub(crate) struct NodeMemory {
     pub(crate) list_bytes_max: usize,
     /// Permits for building lists of the history.
     pub(crate) list_permits: Semaphore,
+    /// The one permit for planning an undo, or for comparing the rows of a migration.
+    pub(crate) planner_permit: Semaphore,
 }
 
 /// A limit on the sum of some reservations.
@@ -78,6 +80,7 @@ impl NodeMemory {
             streams: pool(total / 4),
             list_bytes_max: LIST_BYTES_MAX.min(total / MEMORY_PER_LIST_BYTE),
             list_permits: Semaphore::new(CONCURRENT_LISTS),
+            planner_permit: Semaphore::new(1),
         }
     }
 

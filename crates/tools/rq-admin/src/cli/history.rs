@@ -48,7 +48,7 @@ pub struct History {
 }
 
 /// The arguments of a list of writes.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct HistoryList {
     /// The conditions.
     #[command(flatten)]
@@ -56,6 +56,9 @@ pub struct HistoryList {
     /// Show the changes of one row of --table: its primary key, with commas between the parts, or else its row ID
     #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
     pub row: Option<String>,
+    /// List only migrations, with what each changed and lost
+    #[arg(long, conflicts_with = "row")]
+    pub schema: bool,
     /// Maximum number of writes, newest first; 0 means all [default: 50 in a table, otherwise all]
     #[arg(long, value_name = "COUNT")]
     pub limit: Option<usize>,
@@ -99,6 +102,12 @@ pub struct Undo {
     /// Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
     #[arg(long, value_name = "DIR", requires = "skip_conflicts", value_hint = ValueHint::DirPath)]
     pub skipped_dir: Option<PathBuf>,
+    /// When rolling a migration back, keep the tables and columns that it added in new tables, if later writes changed them
+    #[arg(long, conflicts_with = "tables")]
+    pub set_aside: bool,
+    /// Put the lost rows and values of one --table into a new table with this name, and change nothing else
+    #[arg(long = "as", value_name = "COPY", requires = "tables", conflicts_with_all = ["keep_columns", "skip_conflicts"])]
+    pub copy: Option<String>,
 }
 
 impl WriteFilters {

@@ -114,8 +114,7 @@ impl<'a> Catalog<'a> {
         if name.starts_with("sqlite_") {
             return TableKind::Internal;
         }
-        // SAFETY: the connection is open and used by this thread; the name ends in a NUL byte.
-        if unsafe { rq_is_shadow_table(self.0, terminated.as_ptr()) } != 0 {
+        if self.is_internal(name) {
             return TableKind::Shadow;
         }
         let kind = match self.module_argument(&terminated, 0) {
@@ -123,6 +122,18 @@ impl<'a> Catalog<'a> {
             None => self.layout(&terminated).map(TableKind::Ordinary),
         };
         kind.unwrap_or(TableKind::Unrecordable)
+    }
+
+    /// Whether a table belongs to SQLite or to a virtual table.
+    pub(crate) fn is_internal(self, name: &str) -> bool {
+        let terminated = CString::new(name).unwrap_or_default();
+        // SAFETY: the connection is open and used by this thread; the name ends in a NUL byte.
+        let is_shadow = unsafe { rq_is_shadow_table(self.0, terminated.as_ptr()) } != 0;
+        is_shadow || name.starts_with("sqlite_")
+    }
+
+    pub(super) fn is_virtual(self, name: &str) -> bool {
+        self.module_argument(&CString::new(name).unwrap_or_default(), 0).is_some()
     }
 
     /// The names of a table's columns; empty if there is no such table.

@@ -4,6 +4,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod pending;
+pub(crate) mod scan;
 pub(crate) mod schema_watch;
 
 use std::{
@@ -15,7 +16,7 @@ use std::{
 
 use bytes::Bytes;
 use rq_history::{
-    Chunk, Note, NoteKind, Write,
+    Chunk, CopySource, Note, NoteKind, SchemaEvent, Write,
     row::{Cell, Change, Column, Operation, Side, Table},
 };
 use rq_sql::ValueRef;
@@ -57,6 +58,8 @@ pub trait HistorySink: fmt::Debug + Send + Sync {
 struct RecordedTable {
     layout: Layout,
     description: Bytes,
+    /// See [`rq_history::TableChanges::is_dropped_column`].
+    is_dropped_column: bool,
 }
 
 /// What the recorder does when the hook names a table.
@@ -131,6 +134,30 @@ impl HistoryRecorder {
 
     pub(crate) fn add_note(&mut self, note: Note) {
         self.current.add_note(note);
+    }
+
+    fn accepts_events(&self) -> bool {
+        self.current.accepts_events()
+    }
+
+    fn add_event(&mut self, event: SchemaEvent) {
+        self.current.add_event(event);
+    }
+
+    /// Records which table the one that was just created replaces.
+    pub(crate) fn set_copy_source(&mut self, source: &CopySource) {
+        if let Some(event) = self.current.events.last_mut() {
+            event.source = Some(source.clone());
+        }
+    }
+
+    /// Records that the last event has changed no constraint, unlike an `ALTER TABLE` that keeps all columns.
+    pub(crate) fn mark_as_respelling(&mut self) {
+        if let Some(event) = self.current.events.last_mut()
+            && event.table_before == event.table_after
+        {
+            (event.table_before, event.table_after) = (None, None);
+        }
     }
 
     /// Records that a table is about to be written, and returns whether its rows are wanted.
@@ -237,5 +264,9 @@ fn treatment(catalog: Catalog<'_>, name: &str) -> Treatment {
             return Treatment::Note(Note::new(NoteKind::TableUnrecorded, name));
         }
     };
-    Treatment::Record(Arc::new(RecordedTable { description: layout.table.description(), layout }))
+    Treatment::Record(Arc::new(RecordedTable {
+        description: layout.table.description(),
+        layout,
+        is_dropped_column: false,
+    }))
 }

@@ -3,11 +3,14 @@
 use std::{io, sync::Arc};
 
 use rq_history::{
-    Chunk, Note, NoteKind, TableChanges, Write, WriteId,
+    Chunk, Note, NoteKind, SchemaEvent, TableChanges, Write, WriteId,
     row::{Change, LongValue, Operation, with_long_values},
 };
 
 use super::{HistorySink, RecordedTable};
+
+/// The size of a write's definitions above which no further ones are recorded.
+const EVENT_BYTES_MAX: usize = 4 << 20;
 
 /// A point to which a [`PendingWrite`] can be rolled back.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,6 +18,8 @@ pub(crate) struct Mark {
     bytes: u64,
     tallies: usize,
     notes: usize,
+    events: usize,
+    event_bytes: usize,
     is_too_large: bool,
 }
 
@@ -23,12 +28,15 @@ pub(crate) struct Mark {
 pub(super) struct PendingWrite {
     /// The number of the request in its entry.
     request: usize,
-    tables: Vec<Arc<RecordedTable>>,
+    /// The changed tables, each with the number of events before its changes.
+    tables: Vec<(Arc<RecordedTable>, usize)>,
     /// A position in `tables`, and the number of rows for each [`Operation`].
     tallies: Vec<(usize, [u64; 3])>,
     /// The number of tallies before the last mark. Those no longer change.
     closed_tallies: usize,
     notes: Vec<Note>,
+    pub(super) events: Vec<SchemaEvent>,
+    event_bytes: usize,
     chunks: Vec<Chunk>,
     /// The sum of the lengths of `chunks`.
     stored_bytes: u64,
@@ -49,6 +57,8 @@ impl PendingWrite {
             bytes: self.stored_bytes + self.buffer.len() as u64,
             tallies: self.tallies.len(),
             notes: self.notes.len(),
+            events: self.events.len(),
+            event_bytes: self.event_bytes,
             is_too_large: self.is_too_large,
         }
     }
@@ -57,6 +67,8 @@ impl PendingWrite {
         self.tallies.truncate(mark.tallies);
         self.closed_tallies = self.tallies.len();
         self.notes.truncate(mark.notes);
+        self.events.truncate(mark.events);
+        self.event_bytes = mark.event_bytes;
         self.is_too_large = mark.is_too_large;
         self.buffer.truncate(
             usize::try_from(mark.bytes.saturating_sub(self.stored_bytes)).unwrap_or(usize::MAX),
@@ -77,15 +89,38 @@ impl PendingWrite {
         }
     }
 
+    pub(super) fn accepts_events(&self) -> bool {
+        self.events.last().is_none_or(|event| !event.is_incomplete)
+    }
+
+    pub(super) fn add_event(&mut self, event: SchemaEvent) {
+        if self.accepts_events() {
+            self.event_bytes += size_of::<SchemaEvent>()
+                + event.objects().map(|object| object.sql.len()).sum::<usize>();
+            self.events.push(if self.event_bytes > EVENT_BYTES_MAX {
+                SchemaEvent::incomplete()
+            } else {
+                event
+            });
+        }
+    }
+
+    /// The position of a table. After an event, its name and columns may be those of another table.
+    pub(super) fn position(&mut self, table: &Arc<RecordedTable>) -> usize {
+        let is_same = |(known, events_before): &(Arc<RecordedTable>, usize)| {
+            *events_before == self.events.len()
+                && known.is_dropped_column == table.is_dropped_column
+                && (Arc::ptr_eq(known, table) || known.description == table.description)
+        };
+        self.tables.iter().rposition(is_same).unwrap_or_else(|| {
+            self.tables.push((Arc::clone(table), self.events.len()));
+            self.tables.len() - 1
+        })
+    }
+
     /// Counts a change, and returns the position of its table.
     pub(super) fn count(&mut self, table: &Arc<RecordedTable>, operation: Operation) -> usize {
-        let is_same = |known: &Arc<RecordedTable>| {
-            Arc::ptr_eq(known, table) || known.description == table.description
-        };
-        let position = self.tables.iter().rposition(is_same).unwrap_or_else(|| {
-            self.tables.push(Arc::clone(table));
-            self.tables.len() - 1
-        });
+        let position = self.position(table);
         let open = (self.closed_tallies..self.tallies.len())
             .rfind(|tally| self.tallies[*tally].0 == position);
         let tally = open.unwrap_or_else(|| {
@@ -139,15 +174,22 @@ impl PendingWrite {
         if self.tallies.is_empty() && self.notes.is_empty() {
             return None;
         }
-        let tables = self.tables.iter().map(|table| TableChanges {
+        let tables = self.tables.iter().map(|(table, events_before)| TableChanges {
+            events_before: u32::try_from(*events_before).unwrap_or(u32::MAX),
+            is_dropped_column: table.is_dropped_column,
             name: table.layout.table.name.clone(),
             description: table.description.clone(),
             is_index: table.layout.is_index,
             ..TableChanges::default()
         });
         let id = WriteId::of_request(0, self.request);
-        let mut write =
-            Write { id, tables: tables.collect(), notes: self.notes, ..Write::default() };
+        let mut write = Write {
+            id,
+            tables: tables.collect(),
+            notes: self.notes,
+            schema_events: self.events,
+            ..Write::default()
+        };
         for (position, [inserted, updated, deleted]) in self.tallies {
             let table = &mut write.tables[position];
             table.inserted += inserted;

@@ -109,8 +109,8 @@ impl WriterConnection {
         if self.schema_is_stale {
             self.changes.history().forget_schema();
         }
-        self.changes.watch_schema(&self.connection, facts);
         self.changes.begin_statement(&self.connection, emptied)?;
+        self.changes.watch_schema(&self.connection, facts);
         if let Some(limit) = self.request_page_limit {
             self.pages.set(&self.connection, limit)?;
         }
@@ -161,9 +161,9 @@ impl WriterConnection {
             self.patterns = ChargedPatterns::leave();
         }
         self.changes.end_statement();
-        self.changes.record_schema_changes(&self.connection);
         let needs_rollback = virtual_tables::take_needs_rollback() && self.rules >= RULES_6;
         let Observations { facts, refusal } = self.authorizer.end();
+        self.changes.record_schema_changes(&self.connection);
         if self.request_page_limit.is_some() {
             self.pages.lift(&self.connection)?;
         }

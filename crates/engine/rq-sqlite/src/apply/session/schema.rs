@@ -60,7 +60,7 @@ impl WriterConnection {
     /// Reloads the schema and statistics, as a new connection would. Otherwise a long-lived connection keeps the
     /// statistics of rows that were edited directly, of dropped indexes or of a rolled-back ANALYZE, and plans queries
     /// differently from a connection opened later.
-    pub(super) fn reload_schema(&mut self) -> Result<(), SqliteError> {
+    pub(crate) fn reload_schema(&mut self) -> Result<(), SqliteError> {
         if self.is_in_transaction() {
             // Full-text tables buffer rows in memory until a savepoint or the commit. The reload gives later statements
             // new table objects, and two objects for one table must not buffer rows at the same time.

@@ -4,6 +4,7 @@
 
 use rq_history::undo::{ExternalIndex, IndexUpdate, Membership};
 use rq_sql::{Value, ValueRef, quote_identifier};
+use rusqlite::{Connection, ffi};
 
 use super::{compile, execute, query, rows::MovedRows};
 use crate::{
@@ -84,4 +85,33 @@ fn compile_lookup(
 ) -> Result<PreparedStatement, SqliteError> {
     let sizes = quote_identifier(&format!("{}_docsize", index.name));
     compile(session, &format!("SELECT 1 FROM main.{sizes} WHERE rowid = ?"))
+}
+
+/// Those of the indexes that do not hold exactly the text of their content.
+pub(super) fn inconsistent_indexes(
+    connection: &Connection,
+    names: &[String],
+) -> Result<Vec<String>, SqliteError> {
+    let mut inconsistent = Vec::new();
+    for name in names {
+        let index = quote_identifier(name);
+        // FTS5 compares with the content only on request. FTS4 always does, and has no `rank`.
+        let check = connection
+            .prepare(&format!(
+                "INSERT INTO main.{index} ({index}, rank) VALUES ('integrity-check', 1)"
+            ))
+            .or_else(|_| {
+                connection.prepare(&format!(
+                    "INSERT INTO main.{index} ({index}) VALUES ('integrity-check')"
+                ))
+            });
+        match check.and_then(|mut check| check.execute([])).map_err(SqliteError::from) {
+            Err(error) if error.is_local() && error.code != ffi::SQLITE_CORRUPT_VTAB => {
+                return Err(error);
+            }
+            Err(_) => inconsistent.push(name.clone()),
+            Ok(_) => {}
+        }
+    }
+    Ok(inconsistent)
 }

@@ -1,12 +1,14 @@
 //! Applies the entry of an undo, which needs rules 7. The statements here and in `rows` and `full_text` decide the
-//! pages, so they are part of those rules.
+//! pages, so they are part of those rules. Likewise, `steps` and `rebuild` are part of rules 8.
 //!
 //! No trigger and no action of a foreign key fires, because their effects are among the rows. There is no budget: the
 //! work is that of writes which had one, and the leader has run the entry once already (`trial`).
 
 mod full_text;
+mod rebuild;
 mod references;
 mod rows;
+mod steps;
 pub(crate) mod trial;
 
 use rq_history::{
@@ -18,7 +20,8 @@ use rusqlite::{config::DbConfig, ffi};
 
 use self::rows::RowWriter;
 use crate::{
-    apply::history::schema_watch::read_definition,
+    apply::facts::StatementFacts,
+    apply::history::schema_watch::SchemaWatch,
     apply::plan::{Plan, Stop},
     apply::session::WriterConnection,
     entry::{Budget, RequestOutcome, Settings},
@@ -36,8 +39,8 @@ pub(super) fn run_entry(
     plan: &mut Plan,
     undo: &UndoEntry,
 ) -> Result<Vec<RequestOutcome>, Stop> {
-    let reason = match run(session, undo) {
-        Ok(result) if result.failures.is_empty() && result.occupied_tables.is_empty() => {
+    let reason = match run(session, undo, 1) {
+        Ok(result) if result.is_clean() => {
             return Ok(vec![RequestOutcome::default()]);
         }
         Ok(_) => "the rows are not as the undo expects them".to_owned(),
@@ -48,12 +51,17 @@ pub(super) fn run_entry(
     Err(Stop::Retry)
 }
 
-fn run(session: &mut WriterConnection, undo: &UndoEntry) -> Result<TrialResult, SqliteError> {
+/// Runs an undo, but no further than to `failures_max` failed changes.
+fn run(
+    session: &mut WriterConnection,
+    undo: &UndoEntry,
+    failures_max: usize,
+) -> Result<TrialResult, SqliteError> {
     // A reload before and after keeps the virtual tables and the cached statements independent of a trial.
     session.schema_changed();
     session.begin_request(0, SETTINGS)?;
     session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
-    let result = run_without_triggers(session, undo);
+    let result = run_without_triggers(session, undo, failures_max);
     session.changes.end_statement();
     session.schema_changed();
     session.connection().set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, true)?;
@@ -63,12 +71,19 @@ fn run(session: &mut WriterConnection, undo: &UndoEntry) -> Result<TrialResult, 
 fn run_without_triggers(
     session: &mut WriterConnection,
     undo: &UndoEntry,
+    failures_max: usize,
 ) -> Result<TrialResult, SqliteError> {
     let mut result = TrialResult::default();
     for definition in &undo.creates {
         create_table(session, definition)?;
         session.changes.history().add_note(Note::new(NoteKind::TableRecreated, &definition.table));
     }
+    steps::run(session, &undo.first_steps, undo, failures_max, &mut result)?;
+    if !result.is_clean() {
+        return Ok(result);
+    }
+    let is_rebuilt: Vec<_> =
+        undo.tables.iter().map(|table| steps::rebuilds(undo, &table.name)).collect();
     session.record_internal_changes()?;
     let removed: Vec<_> = undo
         .indexes
@@ -78,8 +93,13 @@ fn run_without_triggers(
     let mut writer = RowWriter::new(undo);
     for (position, change) in row::changes(&undo.rows, &undo.tables).enumerate() {
         let change = change.map_err(|error| malformed(&error.to_string()))?;
-        if let Err(reason) = writer.apply(session, &change)? {
+        if !is_rebuilt[change.table]
+            && let Err(reason) = writer.apply(session, &change)?
+        {
             result.failures.push((position, reason));
+            if result.failures.len() >= failures_max {
+                return Ok(result);
+            }
         }
     }
     let moved = writer.finish();
@@ -92,6 +112,9 @@ fn run_without_triggers(
             result.occupied_tables.push(table.clone());
         }
     }
+    if result.is_clean() {
+        steps::run(session, &undo.last_steps, undo, failures_max, &mut result)?;
+    }
     session.flush()?;
     Ok(result)
 }
@@ -101,7 +124,7 @@ fn create_table(
     definition: &Definition,
 ) -> Result<(), SqliteError> {
     for sql in &definition.statements {
-        execute(&mut compile(session, sql)?, [])?;
+        define(session, sql)?;
     }
     if let Some(sequence) = definition.sequence {
         let values = [ValueRef::Text(definition.table.as_bytes()), ValueRef::Integer(sequence)];
@@ -115,13 +138,36 @@ fn drop_empty_table(session: &mut WriterConnection, table: &str) -> Result<bool,
     if execute(&mut compile(session, &format!("SELECT 1 FROM main.{name}"))?, [])? {
         return Ok(false);
     }
-    let definition = Some(read_definition(session.connection(), table)?);
-    session
-        .changes
-        .history()
-        .add_note(Note { definition, ..Note::new(NoteKind::TableDropped, table) });
-    execute(&mut compile(session, &format!("DROP TABLE main.{name}"))?, [])?;
+    for note in define(session, &format!("DROP TABLE main.{name}"))? {
+        session.changes.history().add_note(note);
+    }
     Ok(true)
+}
+
+/// Runs a statement that may change the schema. Returns the notes that a client's statement would get.
+fn define(session: &mut WriterConnection, sql: &str) -> Result<Vec<Note>, SqliteError> {
+    let statement = session.compile(&mut SqlText::new(sql)).map_err(|refused| refused.error)?;
+    let mut prepared =
+        statement.compiled.statement.ok_or_else(|| malformed("a statement is empty"))?;
+    watch(session, &statement.facts, |session| {
+        session.record_internal_changes()?;
+        let result = execute(&mut prepared, []);
+        session.changes.end_statement();
+        result.map(drop)
+    })
+}
+
+/// Records how an action changes the schema, and returns the notes on that.
+fn watch(
+    session: &mut WriterConnection,
+    facts: &StatementFacts,
+    action: impl FnOnce(&mut WriterConnection) -> Result<(), SqliteError>,
+) -> Result<Vec<Note>, SqliteError> {
+    let watch = SchemaWatch::begin(session.connection(), facts, &mut session.changes.history());
+    action(session)?;
+    let history = &mut *session.changes.history();
+    history.forget_schema();
+    Ok(watch.map(|watch| watch.finish(session.connection(), history)).unwrap_or_default())
 }
 
 /// Compiles a statement as a client's, so that the schema cannot make it use anything that differs between nodes.

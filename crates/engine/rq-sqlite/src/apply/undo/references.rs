@@ -1,13 +1,18 @@
 //! Finds the references that an undo would leave dangling, whether or not foreign keys are enforced.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
-use rq_history::undo::{ReferenceCheck, Schema};
+use rq_history::{
+    WriteId,
+    undo::{Link, Misfit, ReferenceCheck, Schema},
+};
 use rq_sql::quote_identifier;
 use rusqlite::Connection;
 
 use super::{execute, rows::equality};
-use crate::{error::SqliteError, statement::prepared::PreparedStatement};
+use crate::{
+    apply::history::scan::select_all, error::SqliteError, statement::prepared::PreparedStatement,
+};
 
 /// Returns the positions of the changes at fault, each with the reason.
 pub(super) fn violations(
@@ -59,4 +64,41 @@ pub(super) fn violations(
     }
     let reason = format!("a row of {} would refer to a missing row of {}", child.name, parent.name);
     Ok(at_fault.into_iter().map(|position| (position, reason.clone())).collect())
+}
+
+/// Finds a row that refers to a missing parent by one of the keys that later writes have touched.
+pub(super) fn later_orphan(
+    connection: &Connection,
+    schema: &Schema,
+    link: &Link,
+    suspects: &HashMap<u64, WriteId>,
+) -> Result<Option<Misfit>, SqliteError> {
+    let (parent, child) = (&schema.tables[link.parent], &schema.tables[link.child]);
+    let parent_columns = || link.parent_columns.iter().map(|column| &parent.columns[*column]);
+    let (name, condition) =
+        (quote_identifier(&parent.name), equality(parent_columns().zip(parent_columns())));
+    let mut find_parent = PreparedStatement::internal(
+        connection,
+        &format!("SELECT 1 FROM main.{name} WHERE {condition}"),
+    )?;
+    let key: Vec<_> = child.primary_key.iter().map(|column| *column as usize).collect();
+    let mut scan = PreparedStatement::internal(
+        connection,
+        &select_all(child, &[&link.child_columns[..], &key].concat()),
+    )?;
+    while scan.step()? {
+        let values: Vec<_> =
+            (0..link.child_columns.len()).map(|column| scan.value(column)).collect();
+        if let Some(write) = suspects.get(&link.key(schema, &values))
+            && !execute(&mut find_parent, values.iter().copied())?
+        {
+            return Ok(Some(Misfit {
+                table: child.name.clone(),
+                key: key.into_iter().zip(scan.owned_row().split_off(values.len())).collect(),
+                write: Some(*write),
+                reason: format!("it refers to a missing row of {}", parent.name),
+            }));
+        }
+    }
+    Ok(None)
 }

@@ -3,17 +3,21 @@
 use rq_history::{
     Definition,
     row::{RowKey, Table},
-    undo::{Database, ForeignKey, Plan, Planner, ReferenceCheck, Schema, TrialResult, UndoEntry},
+    undo::{Checks, Database, ForeignKey, Plan, Planner, Schema, Step, TrialResult, UndoEntry},
 };
 use rq_sql::{Value, quote_identifier};
 use rusqlite::Connection;
 
-use super::{create_table, query, references, rows::key_condition, run};
+use super::{
+    create_table, full_text::inconsistent_indexes, query, references, rows::key_condition, run,
+    steps,
+};
 use crate::{
     apply::history::catalog::{Catalog, TableKind},
     apply::session::WriterConnection,
     apply::writer::Writer,
     connection::{name_at, set_early_spill},
+    definitions::read_definitions,
     error::{LocalError, SqliteError},
     meter::Meter,
     statement::prepared::PreparedStatement,
@@ -39,18 +43,29 @@ impl From<SqliteError> for UndoError {
 }
 
 impl Writer {
-    /// Describes the schema as it is once these tables are created again.
+    /// Describes the schema as it is once these tables are created again, and these steps have run.
     ///
     /// # Errors
     /// See [`UndoError`].
-    pub fn schema_for_undo(&mut self, creates: &[Definition]) -> Result<Schema, UndoError> {
+    pub fn schema_for_undo(
+        &mut self,
+        creates: &[Definition],
+        preview: &[Step],
+    ) -> Result<Schema, UndoError> {
         self.end_dry_run().map_err(UndoError::Local)?;
         let version = self.schema_cookie()?;
         Ok(rolled_back(&mut self.session, |session| {
             for definition in creates {
                 create_table(session, definition)?;
             }
-            Ok(Schema { version, ..read_schema(session.connection())? })
+            let current = Schema { version, ..read_schema(session.connection())? };
+            if preview.is_empty() {
+                return Ok(current);
+            }
+            session.begin_request(0, super::SETTINGS)?;
+            steps::run(session, preview, &UndoEntry::default(), 1, &mut TrialResult::default())?;
+            let Schema { tables, foreign_keys, indexes, .. } = read_schema(session.connection())?;
+            Ok(Schema { tables, foreign_keys, indexes, ..current })
         })?)
     }
 
@@ -81,20 +96,43 @@ impl Database for WriterConnection {
         &mut self,
         entry: &UndoEntry,
         schema: &Schema,
-        checks: &[ReferenceCheck<'_>],
+        checks: &Checks<'_>,
     ) -> Result<TrialResult, SqliteError> {
         rolled_back(self, |session| {
+            let inconsistent = inconsistent_indexes(session.connection(), &checks.indexes)?;
+            if !inconsistent.is_empty() {
+                return Ok(TrialResult {
+                    inconsistent_indexes: inconsistent,
+                    ..TrialResult::default()
+                });
+            }
             // The checks need the tables that the entry drops.
-            let mut result = run(session, &UndoEntry { drops: Vec::new(), ..entry.clone() })?;
-            if !result.failures.is_empty() {
+            let mut result = run(
+                session,
+                &UndoEntry { drops: Vec::new(), ..entry.clone() },
+                checks.failures_max,
+            )?;
+            if !result.is_clean() {
                 return Ok(result);
             }
-            for check in checks.iter().filter(|check| !check.keys.is_empty()) {
+            for check in checks.references.iter().filter(|check| !check.keys.is_empty()) {
                 result.failures.extend(references::violations(
                     session.connection(),
                     schema,
                     check,
                 )?);
+            }
+            if result.is_clean() {
+                result.inconsistent_indexes =
+                    inconsistent_indexes(session.connection(), &checks.indexes)?;
+                for (link, suspects) in &checks.returning_keys {
+                    result.misfits.extend(references::later_orphan(
+                        session.connection(),
+                        schema,
+                        link,
+                        suspects,
+                    )?);
+                }
             }
             for table in &entry.drops {
                 if !super::drop_empty_table(session, table)? {
@@ -133,10 +171,7 @@ fn rolled_back<T>(
 }
 
 fn read_schema(connection: &Connection) -> rusqlite::Result<Schema> {
-    let mut definitions =
-        connection.prepare("SELECT sql FROM main.sqlite_schema WHERE type = 'trigger'")?;
-    let triggers = definitions.query_map([], |row| name_at(row, 0))?.collect::<Result<_, _>>()?;
-    let mut schema = Schema { triggers, ..Schema::default() };
+    let mut schema = Schema { objects: read_definitions(connection)?, ..Schema::default() };
     let mut names =
         connection.prepare("SELECT name FROM main.sqlite_schema WHERE type = 'table'")?;
     for name in names.query_map([], |row| name_at(row, 0))? {
@@ -166,5 +201,6 @@ fn read_schema(connection: &Connection) -> rusqlite::Result<Schema> {
             }
         }
     }
+    schema.current_foreign_keys.clone_from(&schema.foreign_keys);
     Ok(schema)
 }

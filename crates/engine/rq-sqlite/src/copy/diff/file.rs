@@ -11,7 +11,7 @@ use rusqlite::{Connection, Params, functions::FunctionFlags};
 use super::DiffError;
 use crate::{
     connection::{Access, VfsConnection, name_at, open_copy},
-    copy::survey::read_definitions,
+    definitions::read_definitions,
     library::prepare_library,
 };
 

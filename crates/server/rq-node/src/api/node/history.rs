@@ -4,11 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use rq_history::{
     Viewer,
-    document::{HistoryRequest, UndoOutcome, UndoReport, UndoRequest, WriteList},
+    document::{HistoryRequest, UndoOutcome, UndoRequest, WriteList},
     status::HistoryStatus,
 };
 use rq_security::{AccessDecision, Credentials, Permission};
-use rq_sqlite::UNDO;
+use rq_sqlite::{RULES_8, UNDO};
 
 use crate::{
     Error, Node, Route, UndoResponse,
@@ -115,8 +115,12 @@ impl Inner {
         let router = &self.replication.router;
         let leader = router.find_leader(attempt).await?;
         if self.replication.consensus.rules() < UNDO {
-            let message = "undo needs rq 0.6.0 or later on every member: finish the upgrade (rqctl status shows the versions)";
-            return Ok(UndoReport::rejected(UndoOutcome::Unsupported, message.to_owned()).into());
+            return Ok(UndoResponse::unsupported("undo", "0.6.0"));
+        }
+        if (request.set_aside || request.copy.is_some())
+            && self.replication.consensus.rules() < RULES_8
+        {
+            return Ok(UndoResponse::unsupported("this option of undo", "0.7.0"));
         }
         let Leader::Remote(leader) = leader else {
             return self.undo_here(request, route.credentials.clone()).await;

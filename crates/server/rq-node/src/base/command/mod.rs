@@ -249,7 +249,7 @@ impl Stamper {
             if rules < EXTENSIONS { Vec::new() } else { versioned_extensions().to_vec() };
         // Except for rules 5, 6 and 8, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
-            _ if matches!(work, Work::Undo(_)) => UNDO,
+            _ if matches!(work, Work::Undo(_)) => rules.max(UNDO),
             _ if rules >= RULES_5 => statement_rules(rules),
             (true, _) => SESSIONS,
             (false, false) => EXTENSIONS,

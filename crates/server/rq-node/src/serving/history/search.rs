@@ -11,10 +11,11 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use prost::Message as _;
 use rq_history::{
-    Damaged, Filter, Page, Viewer, Write,
+    Damaged, Filter, Page, Shape, Viewer, Write,
     document::{Criteria, HistoryRequest, WriteList},
     listing::{Listing, ShapeLookup, Visitor},
     status::timestamp,
+    undo::UndoLimits,
 };
 use rq_security::Credentials;
 use rq_storage::Execution;
@@ -61,7 +62,23 @@ impl<'a> Search<'a> {
         let memory = &self.reads.base.memory;
         let permit = memory.list_permits.acquire().await;
         let listing = Box::new(Listing::new(request, shape, viewer, memory.list_bytes_max));
-        let mut list = self.scan(listing.filter.clone(), range, listing).await?.finish();
+        let mut listing = self.scan(listing.filter.clone(), range, listing).await?;
+        let migrations = listing.migrations.take();
+        let mut list = listing.finish();
+        if let Some(migrations) = migrations {
+            let _planning = memory.planner_permit.acquire().await;
+            let bytes_max = self.undo_limits().memory_bytes / 2;
+            for search in migrations.searches(&list, bytes_max) {
+                let search =
+                    self.scan(search.filter.clone(), search.range(), Box::new(search)).await?;
+                list = self
+                    .blocking(move || {
+                        search.finish(&mut list);
+                        list
+                    })
+                    .await?;
+            }
+        }
         drop(permit);
         if !names_writes {
             list.oldest = match tokio::time::timeout(REACH_TIMEOUT, self.oldest_time_ms()).await {
@@ -98,6 +115,11 @@ impl<'a> Search<'a> {
         Ok(None)
     }
 
+    pub(super) fn undo_limits(&self) -> UndoLimits {
+        let limits = &self.reads.base.options.limits;
+        UndoLimits::new(limits.memory_bytes, limits.request_bytes_max)
+    }
+
     /// The entries to search for some writes, and for the later ones that affect them.
     pub(super) fn range(&self, criteria: &Criteria) -> RangeInclusive<u64> {
         let last = self.reads.state.progress.applied().index;
@@ -109,7 +131,7 @@ impl<'a> Search<'a> {
         &mut self,
         criteria: &Criteria,
         viewer: &Viewer,
-    ) -> Result<Option<u64>, Error> {
+    ) -> Result<Option<Shape>, Error> {
         let Some(id) = criteria.like else { return Ok(None) };
         let lookup = Box::new(ShapeLookup { viewer: viewer.clone(), shape: None });
         let range = id.index..=id.index.min(self.reads.state.progress.applied().index);
@@ -265,7 +287,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    async fn blocking<T: Send + 'static>(
+    pub(super) async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {

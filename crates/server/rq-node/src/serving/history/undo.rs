@@ -12,7 +12,9 @@ use rq_history::{
     undo::{Plan, Planner, Selection, UndoEntry},
 };
 use rq_security::Credentials;
-use rq_sqlite::{EntryRequest, LocalError, Mode, UNDO, UndoError, Writer, versioned_extensions};
+use rq_sqlite::{
+    EntryRequest, LocalError, Mode, RULES_8, UNDO, UndoError, Writer, versioned_extensions,
+};
 
 use super::search::Search;
 use crate::{
@@ -34,6 +36,8 @@ const ATTEMPTS_MAX: usize = 8;
 const CATCH_UP_ROUNDS: usize = 8;
 /// The number of unread entries that is small enough to be read under the lock.
 const LOCKED_ENTRIES: u64 = 16;
+/// How much of the memory for requests an undo reserves for each byte of its recorded rows.
+const RESERVED_PER_ROW_BYTE: usize = 4;
 
 /// The response to a request to undo.
 #[derive(Debug)]
@@ -50,6 +54,14 @@ impl UndoResponse {
         [&serde_json::to_vec(&self.report).unwrap_or_default()[..], b"\n", &self.skipped_rows]
             .concat()
             .into()
+    }
+
+    /// The response while some member is older than `version`.
+    pub(crate) fn unsupported(feature: &str, version: &str) -> Self {
+        let message = format!(
+            "{feature} needs rq {version} or later on every member: finish the upgrade (rqctl status shows the versions)"
+        );
+        UndoReport::rejected(UndoOutcome::Unsupported, message).into()
     }
 
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
@@ -91,7 +103,8 @@ impl Drop for HeldLock<'_> {
 impl Undo<'_> {
     /// Dropping the future is safe at any point.
     pub(crate) async fn run(self) -> Result<UndoResponse, Error> {
-        let Transactions { writes, reads, .. } = self.transactions;
+        let Transactions { writes, reads, base, .. } = self.transactions;
+        let _planning = base.memory.planner_permit.acquire().await;
         for _ in 0..ATTEMPTS_MAX {
             writes.admit()?;
             writes.kind.check_accepts_sql()?;
@@ -110,36 +123,27 @@ impl Undo<'_> {
     async fn attempt(&self) -> Result<Option<UndoResponse>, Error> {
         let Transactions { writes, reads, state, base, .. } = self.transactions;
         let mut search = Search::new(reads, self.credentials.clone());
-        let shape = search.shape(&self.request.writes, &self.viewer).await?;
-        let selection = Box::new(Selection::new(self.request.clone(), shape, self.viewer.clone()));
-        let mut selection = search
-            .scan(selection.filter.clone(), search.range(&self.request.writes), selection)
-            .await?;
-        let mut next = match selection.finish() {
-            Ok(first) => first,
-            Err(mut report) => {
-                report.warnings.extend((!state.history.is_enabled()).then(|| {
-                    "the leader records no history, because -history-keep is 0".to_owned()
-                }));
-                return Ok(Some((*report).into()));
-            }
+        let (selection, mut next) = match self.select(&mut search).await? {
+            Ok(selected) => selected,
+            Err(report) => return Ok(Some((*report).into())),
         };
-        let mut refusal = selection.refusal_with_restore("SQLite rejects the undo: ".to_owned());
+        // A large undo and a large write do not fit into the memory together.
+        let row_bytes = usize::try_from(selection.row_bytes()).unwrap_or(usize::MAX);
+        let _reservation = base.memory.admit(row_bytes.saturating_mul(RESERVED_PER_ROW_BYTE))?;
+        let mut rejection = selection.rejected(selection.refusal_with_restore(String::new()));
         let failure = |error| match error {
             UndoError::Local(fault) => Err(self.local_failure(&fault)),
             UndoError::Rejected(message) => {
-                refusal.message.push_str(&message);
-                if message.ends_with("already exists") {
-                    refusal.message.push_str("; rename or drop the newer one, and undo again");
-                }
-                Ok(Some(UndoReport::rejected(UndoOutcome::Refused, refusal).into()))
+                rejection.refusal.get_or_insert_default().message =
+                    format!("SQLite rejects the undo: {message}");
+                Ok(Some(rejection.into()))
             }
         };
 
         let lock = self.lock().await?;
-        let creates = selection.creates.clone();
+        let (creates, preview) = (selection.creates.clone(), selection.preview_steps());
         let mut planner =
-            match self.on_writer(move |writer| writer.schema_for_undo(&creates)).await? {
+            match self.on_writer(move |writer| writer.schema_for_undo(&creates, &preview)).await? {
                 Ok(schema) => Box::new(Planner::new(*selection, schema)),
                 Err(error) => return failure(error),
             };
@@ -157,12 +161,15 @@ impl Undo<'_> {
         let last = self.on_writer(|writer| writer.base()).await?;
         let planner = search.scan(planner.filter.clone(), next..=last, planner).await?;
         let clock_ms = base.environment.clock.now_ms();
-        let Plan { mut report, entry, skipped_rows } =
+        let Plan { mut report, entry, skipped_rows, has_steps } =
             match self.on_writer(move |writer| writer.plan_undo(*planner, last, clock_ms)).await? {
                 Ok(Some(plan)) => plan,
                 Ok(None) => return Ok(None),
                 Err(error) => return failure(error),
             };
+        if has_steps && self.transactions.replication.consensus.rules() < RULES_8 {
+            return Ok(Some(UndoResponse::unsupported("undoing a migration", "0.7.0")));
+        }
         if let Some(entry) = entry {
             let Some(id) = self.propose(entry).await? else { return Ok(None) };
             drop(lock);
@@ -172,21 +179,45 @@ impl Undo<'_> {
         Ok(Some(UndoResponse { report, skipped_rows: skipped_rows.into() }))
     }
 
+    /// Finds the writes to revert, and the index of the first. The inner error says why there are none.
+    async fn select(
+        &self,
+        search: &mut Search<'_>,
+    ) -> Result<Result<(Box<Selection>, u64), Box<UndoReport>>, Error> {
+        let shape = search.shape(&self.request.writes, &self.viewer).await?;
+        let selection =
+            Selection::new(self.request.clone(), shape, self.viewer.clone(), search.undo_limits());
+        let range = search.range(&self.request.writes);
+        let mut selection =
+            search.scan(selection.filter.clone(), range, Box::new(selection)).await?;
+        let survey = match selection.finish() {
+            Ok(None) => None,
+            Ok(Some(survey)) => Some(
+                search.scan(survey.filter.clone(), survey.range.clone(), Box::new(survey)).await?,
+            ),
+            Err(mut report) => {
+                if !self.transactions.state.history.is_enabled() {
+                    report.warnings.push(
+                        "the leader records no history, because -history-keep is 0".to_owned(),
+                    );
+                }
+                return Ok(Err(report));
+            }
+        };
+        search
+            .blocking(move || selection.prepare(survey.as_deref()).map(|first| (selection, first)))
+            .await
+    }
+
     /// Returns `None` if another entry came first.
     async fn propose(&self, entry: UndoEntry) -> Result<Option<WriteId>, Error> {
         let Transactions { writes, state, base, replication, .. } = self.transactions;
         writes.admit()?;
         // A change of the membership after this check makes the entry miss its base.
-        if replication.consensus.rules() < UNDO {
-            return Err(Error::Refused("a member runs a version without undo".to_owned()));
+        if replication.consensus.rules() < (if entry.has_steps() { RULES_8 } else { UNDO }) {
+            return Err(Error::Refused("a member runs a version without this undo".to_owned()));
         }
         let (bytes, limits) = (entry.encoded_len(), &base.options.limits);
-        if bytes > limits.request_bytes_max {
-            return Err(Error::TooLarge {
-                bytes: bytes as u64,
-                max: limits.request_bytes_max as u64,
-            });
-        }
         // The rows go into the log, the WAL and the database file.
         let floor = limits.free_bytes_min.saturating_add(3 * bytes as u64);
         if let Some(free) = state.engine.free_bytes_for(floor).filter(|free| *free < floor) {
@@ -217,7 +248,8 @@ impl Undo<'_> {
                 return Err(Error::Request(error.message));
             }
         };
-        if !self.on_writer(|writer| writer.can_dry_run(UNDO, versioned_extensions())).await? {
+        let rules = self.transactions.replication.consensus.rules().max(UNDO);
+        if !self.on_writer(move |writer| writer.can_dry_run(rules, versioned_extensions())).await? {
             let empty =
                 EntryRequest { mode: Mode::Execute, transaction: false, statements: Vec::new() };
             writes.batcher.propose_locked(Work::Batch(vec![empty]), 0).await?;

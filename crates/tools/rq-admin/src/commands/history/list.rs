@@ -46,9 +46,7 @@ pub async fn list(context: &Context, args: &HistoryList) -> Result<(), Failure> 
     let mut found = WriteList { more: true, ..WriteList::default() };
     while found.more && found.writes.len() < limit {
         // Each response warns of all gaps from the newest write on.
-        let next =
-            fetch(&client, &criteria, args.row.as_deref(), ("limit", limit - found.writes.len()))
-                .await?;
+        let next = fetch(&client, &criteria, args, ("limit", limit - found.writes.len())).await?;
         criteria.before = next.writes.last().map(|write| write.id);
         found.writes.extend(next.writes);
         found.oldest = next.oldest;
@@ -56,6 +54,9 @@ pub async fn list(context: &Context, args: &HistoryList) -> Result<(), Failure> 
     }
     let text = match found.writes.as_slice() {
         [] => "No recorded write matches.\n".to_owned(),
+        writes if context.global.output == Format::Table && args.schema => {
+            text::migration_list(writes)
+        }
         writes if context.global.output == Format::Table => {
             text::write_table(writes, args.row.is_some())
         }
@@ -84,13 +85,8 @@ async fn show(
     id: WriteId,
     rows: usize,
 ) -> Result<(), Failure> {
-    let found = fetch(
-        &context.client()?,
-        &args.filters.criteria(&[id]),
-        args.row.as_deref(),
-        ("rows", rows),
-    )
-    .await?;
+    let found =
+        fetch(&context.client()?, &args.filters.criteria(&[id]), args, ("rows", rows)).await?;
     let Some(write) = found.writes.first() else {
         found.warnings.iter().for_each(|warning| terminal::warn(warning));
         return Err(Failure::new(
@@ -109,6 +105,7 @@ async fn show(
     fields.extend((write.requests > 1).then(|| ("Requests", write.requests.to_string())));
     fields.extend(text::statements(write).into_iter().map(|statement| ("Statement", statement)));
     fields.extend((!write.tables.is_empty()).then(|| ("Rows", text::counts(write))));
+    fields.extend(write.schema.iter().map(|change| ("Schema", change.clone())));
     fields.push(("Undo", undo));
     let mut text = table(&[], fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
     if !write.rows.is_empty() {
@@ -137,10 +134,10 @@ async fn show(
 pub(crate) async fn fetch(
     client: &Client,
     criteria: &Criteria,
-    row: Option<&str>,
+    args: &HistoryList,
     limit: (&str, usize),
 ) -> Result<WriteList, Failure> {
-    if row.is_some() && criteria.tables.len() != 1 {
+    if args.row.is_some() && criteria.tables.len() != 1 {
         return Err(Failure::new(Exit::Usage, "--row needs exactly one --table"));
     }
     let mut parameters =
@@ -152,7 +149,8 @@ pub(crate) async fn fetch(
     parameters.extend(criteria.by.clone().map(|user| ("by", user)));
     parameters.extend(criteria.like.map(|id| ("like", id.to_string())));
     parameters.extend(criteria.before.map(|id| ("before", id.to_string())));
-    parameters.extend(row.map(|key| ("row", key.to_owned())));
+    parameters.extend(args.row.clone().map(|key| ("row", key)));
+    parameters.extend(args.schema.then(|| ("schema", "true".to_owned())));
     let query: Vec<_> = parameters
         .iter()
         .map(|(name, value)| format!("{name}={}", percent_encode(value)))

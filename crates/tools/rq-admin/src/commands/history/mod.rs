@@ -1,5 +1,6 @@
 //! `history` and `undo`: finds a wrong write, and reverts it. The nodes do the work; these commands present it.
 
+mod advice;
 mod forget;
 mod list;
 pub(super) mod text;

@@ -1,12 +1,15 @@
 //! Formats writes, rows and plans for people.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeSet, fmt::Write as _};
 
 use jiff::{Timestamp, Zoned};
 use rq_client::Error;
-use rq_history::document::{
-    RowDocument, RowValues, UndoOutcome, UndoReport, WriteDocument, literal, shortened,
-    whole_literal,
+use rq_history::{
+    WriteId,
+    document::{
+        RowDocument, RowValues, UndoOutcome, UndoReport, WriteDocument, literal, shortened,
+        whole_literal,
+    },
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -27,11 +30,6 @@ pub(super) fn write_table(writes: &[WriteDocument], shows_rows: bool) -> String 
         } else if write.cannot_undo.is_some() {
             effect.push_str(" (cannot be undone)");
         }
-        let mut statement =
-            statements(write).join("; ").split_whitespace().collect::<Vec<_>>().join(" ");
-        if let Some((end, _)) = statement.char_indices().nth(STATEMENT_CHARACTERS) {
-            statement.replace_range(end.., "…");
-        }
         let [user, client] =
             [&write.user, &write.client].map(|name| name.clone().unwrap_or_else(|| "-".to_owned()));
         vec![
@@ -40,7 +38,7 @@ pub(super) fn write_table(writes: &[WriteDocument], shows_rows: bool) -> String 
             user,
             client,
             effect.trim_start().to_owned(),
-            statement,
+            first_words(write),
         ]
     };
     let header = [
@@ -52,6 +50,59 @@ pub(super) fn write_table(writes: &[WriteDocument], shows_rows: bool) -> String 
         "STATEMENT",
     ];
     table_without(&["CLIENT"], &header, writes.iter().map(row))
+}
+
+/// Formats migrations, each with its changes and its losses.
+pub(super) fn migration_list(writes: &[WriteDocument]) -> String {
+    let mut lines = Vec::new();
+    let mut shown = BTreeSet::new();
+    for write in writes {
+        let ids = if write.migration.is_empty() {
+            std::slice::from_ref(&write.id)
+        } else {
+            &write.migration
+        };
+        if !shown.insert(ids) {
+            continue;
+        }
+        let mut heading = format!("{}  {}", WriteId::list(ids), origin(write));
+        if let Some(undo) = write.undone_by {
+            _ = write!(heading, "  (undone by {undo})");
+        } else if write.cannot_undo.is_some() {
+            heading.push_str("  (cannot be undone)");
+        }
+        lines.push(heading);
+        if write.schema.is_empty() || !write.undoes.is_empty() {
+            lines.push(format!("  {}", first_words(write)));
+        }
+        lines.extend(write.schema.iter().map(|change| format!("  {change}")));
+        lines.push(match write.lost.as_deref() {
+            Some([]) => "  Lost: nothing".to_owned(),
+            Some(losses) => format!("  Lost: {}", losses.join(", ")),
+            None => "  Lost: unknown; the rows are not recorded, or too many to compare".to_owned(),
+        });
+    }
+    join_lines(&lines)
+}
+
+/// When and by whom a write was sent.
+fn origin(write: &WriteDocument) -> String {
+    let parts = [Some(local_time(write.time)), write.user.clone(), write.client.clone()];
+    parts.into_iter().flatten().collect::<Vec<_>>().join("  ")
+}
+
+/// The start of a write's statements, on one line.
+fn first_words(write: &WriteDocument) -> String {
+    let mut text = statements(write).join("; ").split_whitespace().collect::<Vec<_>>().join(" ");
+    if let Some((end, _)) = text.char_indices().nth(STATEMENT_CHARACTERS) {
+        text.replace_range(end.., "…");
+    }
+    text
+}
+
+/// Stored text must not begin a line of its own.
+fn join_lines(lines: &[String]) -> String {
+    lines.iter().map(|line| line.replace(['\n', '\t'], " ") + "\n").collect()
 }
 
 /// The statements of a write, or else a description.
@@ -120,15 +171,67 @@ pub(crate) fn values(row: &RowValues) -> String {
 }
 
 /// Formats what an undo will do, or has done.
-pub(super) fn plan(report: &UndoReport) -> String {
-    let mut lines = Vec::new();
-    if report.request_count > 1 {
+pub(super) fn plan(report: &UndoReport, is_copy: bool) -> String {
+    let (mut writes, mut lines) = (String::new(), Vec::new());
+    // The statements and counts of a migration name its temporary tables.
+    match report.writes.first() {
+        Some(newest) if report.is_migration => {
+            lines.push(format!(
+                "Migration of {}, ending in {}  {}",
+                quantity(report.write_count, "write"),
+                newest.id,
+                origin(newest)
+            ));
+        }
+        Some(_) => writes = write_table(&report.writes, false) + "\n",
+        None => {}
+    }
+    if report.request_count > 1 && !report.is_migration {
         lines.push(format!(
             "In all: {} with {}",
             quantity(report.write_count, "write"),
             quantity(report.request_count, "request")
         ));
     }
+    if !report.schema.is_empty() {
+        lines.push("Rolling the schema back makes these changes:".to_owned());
+        lines.extend(report.schema.iter().map(|change| format!("  {change}")));
+    }
+    for (name, content) in &report.set_aside {
+        lines.push(format!("The new table {name} keeps {content}"));
+    }
+    if is_copy {
+        for (name, table) in &report.tables {
+            lines.push(format!(
+                "The new table {name} gets the old values of {} ({})",
+                quantity(table.rows, "row"),
+                table.columns.join(", ")
+            ));
+        }
+    } else {
+        lines.extend(reverted_rows(report));
+    }
+    if !report.schema_conflicts.is_empty() {
+        lines.push("These conflicts cannot be skipped:".to_owned());
+        lines.extend(
+            report.schema_conflicts.iter().map(|conflict| format!("  {}", conflict.reason)),
+        );
+    }
+    if !report.hidden.is_empty() {
+        lines.push("Later changes may be hidden, so the undo relies on the current values and the constraints:".to_owned());
+        lines.extend(report.hidden.iter().map(|reason| format!("  {reason}")));
+    }
+    if !report.related_writes.is_empty() {
+        lines.push(format!(
+            "These writes seem to belong to the same migration, and stay unless you name them too: {}",
+            WriteId::list(&report.related_writes)
+        ));
+    }
+    writes + &join_lines(&lines)
+}
+
+fn reverted_rows(report: &UndoReport) -> Vec<String> {
+    let mut lines = Vec::new();
     let verb = if report.outcome == UndoOutcome::Done { "reverted" } else { "can be reverted" };
     for (name, table) in &report.tables {
         lines.extend(
@@ -159,19 +262,14 @@ pub(super) fn plan(report: &UndoReport) -> String {
         for (column, rows) in &table.conflicts_by_column {
             lines.push(format!("  Later writes set {column} in {}", quantity(*rows, "row")));
         }
+        for column in &table.added_columns {
+            lines.push(format!(
+                "  The new column {column} loses the values that the migration gave it"
+            ));
+        }
         lines.extend(table.dropped.then(|| format!("The table {name} is dropped again")));
     }
-    if !report.hidden.is_empty() {
-        lines.push("Later changes may be hidden, so the undo relies on the current values and the constraints:".to_owned());
-        lines.extend(report.hidden.iter().map(|reason| format!("  {reason}")));
-    }
-    let writes = if report.writes.is_empty() {
-        String::new()
-    } else {
-        write_table(&report.writes, false) + "\n"
-    };
-    // Stored text must not begin a line of its own.
-    lines.iter().fold(writes, |text, line| text + &line.replace(['\n', '\t'], " ") + "\n")
+    lines
 }
 
 /// Explains the failure of a request to the history. `permission` gives access to all writes.
@@ -182,7 +280,16 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
             "the history of writes needs rq 0.6.0 or later on the node",
         );
     }
+    let is_bad_request = matches!(error, Error::Refused { status: 400, .. });
     let mut failure = Failure::from(error);
+    // Version 0.6.0 has no other way to say that it lacks an option.
+    if is_bad_request
+        && ["unknown field", "unknown parameter"]
+            .iter()
+            .any(|words| failure.message.contains(words))
+    {
+        return Failure::new(Exit::Incompatible, "this option needs rq 0.7.0 or later on the node");
+    }
     if failure.exit == Exit::Unauthorized {
         _ = write!(
             failure.message,

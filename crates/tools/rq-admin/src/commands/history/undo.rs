@@ -11,7 +11,8 @@ use rq_api::paths;
 use rq_client::{Client, Effect, Request, Response};
 use rq_history::{
     WriteId,
-    document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
+    document::{UndoOutcome, UndoReport, UndoRequest},
+    undo::advice::ways,
 };
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -20,8 +21,8 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::text;
-use crate::{Context, cli::Undo, command_line};
+use super::{advice::explain, text};
+use crate::{Context, cli::Undo};
 
 /// How long the leader may work on a request without sending anything.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -49,17 +50,19 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure
             report.warnings.iter().for_each(|warning| terminal::warn(warning));
         }
         let danger = match report.outcome {
-            UndoOutcome::Done => return finish(context, received, directory, is_plan_shown).await,
+            UndoOutcome::Done => {
+                return finish(context, args, received, directory, is_plan_shown).await;
+            }
             UndoOutcome::Planned if request.dry_run => {
                 context.production.clone().map_or(Danger::Moderate, Danger::Severe)
             }
             UndoOutcome::Unconfirmed if !request.confirm => {
                 Danger::Severe(report.newest.unwrap_or_default().to_string())
             }
-            _ => return stop(context, args, report),
+            _ => return stop(context, &client, &request, report).await,
         };
         if context.global.dry_run || context.global.output == Format::Table {
-            print(context, report, text::plan(report))?;
+            print(context, report, text::plan(report, args.copy.is_some()))?;
         }
         is_plan_shown = true;
         if !report.conflicts.is_empty() {
@@ -72,11 +75,11 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure
                 "--yes".to_owned()
             };
             context.say(&format!(
-                "Nothing was changed; to revert the rows, use {consent} instead of --dry-run"
+                "Nothing was changed; to continue, use {consent} instead of --dry-run"
             ));
             return context.end_dry_run(true).map(|()| UndoOutcome::Planned);
         }
-        context.consent.ask(&format!("This reverts {}", summary(report)), &danger)?;
+        context.consent.ask(&format!("This {}", summary(args, report)), &danger)?;
         // Writes that have come since the plan are not what the user agreed to.
         request.writes.before = report.newest.map(|id| WriteId { position: id.position + 1, ..id });
         request.confirm = report.outcome == UndoOutcome::Unconfirmed;
@@ -93,8 +96,16 @@ fn first_request(context: &Context, args: &Undo) -> Result<UndoRequest, Failure>
         );
         return Err(Failure::new(Exit::Usage, message));
     }
+    if args.copy.as_ref().is_some_and(|name| name.trim().is_empty() || writes.tables.len() != 1) {
+        return Err(Failure::new(
+            Exit::Usage,
+            "--as needs the name of a new table, and exactly one --table",
+        ));
+    }
     Ok(UndoRequest {
         writes,
+        set_aside: args.set_aside,
+        copy: args.copy.clone(),
         keep_columns: args.keep_columns.clone(),
         skip_conflicts: args.skip_conflicts,
         dry_run: context.global.dry_run || !context.consent.yes || context.production.is_some(),
@@ -162,17 +173,29 @@ fn print(context: &Context, report: &UndoReport, text: String) -> Result<(), Fai
     context.print_unless_quiet(&Report { data: json!(report), names: Vec::new(), text })
 }
 
-fn summary(report: &UndoReport) -> String {
+/// Says what the undo does, or has done.
+fn summary(args: &Undo, report: &UndoReport) -> String {
+    let is_done = report.outcome == UndoOutcome::Done;
     let rows = text::quantity(report.tables.values().map(|table| table.rows).sum(), "row");
+    if let Some(copy) = &args.copy {
+        return format!(
+            "{} the table {copy} with the lost values",
+            if is_done { "created" } else { "creates" }
+        );
+    }
+    let verb = if is_done { "reverted" } else { "reverts" };
+    let schema = if report.schema.is_empty() { "" } else { "the schema changes and " };
     match (report.write_count, report.newest) {
-        (1, Some(id)) => format!("{rows} of write {id}"),
-        (count, _) => format!("{rows} of {}", text::quantity(count, "write")),
+        (0, _) => format!("{verb} the writes"),
+        (1, Some(id)) => format!("{verb} {schema}{rows} of write {id}"),
+        (count, _) => format!("{verb} {schema}{rows} of {}", text::quantity(count, "write")),
     }
 }
 
 /// Reports a committed undo. If the leader's first response was lost, the report has only the ID.
 async fn finish(
     context: &Context,
+    args: &Undo,
     mut received: Received,
     directory: Option<PathBuf>,
     is_plan_shown: bool,
@@ -183,7 +206,7 @@ async fn finish(
     let mut data = json!(report);
     let mut failure = None;
     if !is_plan_shown && context.global.output == Format::Table {
-        print(context, &report, text::plan(&report))?;
+        print(context, &report, text::plan(&report, args.copy.is_some()))?;
     }
     match directory {
         Some(directory) if skipped > 0 => {
@@ -207,10 +230,9 @@ async fn finish(
         }
         _ => {}
     }
-    let done = if report.write_count == 0 { "the writes".to_owned() } else { summary(&report) };
     let redo =
         if context.is_in_shell() { format!(".undo {id}") } else { context.command(&["undo", &id]) };
-    context.changed(&format!("reverted {done}"), &id, data, &redo)?;
+    context.changed(&summary(args, &report), &id, data, &redo)?;
     failure.map_or(Ok(UndoOutcome::Done), |cause| {
         let message = format!("the undo is done, but any skipped rows were not saved: {cause}. The history still has their old values");
         Err(Failure::new(Exit::Sql, message))
@@ -252,15 +274,20 @@ async fn save_skipped(directory: &Path, id: &str, mut received: Received) -> io:
 }
 
 /// Reports why nothing was changed.
-fn stop(context: &Context, args: &Undo, report: &UndoReport) -> Result<UndoOutcome, Failure> {
+async fn stop(
+    context: &Context,
+    client: &Client,
+    request: &UndoRequest,
+    report: &UndoReport,
+) -> Result<UndoOutcome, Failure> {
     let has_conflicts = report.outcome == UndoOutcome::Conflicts;
-    print(context, report, if has_conflicts { text::plan(report) } else { String::new() })?;
+    print(context, report, if has_conflicts { text::plan(report, false) } else { String::new() })?;
     let refusal = report.refusal.clone().unwrap_or_default();
     Err(match report.outcome {
         // A write that changed nothing is as good as undone, unless the user may have mistyped its name.
         UndoOutcome::NothingToUndo
             if report.write_count > 0
-                || (context.is_in_shell() && args.filters.tables.is_empty()) =>
+                || (context.is_in_shell() && request.writes.tables.is_empty()) =>
         {
             context.say("there is nothing to revert");
             return Ok(UndoOutcome::NothingToUndo);
@@ -272,73 +299,14 @@ fn stop(context: &Context, args: &Undo, report: &UndoReport) -> Result<UndoOutco
                 context.command(&["history"])
             ),
         ),
-        UndoOutcome::Conflicts => Failure::new(Exit::Refused, conflict_advice(report)),
         UndoOutcome::Unauthorized => Failure::new(Exit::Unauthorized, refusal.message),
         UndoOutcome::Unsupported => Failure::new(Exit::Incompatible, refusal.message),
-        _ => Failure::new(Exit::Refused, refusal_advice(context, &refusal)),
+        _ => {
+            let plan = async |request: &UndoRequest| {
+                Some(send(context, client, request).await.ok()?.report)
+            };
+            let ways = Box::pin(ways(request, report, plan)).await;
+            Failure::new(Exit::Refused, explain(context, request, report, &ways).await)
+        }
     })
-}
-
-fn conflict_advice(report: &UndoReport) -> String {
-    let conflicts = report.tables.values().map(|table| table.conflicts).sum();
-    let mut advice = format!(
-        "nothing was changed, because of a conflict in {}",
-        text::quantity(conflicts, "row")
-    );
-    if let Some(specific) = &report.advice {
-        return format!("{advice}\n{specific}");
-    }
-    // Keeping the only column that the writes have set would revert nothing.
-    let columns = report
-        .tables
-        .values()
-        .filter(|table| table.columns.len() > 1)
-        .flat_map(|table| &table.conflicts_by_column);
-    if let Some((column, _)) = columns.max_by_key(|(_, rows)| **rows) {
-        advice += &format!(
-            "\nTo leave {column} as it is now in all rows, add {}",
-            command_line(&["--keep-column", column])
-        );
-    }
-    if report.tables.values().any(|table| table.rows > 0 || table.created) {
-        advice += "\nTo revert the other rows, add --skip-conflicts";
-    } else if let Some(later) = report.conflicts.iter().filter_map(|conflict| conflict.write).max()
-    {
-        advice += &format!(
-            "\nIf the later write {later} was wrong too, undo it first; --skip-conflicts would leave no row to revert"
-        );
-    }
-    advice
-}
-
-fn refusal_advice(context: &Context, refusal: &Refusal) -> String {
-    fn table_flags(tables: &[String]) -> Vec<&str> {
-        tables.iter().flat_map(|table| ["--table", table]).collect()
-    }
-    let mut advice = refusal.message.clone();
-    if !refusal.undoable_tables.is_empty() {
-        advice += &format!(
-            "\nTo revert only the rows that can be reverted, add {}",
-            command_line(&table_flags(&refusal.undoable_tables))
-        );
-    }
-    if let Some(index) = refusal.restore_index.map(|index| index.to_string()) {
-        let comparison =
-            [vec!["diff", "--at", &index], table_flags(&refusal.restore_tables)].concat();
-        advice += &format!(
-            "\nWith an archive, this shows what has changed since: {}",
-            context.command(&comparison)
-        );
-        let mut words = vec!["restore", "run", "ARCHIVE", "--at", &index];
-        words.extend(if refusal.restore_tables.is_empty() {
-            vec!["--table", "NAME"]
-        } else {
-            table_flags(&refusal.restore_tables)
-        });
-        advice += &format!(
-            "\nA restore brings tables back, but discards their later writes: {}\nFor backups and other ways, see: rqctl runbook roll-back",
-            context.command(&words)
-        );
-    }
-    advice
 }

@@ -15,6 +15,7 @@ use rq_terminal::failure::Failure;
 
 use crate::{
     Context,
+    cli::HistoryList,
     commands::{
         history::{fetch_writes, plan_undo},
         restore::objects::definitions_of_cluster,
@@ -33,7 +34,9 @@ pub(super) struct HistoryMark {
 
 impl HistoryMark {
     pub(super) async fn take(client: &Client) -> Result<Self, Failure> {
-        let list = fetch_writes(client, &Criteria::default(), None, ("limit", 1)).await?;
+        let list =
+            fetch_writes(client, &Criteria::default(), &HistoryList::default(), ("limit", 1))
+                .await?;
         Ok(Self {
             newest: list.writes.first().map(|write| write.id),
             is_disabled: list.warnings.iter().any(|warning| warning.contains("-history-keep is 0")),
@@ -48,7 +51,9 @@ impl HistoryMark {
     ) -> Result<Vec<WriteId>, Failure> {
         let (mut ids, mut criteria) = (Vec::new(), Criteria::default());
         loop {
-            let page = fetch_writes(client, &criteria, None, ("limit", PAGE_WRITES)).await?;
+            let page =
+                fetch_writes(client, &criteria, &HistoryList::default(), ("limit", PAGE_WRITES))
+                    .await?;
             let later =
                 page.writes.iter().filter(|write| Some(write.id) > self.newest && condition(write));
             ids.extend(later.map(|write| write.id));
@@ -79,6 +84,7 @@ impl HistoryMark {
             return Ok(None);
         }
         let mut reasons = Vec::from_iter(report.refusal.map(|refusal| refusal.message));
+        reasons.extend(report.schema_conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.hidden.into_iter().chain(report.warnings));
         // The ID before the cause, and the advice on further lines, apply only to the copy.

@@ -1,0 +1,131 @@
+//! Explains why an undo has changed nothing, with the commands that would succeed.
+
+use std::time::Duration;
+
+use rq_history::{
+    WriteId,
+    document::{Criteria, Refusal, UndoReport, UndoRequest},
+    undo::advice::{Purpose, Way},
+};
+
+use super::text;
+use crate::{Context, command_line, commands::archive::store};
+
+/// How long a refusal waits for the archive.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) async fn explain(
+    context: &Context,
+    request: &UndoRequest,
+    report: &UndoReport,
+    ways: &[Way],
+) -> String {
+    let conflicts = report.tables.values().map(|table| table.conflicts).sum();
+    let mut lines = vec![match &report.refusal {
+        Some(refusal) => refusal.message.clone(),
+        None if report.schema_conflicts.is_empty() => {
+            format!(
+                "nothing was changed, because of a conflict in {}",
+                text::quantity(conflicts, "row")
+            )
+        }
+        None => "nothing was changed, because later writes depend on the migration".to_owned(),
+    }];
+    // Advice that names further writes is among the ways, if it works.
+    lines.extend(report.advice.clone().filter(|_| report.required_writes.is_empty()));
+    lines.extend(ways.iter().map(|way| describe_way(context, request, way)));
+    if ways.iter().all(|way| way.purpose == Purpose::Copy) {
+        let later = report.conflicts.iter().filter_map(|conflict| conflict.write).max();
+        if let Some(later) = later.filter(|_| report.advice.is_none()) {
+            lines.push(format!("If the later write {later} was wrong too, undo it first"));
+        }
+    }
+    if let Some(refusal) = report.refusal.as_ref().filter(|_| ways.is_empty())
+        && let Some(index) = refusal.restore_index
+    {
+        lines.extend(restore_advice(context, refusal, index).await);
+    }
+    lines.join("\n")
+}
+
+fn describe_way(context: &Context, request: &UndoRequest, way: &Way) -> String {
+    let new = &way.request;
+    let has_same_writes = new.writes.ids == request.writes.ids;
+    let tables = new.writes.tables.join(" and ");
+    let mut goal = match way.purpose {
+        Purpose::KeepColumn => {
+            format!("leave {} as it is now in all rows", new.keep_columns.join(" and "))
+        }
+        Purpose::Complete if !has_same_writes => "undo these writes together".to_owned(),
+        Purpose::Complete if new.set_aside != request.set_aside => {
+            let names: Vec<_> = way.report.set_aside.keys().map(String::as_str).collect();
+            format!("roll back, and keep the later values in {}", names.join(" and "))
+        }
+        Purpose::Complete => "revert the other rows".to_owned(),
+        Purpose::Tables => format!("keep the schema, and revert only the rows of {tables}"),
+        Purpose::Copy => format!("put what {tables} has lost into a new table"),
+    };
+    let skipped = way.report.tables.values().map(|table| table.conflicts).sum();
+    if skipped > 0 && way.options(request).len() + usize::from(!has_same_writes) > 1 {
+        goal += &format!(", skipping {} in conflict", text::quantity(skipped, "row"));
+    }
+    if has_same_writes && matches!(way.purpose, Purpose::KeepColumn | Purpose::Complete) {
+        return format!("To {goal}, add {}", command_line(&way.options(request)));
+    }
+    let words = [
+        vec!["undo".to_owned()],
+        selecting_arguments(&new.writes),
+        way.options(&UndoRequest::default()),
+    ]
+    .concat();
+    let command = if context.is_in_shell() {
+        format!(".{}", command_line(&words))
+    } else {
+        context.command(&words.iter().map(String::as_str).collect::<Vec<_>>())
+    };
+    format!("To {goal}, run: {command}")
+}
+
+/// The arguments that choose these writes, except for the tables.
+fn selecting_arguments(criteria: &Criteria) -> Vec<String> {
+    let mut arguments: Vec<_> = criteria.ids.iter().map(WriteId::to_string).collect();
+    arguments.extend(criteria.since.map(|time| format!("--since={time}")));
+    arguments.extend(criteria.until.map(|time| format!("--until={time}")));
+    arguments.extend(criteria.by.as_ref().map(|user| format!("--by={user}")));
+    arguments.extend((criteria.min_rows > 0).then(|| format!("--min-rows={}", criteria.min_rows)));
+    arguments.extend(criteria.like.map(|id| format!("--like={id}")));
+    arguments.extend(criteria.before.map(|id| format!("--before={id}")));
+    arguments
+}
+
+/// The last resort. A command is named only if the cluster's archive has its restore point.
+async fn restore_advice(context: &Context, refusal: &Refusal, index: u64) -> Vec<String> {
+    let index = index.to_string();
+    let mut lines = Vec::new();
+    let url = tokio::time::timeout(ARCHIVE_TIMEOUT, archive_with_point(context, &index)).await;
+    if let Ok(Some(url)) = url {
+        let tables: Vec<_> =
+            refusal.restore_tables.iter().flat_map(|table| ["--table", table]).collect();
+        let command =
+            |words: &[&str]| context.command(&[words, &["--at", &index], &tables].concat());
+        lines.push(format!("This shows what has changed since: {}", command(&["diff"])));
+        if !tables.is_empty() {
+            let restore = command(&["restore", "run", &url]);
+            lines.push(format!(
+                "This brings the tables back, but discards their later writes: {restore}"
+            ));
+        }
+    }
+    lines.push(format!(
+        "With a backup up to log entry {index}, restore run can bring single tables back; see: rqctl runbook roll-back"
+    ));
+    lines
+}
+
+async fn archive_with_point(context: &Context, index: &str) -> Option<String> {
+    let reported = context.client().ok()?.status().await.ok()?.archive?;
+    let (url, at) = (store::reachable_url(context, &reported.url), index.parse().ok()?);
+    let archive = store::open_at(context, &url).ok()?;
+    store::blocking(&archive, move |archive| archive.catalog()?.plan(at)).await.ok()?;
+    Some(url)
+}
