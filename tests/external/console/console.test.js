@@ -372,6 +372,18 @@ describe("history", () => {
     await page.getByText("No recorded write matches.").waitFor();
     assert.deepEqual(faults, []);
   });
+
+  test("lists migrations with what they lost", async () => {
+    await execute("ALTER TABLE users DROP name");
+    const { page, faults } = await visit(`${address}#history`);
+    await page.getByRole("checkbox", { name: "Only migrations" }).check();
+    await page.getByRole("button", { name: "Search" }).click();
+    const write = page.locator("#history-list > details").first();
+    await write.getByText(/lost: \d values? of users.name/).click();
+    await write.getByText("table users: dropped column name").waitFor();
+    await write.getByText(`rqctl undo ${await write.locator("strong").innerText()}`).waitFor();
+    assert.deepEqual(faults, []);
+  });
 });
 
 describe("changes", () => {

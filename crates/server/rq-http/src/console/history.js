@@ -27,6 +27,9 @@ const CHARACTERS = 200;
  * @property {Record<string, Record<string, number>>} tables
  * @property {{table: string, key: Values, before: Values | null, after: Values | null}[]} [rows]
  * @property {boolean} [more_rows]
+ * @property {string[]} [schema]
+ * @property {string[]} [migration]
+ * @property {string[]} [lost]
  */
 
 const form = byId("history-form", HTMLFormElement);
@@ -48,8 +51,8 @@ export function start() {
 /** Lists the newest writes that match the form. */
 export function show() {
   conditions = new URLSearchParams();
-  for (const { name, value } of form.querySelectorAll("input")) {
-    if (value.trim() !== "") conditions.set(name, value.trim());
+  for (const { name, value, type, checked } of form.querySelectorAll("input")) {
+    if (type === "checkbox" ? checked : value.trim() !== "") conditions.set(name, value.trim());
   }
   load(conditions);
 }
@@ -88,7 +91,8 @@ function item(write) {
   const counts = Object.entries(write.tables).flatMap(([table, rows]) =>
     Object.entries(rows).flatMap(([verb, count]) => (count > 0 ? [`${table}: ${count.toLocaleString()} ${verb}`] : [])),
   );
-  const origin = [new Date(write.time).toLocaleString(), write.user, write.client, ...counts].filter(Boolean);
+  const effects = write.lost ? [`lost: ${write.lost.join(", ") || "nothing"}`] : counts;
+  const origin = [new Date(write.time).toLocaleString(), write.user, write.client, ...effects].filter(Boolean);
   const text =
     write.undoes.length > 0
       ? `undo of ${write.undoes.join(", ")}`
@@ -101,19 +105,26 @@ function item(write) {
     make("code", {}, shortened(text)),
   );
   const element = make("details", {}, summary);
+  if (write.schema) element.append(make("ul", {}, ...write.schema.map((change) => make("li", {}, change))));
   element.addEventListener("toggle", async () => element.append(...(await details(write))), { once: true });
   return element;
 }
 
 /** @param {Write} write */
 async function details(write) {
-  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${write.id}`));
+  const ids = write.migration?.join(" ") ?? write.id;
+  let undo = make("p", {}, "To undo this write, run ", make("code", {}, `rqctl undo ${ids}`));
   if (write.cannot_undo !== null) undo = make("p", {}, `Cannot be undone: ${write.cannot_undo}.`);
   if (write.undone_by !== null) undo = make("p", {}, `Undone by write ${write.undone_by}.`);
   try {
     const found = write.rows ? write : (await search(new URLSearchParams({ id: write.id, rows: `${ROWS}` }))).writes[0];
     if (found?.rows === undefined) return [undo, hint("No rows are recorded.")];
-    const rows = found.rows.map((row) => [row.table, ...[row.key, row.before, row.after].map(values)]);
+    const rows = found.rows.map((row) => [
+      row.table,
+      values(row.key, null),
+      values(row.before, row.after),
+      values(row.after, row.before),
+    ]);
     const table = records(`Rows of write ${write.id}`, ["Table", "Key", "Before", "After"], rows);
     return [undo, table, ...(found.more_rows ? [hint(`Only the first ${rows.length} rows are shown.`)] : [])];
   } catch (error) {
@@ -121,10 +132,26 @@ async function details(write) {
   }
 }
 
-/** @param {Values | null} row */
-function values(row) {
-  const cells = Object.entries(row ?? {}).map(([name, value]) => `${name} = ${shortened(literal(value))}`);
+/**
+ * @param {Values | null} row
+ * @param {Values | null} other The other version of the row.
+ */
+function values(row, other) {
+  const cells = Object.entries(row ?? {}).map(
+    ([name, value]) => `${name} = ${shortened(fromDifference(literal(value), literal(other?.[name] ?? null)))}`,
+  );
   return cells.join(", ");
+}
+
+/**
+ * Omits a long start that two texts share, which would hide their difference.
+ * @param {string} text
+ * @param {string} other
+ */
+function fromDifference(text, other) {
+  let common = 0;
+  while (common < text.length && text[common] === other[common]) common++;
+  return common > CHARACTERS / 2 ? `…${text.slice(common - CHARACTERS / 4)}` : text;
 }
 
 /** @param {Value | {sql: string}} value */
