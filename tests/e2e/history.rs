@@ -4,6 +4,7 @@ mod commands;
 mod differential;
 mod forgetting;
 mod members;
+mod migrations;
 mod retention;
 mod rules;
 

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use rq_history::{Chunk, Write};
+use rq_history::{Chunk, Write, undo::UndoEntry};
 use rq_sql::{Column, End, Outcome, ResultSink, SinkError, Statement, ValueRef};
 use rq_sqlite::{
     Applied, ApplyError, Budget, ChangeListener, Database, Entry, EntryId, EntryRequest,
@@ -21,6 +21,7 @@ pub(crate) enum Work {
     Pages(PageCommit),
     Mounts(MountState),
     Transaction(EntryTransaction),
+    Undo(Box<UndoEntry>),
 }
 
 /// The outcomes of statements, without their rows.
@@ -75,6 +76,7 @@ impl Item {
             extensions: &[],
             operation: match &self.work {
                 Work::Transaction(transaction) => Operation::Transaction(transaction),
+                Work::Undo(undo) => Operation::Undo(undo),
                 Work::Blank => Operation::Blank,
                 Work::Membership(bytes) => Operation::Membership(bytes),
                 Work::Batch(requests) => Operation::Batch(requests),

@@ -21,3 +21,4 @@ mod neighbours;
 mod pages;
 mod regexp;
 mod scripts;
+mod undo;
