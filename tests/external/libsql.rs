@@ -56,7 +56,7 @@ pub(crate) fn suites() -> Vec<Suite> {
     ]
 }
 
-fn need_javascript() -> Result<(), String> {
+pub(crate) fn need_javascript() -> Result<(), String> {
     crate::skipping::need_npm_registry()?;
     let is_recent = "process.exit(process.features.typescript ? 0 : 1)";
     tool(Command::new(node()).args(["-e", is_recent]))

@@ -15,6 +15,8 @@ mod clients;
 
 /// Unmodified libSQL clients and ORMs, with the leader killed in a transaction: `clients/libsql_*`.
 mod libsql;
+/// Migration tools, with a bad migration that is undone.
+mod migration_tools;
 
 /// The console in a browser: `console/*`.
 mod console;
@@ -127,6 +129,7 @@ fn main() -> ExitCode {
     let suites = [
         clients::suites(),
         libsql::suites(),
+        migration_tools::suites(),
         console::suites(),
         local_reads::suites(),
         exports::suites(),

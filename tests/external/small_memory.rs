@@ -24,6 +24,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::large_requests", need, run: large_requests },
         Suite { name: "small_memory::expanding_requests", need, run: expanding_requests },
         Suite { name: "small_memory::a_cluster", need, run: a_cluster },
+        Suite { name: "small_memory::large_undos", need, run: large_undos },
     ]
 }
 
@@ -224,4 +225,35 @@ fn a_cluster() {
     wait_until("the replica has caught up", || {
         replica.get("/db/query?level=none&q=SELECT+*+FROM+last").text().contains("columns")
     });
+}
+
+/// A plan and its undo are both served or both refused, and the node survives.
+fn large_undos() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let write = |sql: &str| {
+        let response = node.post("/db/execute", json!([sql]).to_string());
+        response.header("x-rq-write").expect(sql).to_owned()
+    };
+    for (rows, width, mistake, is_served) in [
+        (130_000, 2000, "DELETE FROM t", false),
+        (3_000_000, 1, "UPDATE t SET body = NULL", false),
+        (130_000, 2000, "ALTER TABLE t DROP body", false),
+        (30_000, 2000, "DELETE FROM t", true),
+        (1_000_000, 20, "ALTER TABLE t DROP body", true),
+    ] {
+        write(&format!(
+            "DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, body);
+             WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows})
+             INSERT INTO t SELECT i, printf('%0{width}d', i) FROM n"
+        ));
+        let id = write(mistake);
+        for dry_run in [true, false] {
+            let request = json!({ "writes": { "ids": [id] }, "dry_run": dry_run });
+            let response = node.post("/db/undo", request.to_string());
+            let outcome = (response.status == 200, response.text().contains("too large"));
+            assert_eq!(outcome, (is_served, !is_served), "{mistake}: {}", response.text());
+        }
+    }
+    assert_eq!(node.value("SELECT count(body) FROM t"), 1_000_000);
 }

@@ -1,5 +1,6 @@
 // An application that uses database/sql with libsql-client-go, and goose: migrations, values, transactions and a
 // failover. Its arguments are the directory of the migrations, the URL and the token; see libsql.rs.
+// With a further argument, it only migrates; see migration_tools.rs.
 package main
 
 import (
@@ -20,6 +21,11 @@ import (
 func main() {
 	db := must(sql.Open("libsql", os.Args[2]+"?authToken="+url.QueryEscape(os.Args[3])))
 	check(db.Ping())
+	check(goose.SetDialect("turso"))
+	if len(os.Args) > 4 {
+		check(goose.Up(db, os.Args[1]))
+		return
+	}
 	migrate(db, os.Args[1])
 	openAccounts(db)
 	transfer(db)
@@ -27,7 +33,6 @@ func main() {
 }
 
 func migrate(db *sql.DB, directory string) {
-	check(goose.SetDialect("turso"))
 	fails(goose.Up(db, directory), "no such table: missing")
 	equal(must(goose.GetDBVersion(db)), int64(2))
 	check(goose.Down(db, directory))
