@@ -48,6 +48,7 @@ pub(super) fn measure(bench: &Bench, is_quick: bool) -> Result<(), Failure> {
             );
         }
         measure_large_writes(&rqctl, &mut nodes, rows, &mut samples)?;
+        measure_migrations(&rqctl, &nodes, rows, &mut samples)?;
     }
     measure_searches(bench, &rqctl, rows, &mut samples)?;
     let mut table = Table::new(&["figure", "median", "lowest", "highest"]);
@@ -95,6 +96,41 @@ fn measure_large_writes(
             node.peak_resident_bytes() as f64 / 1e6,
         );
     }
+    Ok(())
+}
+
+fn measure_migrations(
+    rqctl: &Path,
+    nodes: &[Node; 2],
+    rows: u32,
+    samples: &mut Samples,
+) -> Result<(), Failure> {
+    for node in nodes {
+        timed_write(node, "DROP TABLE orders")?;
+        fill(node, rows)?;
+    }
+    let [node, baseline] = nodes;
+    for (name, column, value) in [
+        ("that loses nothing", ", note TEXT", ", note"),
+        ("that drops a column", "", ""),
+        ("that empties a column", ", note TEXT", ", NULL"),
+    ] {
+        let rebuild = format!(
+            "CREATE TABLE new (id INTEGER PRIMARY KEY, customer INTEGER NOT NULL, status TEXT, total REAL{column});
+             INSERT INTO new SELECT id, customer, status, total{value} FROM orders;
+             DROP TABLE orders; ALTER TABLE new RENAME TO orders"
+        );
+        let (id, forward) = timed_write(node, &rebuild)?;
+        let (backward, _) = time(rqctl, &["--host", node.http_addr(), "undo", &id, "--yes"])?;
+        samples.add(&format!("rebuild {name}: seconds"), forward);
+        samples.add(
+            &format!("undo of a rebuild {name}: time, ratio to the rebuild"),
+            backward / forward,
+        );
+    }
+    let sql = "ALTER TABLE orders DROP COLUMN note";
+    let ((_, without), (_, with)) = (timed_write(baseline, sql)?, timed_write(node, sql)?);
+    samples.add("DROP COLUMN: time, ratio", with / without);
     Ok(())
 }
 
