@@ -62,13 +62,14 @@ pub const PAGES: [(&str, &str); 42] = documents! { "man":
 };
 
 /// The name and text of each runbook, emergencies first.
-pub const RUNBOOKS: [(&str, &str); 20] = documents! { "man/runbooks":
+pub const RUNBOOKS: [(&str, &str); 21] = documents! { "man/runbooks":
     "lost-node"
     "lost-quorum"
     "lost-quorum-containers"
     "lost-cluster"
     "lost-key"
     "roll-back"
+    "migration"
     "full-disk"
     "split-network"
     "two-clusters"
