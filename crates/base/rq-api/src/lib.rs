@@ -23,6 +23,7 @@ pub mod results;
 
 pub mod bodies;
 pub mod latency;
+pub mod membership;
 pub mod metrics;
 pub mod nodes;
 pub mod ready;

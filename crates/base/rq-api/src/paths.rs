@@ -46,6 +46,10 @@ pub const REMOVE: &str = "/remove";
 pub const PROMOTE: &str = "/promote";
 /// Makes a voter a read replica.
 pub const DEMOTE: &str = "/demote";
+/// Promotes, demotes or removes a member, unless the membership has changed.
+pub const MEMBERS_CHANGE: &str = "/members/change";
+/// Drains or resumes a member, unless the membership has changed.
+pub const MEMBERS_DRAIN: &str = "/members/drain";
 /// Everything about this node.
 pub const STATUS: &str = "/status";
 /// The members of the cluster.

@@ -90,6 +90,7 @@ pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
+pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};
 pub use control::cluster::inspection::{DirectoryContents, NextEntry};
 pub use control::cluster::latency::LatencyWarning;

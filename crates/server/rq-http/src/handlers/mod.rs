@@ -12,6 +12,7 @@ pub(crate) mod leader;
 pub(crate) mod licenses;
 pub(crate) mod load;
 pub(crate) mod long_read;
+pub(crate) mod membership;
 pub(crate) mod mount;
 pub(crate) mod nodes;
 pub(crate) mod queue;

@@ -26,6 +26,7 @@ use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
 
 use crate::{
+    handlers::membership,
     observe::{impairment, process, transactions},
     options::Cluster,
     server::{
@@ -126,6 +127,7 @@ fn full_status(service: &Service) -> shown::Status {
     }));
     if let Some((node, status)) = slot.get().zip(status.as_ref()) {
         other.insert("transactions".to_owned(), transactions::status(node, &status.node_id));
+        other.insert(rq_api::membership::STATUS_KEY.to_owned(), json!(membership::status(node)));
         other.insert("history".to_owned(), json!(node.history_status()));
         if let Some(hold) = node.write_hold() {
             let hold = json!({ "owner": hold.owner, "age": hold.age.as_secs_f64() });

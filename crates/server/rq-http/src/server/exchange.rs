@@ -177,6 +177,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Remove
         | Endpoint::Promote
         | Endpoint::Demote
+        | Endpoint::Membership
         | Endpoint::Leader => true,
         Endpoint::Root
         | Endpoint::ConsoleRoot

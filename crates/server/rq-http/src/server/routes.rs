@@ -70,6 +70,8 @@ pub(crate) enum Endpoint {
     Promote,
     /// Making a node a read replica.
     Demote,
+    /// A conditional change of a member.
+    Membership,
     /// The node's status.
     Status,
     /// The members.
@@ -174,7 +176,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 37] = {
+static ROUTES: [Route; 39] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -222,6 +224,8 @@ static ROUTES: [Route; 37] = {
         row(paths::REPAIR, Exact, E::Repair, &[P::Load], M::Post, None),
         row(paths::REMOVE, Prefix, E::Remove, &[P::Remove], M::Delete, None),
         row(paths::PROMOTE, Exact, E::Promote, &[P::Remove], M::Post, None),
+        row(paths::MEMBERS_CHANGE, Exact, E::Membership, &[P::Remove], M::Post, None),
+        row(paths::MEMBERS_DRAIN, Exact, E::Membership, &[P::LeaderOps], M::Post, None),
         row(paths::DEMOTE, Exact, E::Demote, &[P::Remove], M::Post, None),
         row(paths::STATUS, Prefix, E::Status, &[P::Status], M::Get, Some(JSON)),
         row(paths::NODES, Prefix, E::Nodes, &[P::Status], M::Get, Some(JSON)),

@@ -37,8 +37,8 @@ use crate::{
     console,
     handlers::{
         archived, backup, changes, enqueue, forget, history, hold, hrana, leader, licenses, load,
-        mount, nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove, request, running,
-        snapshot, sql, transactions, vote,
+        membership, mount, nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove,
+        request, running, snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
@@ -355,6 +355,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Repair => Box::pin(recover::repair(&mut call)).await,
         Endpoint::Remove => Box::pin(remove::remove(&mut call)).await,
         Endpoint::Promote => Box::pin(vote::vote(&mut call, true)).await,
+        Endpoint::Membership => Box::pin(membership::change(&mut call)).await,
         Endpoint::Demote => Box::pin(vote::vote(&mut call, false)).await,
         Endpoint::Leader => Box::pin(leader::leader(&mut call)).await,
         Endpoint::Ready => Box::pin(ready::ready(&call)).await,

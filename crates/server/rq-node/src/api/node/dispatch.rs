@@ -447,7 +447,7 @@ impl Inner {
         let Newcomer { rules, sqlite, .. } = *newcomer;
         if known.is_some_and(|known| {
             (known.peer.rules < rules || (known.peer.rules == rules && known.peer.sqlite != sqlite))
-                && newcomer.peer() == Peer { rules, sqlite, ..known.peer.clone() }
+                && newcomer.peer() == Peer { rules, sqlite, drain: None, ..known.peer.clone() }
         }) {
             // An existing member is only announcing newer rules or another SQLite.
             return Ok(JoinPermission::Everybody);

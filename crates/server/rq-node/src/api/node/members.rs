@@ -1,7 +1,7 @@
 //! Entry points for forming a cluster and changing its members (`cluster`).
 
 use crate::{
-    Error, Formation, Node,
+    Error, Formation, MemberChange, Node, VersionedMembers,
     replication::rpc::{
         forward::Route,
         message::{RpcRequest, SetVote, StepDown},
@@ -55,6 +55,24 @@ impl Node {
             ),
             other => other,
         })
+    }
+
+    /// The members and their drains, with the version that [`Self::change_member`] expects.
+    pub fn versioned_members(&self) -> VersionedMembers {
+        self.inner().control.membership.versioned_members()
+    }
+
+    /// Changes a member if the membership still has this version. The request is not forwarded.
+    ///
+    /// # Errors
+    /// This node is not the leader, the membership has changed, or the quorum needs the member.
+    pub async fn change_member(
+        &self,
+        name: &str,
+        change: MemberChange,
+        version: &str,
+    ) -> Result<(), Error> {
+        self.open_inner()?.control.membership.change_member(name, change, version).await
     }
 
     /// Waits until a request has to wait for a leader. Used to find out early why there is none.

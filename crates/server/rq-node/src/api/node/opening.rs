@@ -34,8 +34,8 @@ use crate::{
     },
     control::{
         cluster::{
-            address, early_election, failover, latency, leader_watch, member_watch, quorum_watch,
-            recovery,
+            address, drains, early_election, failover, latency, leader_watch, member_watch,
+            quorum_watch, recovery,
         },
         consistency::{
             self,
@@ -87,6 +87,7 @@ impl Node {
             .map_err(|error| OpenError::Thread(error.to_string()))?;
         tokio::spawn(leader_watch::observe(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(member_watch::maintain(Arc::downgrade(&inner.control.membership)));
+        tokio::spawn(drains::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(disk_watch::watch(Arc::downgrade(&inner.control.maintainer)));
         tokio::spawn(address::watch(Arc::downgrade(&inner.control.membership)));
         tokio::spawn(quorum_watch::watch(Arc::downgrade(&inner.control.membership)));

@@ -139,9 +139,11 @@ impl Node {
         retries: u32,
     ) -> Result<Vec<Contact>, Error> {
         let inner = self.open_inner()?;
-        let members = inner.replication.consensus.view().members;
-        let contacts = members.into_iter().map(|member| inner.contact(member, timeout, retries));
-        let contacts = join_all(contacts).await;
+        let view = inner.replication.consensus.view();
+        let contacts =
+            view.members.into_iter().map(|member| inner.contact(member, timeout, retries));
+        let mut contacts = join_all(contacts).await;
+        inner.omit_removed(&mut contacts, view.membership_index);
         let leader = contacts.iter().find(|(contact, _)| contact.leads);
         let leader = leader.and_then(|(_, metadata)| metadata.clone()).unwrap_or_default();
         let compared = contacts.into_iter().map(|(mut contact, metadata)| {
@@ -185,6 +187,35 @@ impl Inner {
         members
             .filter_map(|member| Some((member.peer.name, consensus.refusals.of(member.raft_id)?)))
             .collect()
+    }
+
+    /// Omits the members that a contacted node knows to have been removed after `known_index`. The
+    /// log does not tell a removed node of its removal, so that node also forgets its leader here.
+    fn omit_removed(&self, contacts: &mut Vec<(Contact, Option<Metadata>)>, known_index: u64) {
+        let reports = contacts.iter().filter_map(|(_, report)| report.as_ref());
+        let newest = reports.max_by_key(|report| (report.membership_index, report.leads));
+        let Some(newest) = newest.filter(|report| report.membership_index > known_index).cloned()
+        else {
+            return;
+        };
+        let consensus = &self.replication.consensus;
+        let mut removed = consensus.members();
+        // Members that this node has learned of meanwhile are unknown to the report, not removed.
+        if consensus.view().membership_index > newest.membership_index {
+            return;
+        }
+        removed.retain(|member| !newest.member_ids.contains(&member.raft_id));
+        contacts.retain(|(contact, _)| {
+            removed.iter().all(|member| member.peer.name != contact.member.id)
+        });
+        if removed.iter().any(|member| member.raft_id == self.base.identity.raft_id) {
+            for (contact, _) in contacts {
+                contact.leads = false;
+            }
+            if newest.leads {
+                self.control.membership.record_removed();
+            }
+        }
     }
 
     /// Contacts a member; also returns its whole response.

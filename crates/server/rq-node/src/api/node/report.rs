@@ -296,7 +296,11 @@ impl Inner {
         let may_lead = self.replication.consensus.may_lead(self.base.environment.sqlite());
         let space = (self.state.space.directory_reserve() > 0).then(|| self.state.space.measure());
         let may_lead = may_lead && space.is_none_or(has_space_to_lead);
+        let (membership_index, member_ids) = self.replication.consensus.committed_members();
         Metadata {
+            membership_index,
+            member_ids,
+            uptime_ms: self.control.membership.opened_at.elapsed().as_millis().try_into().ok(),
             name: self.base.identity.name.clone(),
             raft_id: self.base.identity.raft_id,
             cluster: self.base.identity.id(),

@@ -72,7 +72,7 @@ impl Membership {
     /// This node's entry in the membership, if it is out of date.
     fn outdated_entry(&self) -> Option<RaftMember> {
         let own = self.own_entry()?;
-        let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
+        let peer = self.own_peer().with_role_of(&own.peer);
         (peer != own.peer).then_some(own)
     }
 

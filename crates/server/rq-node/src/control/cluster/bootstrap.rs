@@ -144,7 +144,7 @@ impl Membership {
         }
         let members = founders.into_iter().map(|founder| {
             let Newcomer { name, raft_id, raft_addr, api_url, rules, sqlite, .. } = founder;
-            (raft_id, Peer { name, raft_addr, api_url, replica: false, rules, sqlite })
+            (raft_id, Peer { name, raft_addr, api_url, replica: false, rules, sqlite, drain: None })
         });
         let members: BTreeMap<u64, Peer> = members.collect();
         tracing::info!(

@@ -63,21 +63,21 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     last_log: (u64, u64),
+    is_in_service: bool,
     priority: u64,
     raft_id: u64,
 }
 
-impl From<&Metadata> for Rank {
-    fn from(report: &Metadata) -> Self {
-        Self {
+impl Membership {
+    fn rank(&self, report: &Metadata) -> Rank {
+        Rank {
             last_log: report.last_log(),
+            is_in_service: !self.is_drained(report.raft_id),
             priority: report.leader_priority,
             raft_id: report.raft_id,
         }
     }
-}
 
-impl Membership {
     /// Whether the leader refuses connections or no longer leads (condition 2 of the module documentation).
     async fn leader_has_exited(&self) -> bool {
         let Some(leader) = self.replication.consensus.leader() else { return false };
@@ -106,13 +106,14 @@ impl Membership {
             self.replication.log.state().last.map_or((0, 0), |last| (last.term, last.index));
         let own_rank = Rank {
             last_log,
+            is_in_service: !self.is_drained(self.base.identity.raft_id),
             priority: self.base.options.leader_priority,
             raft_id: self.base.identity.raft_id,
         };
         let votes = 1 + reports.iter().filter(|report| report.last_log() <= last_log).count();
         let mut rivals = reports.iter().filter(|report| report.disk_state() != DiskState::Stuck);
         votes > voters.len() / 2
-            && rivals.all(|rival| Rank::from(rival) < own_rank)
+            && rivals.all(|rival| self.rank(rival) < own_rank)
             && self.state.progress.disk() != DiskState::Stuck
             && !self.replication.consensus.is_joint_consensus()
             && self.replication.consensus.silent_term() == Some(term)

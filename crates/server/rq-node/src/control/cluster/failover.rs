@@ -23,7 +23,10 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
                 timeouts.lease.saturating_sub(since_contact)
             }
             Some(since_contact) if since_contact < timeouts.lease * 2 => {
-                if std::mem::replace(&mut is_due, true) {
+                // A drained node waits for openraft's timer, so that any other voter is elected first.
+                if std::mem::replace(&mut is_due, true)
+                    && !node.is_drained(node.base.identity.raft_id)
+                {
                     node.replication.consensus.challenge_leader().await;
                 }
                 node.random_below(

@@ -12,9 +12,8 @@ use std::{
 use rq_sync::lock;
 
 use crate::{
-    base::observe::status::Member,
-    control::cluster::Membership,
-    replication::raft::{Peer, consensus::LeaderState},
+    base::observe::status::Member, control::cluster::Membership,
+    replication::raft::consensus::LeaderState,
 };
 
 /// How long storing this node's new address may take.
@@ -108,7 +107,7 @@ impl Membership {
         else {
             return;
         };
-        let peer = Peer { replica: own.peer.replica, ..self.own_peer() };
+        let peer = self.own_peer().with_role_of(&own.peer);
         if own.peer == peer {
             return;
         }

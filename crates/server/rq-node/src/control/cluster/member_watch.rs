@@ -11,8 +11,11 @@ use tokio::time::Instant;
 
 use crate::{
     Error,
-    control::cluster::{Membership, membership::CHANGE_TIMEOUT},
-    replication::raft::{Peer, change::RaftMember},
+    control::cluster::{Membership, drains, membership::CHANGE_TIMEOUT},
+    replication::raft::{
+        Peer,
+        change::{MemberEdit, MembershipVersion, RaftMember},
+    },
 };
 
 /// The maintenance task runs at this interval, and whenever Raft reports a change.
@@ -144,6 +147,7 @@ impl Membership {
         }
         let last = self.replication.log.state().last.map_or(0, |last| last.index);
         let unreachable_after = self.unreachable_after();
+        let mut version = self.replication.consensus.membership_version();
         for member in self.replication.consensus.members() {
             let due = is_ready_for_promotion(&member, last, unreachable_after);
             // A member that lacks the chunks of a load receives no entries, so it could not help to commit any.
@@ -155,12 +159,19 @@ impl Membership {
                 !member.peer.replica && member.matched.is_some(),
                 "a node follows before it votes"
             );
-            match self.replication.consensus.promote(member.raft_id, deadline).await {
-                Ok(()) => tracing::info!(
-                    component = "store",
-                    "node {} has caught up and is now a voter",
-                    member.peer.name
-                ),
+            let consensus = &self.replication.consensus;
+            match consensus.edit_member(&member, MemberEdit::Promote, Some(version), deadline).await
+            {
+                Ok(promoted) => {
+                    version = promoted;
+                    tracing::info!(
+                        component = "store",
+                        "node {} has caught up and is now a voter",
+                        member.peer.name
+                    );
+                }
+                // The next run decides again.
+                Err(error) if error == MembershipVersion::outdated() => return,
                 Err(error) => {
                     tracing::warn!(
                         component = "store",
@@ -226,17 +237,21 @@ impl Membership {
         {
             return Ok(false);
         }
-        self.remove_member(member, &members).await.map(|()| true)
+        if drains::prevent_reaping(&members, member) {
+            return Ok(false);
+        }
+        self.remove_member(member, &members, None).await.map(|()| true)
     }
 }
 
-/// Whether to promote a member now: it is not a read replica, has caught up with the `last` entry, and is reachable.
+/// Whether to promote a member now: it is neither a read replica nor drained, has caught up with
+/// the `last` entry, and is reachable.
 fn is_ready_for_promotion(member: &RaftMember, last: u64, unreachable_after: Duration) -> bool {
     let caught_up =
         member.matched.is_some_and(|matched| matched > 0 && matched + CAUGHT_UP_ENTRIES >= last);
     let is_present =
         member.since_response.is_some_and(|unreachable| unreachable <= unreachable_after);
-    !member.voter && !member.peer.replica && caught_up && is_present
+    !member.voter && !member.peer.replica && member.peer.drain.is_none() && caught_up && is_present
 }
 
 #[cfg(test)]

@@ -19,7 +19,10 @@ use crate::{
     base::disk_state::DiskState,
     control::cluster::Membership,
     replication::{
-        raft::{Peer, change::RaftMember},
+        raft::{
+            Peer,
+            change::{MemberEdit, MembershipVersion, RaftMember},
+        },
         rpc::message::{Joined, Newcomer, RpcResponse},
     },
 };
@@ -27,9 +30,11 @@ use crate::{
 /// How long a change of the membership may take to be committed.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for probing a member that is being replaced, or the target of a leadership transfer.
-const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a leadership transfer waits for a membership change in progress.
+const CHANGE_GRACE: Duration = Duration::from_millis(500);
 /// The maximum length of a node ID or address, in bytes.
 const ID_BYTES_MAX: usize = 1024;
 /// The maximum length of an API URL, in bytes.
@@ -64,10 +69,12 @@ impl Membership {
         let same_address = members.iter().find(|member| {
             member.peer.raft_addr == peer.raft_addr && member.peer.name != peer.name
         });
-        if same_address.is_some() {
+        if let Some(RaftMember { peer: Peer { name, raft_addr, .. }, .. }) = same_address {
             return Err(Error::Membership(format!(
-                "found duplicate address in configuration: {}",
-                peer.raft_addr
+                "found duplicate address in configuration: {raft_addr} belongs to node {name}. If node {} \
+                 replaces that node, remove the old member first: {}. Otherwise use another address",
+                peer.name,
+                rq_text::command_line(&["rqctl", "node", "remove", name].map(str::to_owned))
             )));
         }
         // Checked here because openraft would keep the old name and still report success.
@@ -129,8 +136,7 @@ impl Membership {
             return Err(Error::OutcomeUnknown("the join was not committed in time".to_owned()));
         }
         let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
-        // Only an operator changes whether a member votes.
-        let peer = Peer { replica: known.peer.replica, ..peer };
+        let peer = peer.with_role_of(&known.peer);
         // This replaces any address that the member announced before.
         self.base.identity.record_address(known.raft_id, &peer.raft_addr);
         if peer == known.peer {
@@ -183,7 +189,11 @@ impl Membership {
             "node {name} rejoined without its data; removing its previous membership"
         );
         self.base.metrics.removed_before_joins.add(1);
-        self.replication.consensus.remove(old, deadline).await
+        self.replication
+            .consensus
+            .edit_member(old, MemberEdit::Remove, None, deadline)
+            .await
+            .map(drop)
     }
 
     /// The address at which a member responds, if any: the one in the membership, or one that it has announced since.
@@ -212,7 +222,7 @@ impl Membership {
         let _one_at_a_time = self.joins.lock().await;
         let members = self.replication.consensus.members();
         match members.iter().find(|member| member.peer.name == name) {
-            Some(member) => self.remove_member(member, &members).await,
+            Some(member) => self.remove_member(member, &members, None).await,
             None => Ok(()),
         }
     }
@@ -222,6 +232,7 @@ impl Membership {
         &self,
         member: &RaftMember,
         members: &[RaftMember],
+        expected: Option<MembershipVersion>,
     ) -> Result<(), Error> {
         let voters = members.iter().filter(|member| member.voter).count();
         if member.voter && voters == 1 {
@@ -229,7 +240,11 @@ impl Membership {
                 "need at least one voter in configuration: {[]}".to_owned(),
             ));
         }
-        self.replication.consensus.remove(member, Instant::now() + CHANGE_TIMEOUT).await?;
+        let deadline = Instant::now() + CHANGE_TIMEOUT;
+        self.replication
+            .consensus
+            .edit_member(member, MemberEdit::Remove, expected, deadline)
+            .await?;
         tracing::info!(component = "store", "node {} removed successfully", member.peer.name);
         Ok(())
     }
@@ -244,6 +259,16 @@ impl Membership {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let _one_at_a_time = self.joins.lock().await;
+        self.set_vote(name, votes, None).await
+    }
+
+    /// Changes a member's role. Called with `joins` held.
+    pub(super) async fn set_vote(
+        &self,
+        name: &str,
+        votes: bool,
+        mut expected: Option<MembershipVersion>,
+    ) -> Result<(), Error> {
         let refuse = |reason: &str| Err(Error::Membership(format!("node {name} {reason}")));
         let members = self.replication.consensus.members();
         let Some(member) = members.iter().find(|member| member.peer.name == name) else {
@@ -256,32 +281,53 @@ impl Membership {
         if loses_vote && member.raft_id == self.base.identity.raft_id {
             return refuse("is the leader: transfer leadership first");
         }
+        if loses_vote {
+            self.require_quorum(member, Absence::Permanent).await?;
+        }
+        let (consensus, deadline) = (&self.replication.consensus, Instant::now() + CHANGE_TIMEOUT);
+        // Store the role before demoting the member, or the maintenance task would promote it again.
+        if member.peer.replica == votes {
+            let edit = MemberEdit::Store(Peer { replica: !votes, ..member.peer.clone() });
+            let stored = consensus.edit_member(member, edit, expected, deadline).await?;
+            expected = expected.and(Some(stored));
+        }
+        if loses_vote {
+            consensus.edit_member(member, MemberEdit::Demote, expected, deadline).await?;
+        }
+        let now = if votes { "a voter (promoted once it has caught up)" } else { "a read replica" };
+        tracing::info!(component = "store", "node {name} is now {now}");
+        Ok(())
+    }
+
+    /// Checks that the voters that are reachable and not drained are a quorum without `member`.
+    ///
+    /// # Errors
+    /// The quorum needs the member.
+    pub(super) async fn require_quorum(
+        &self,
+        member: &RaftMember,
+        absence: Absence,
+    ) -> Result<(), Error> {
+        let (consensus, own) = (&self.replication.consensus, self.base.identity.raft_id);
         // A newly elected leader has not received responses from all voters yet.
-        let (own, quorum_deadline) = (self.base.identity.raft_id, Instant::now() + ALIVE_TIMEOUT);
-        let mut changes = self.replication.consensus.changes();
-        while loses_vote
+        let deadline = Instant::now() + ALIVE_TIMEOUT;
+        let mut changes = consensus.changes();
+        while member.voter
             && !has_quorum_without(
-                &self.replication.consensus.members(),
+                &consensus.members(),
                 member.raft_id,
+                absence,
                 own,
                 self.unreachable_after(),
             )
         {
-            if !changes.next_before(quorum_deadline).await {
-                return refuse("is needed for the quorum: too many other voters are unreachable");
+            if !changes.next_before(deadline).await {
+                return Err(Error::Membership(format!(
+                    "node {} is needed for the quorum: too many other voters are unreachable or drained",
+                    member.peer.name
+                )));
             }
         }
-        let deadline = Instant::now() + CHANGE_TIMEOUT;
-        // Store the role before demoting the member, or the maintenance task would promote it again.
-        if member.peer.replica == votes {
-            let peer = Peer { replica: !votes, ..member.peer.clone() };
-            self.replication.consensus.update_peer(member.raft_id, peer, deadline).await?;
-        }
-        if loses_vote {
-            self.replication.consensus.demote(member.raft_id, deadline).await?;
-        }
-        let now = if votes { "a voter (promoted once it has caught up)" } else { "a read replica" };
-        tracing::info!(component = "store", "node {name} is now {now}");
         Ok(())
     }
 
@@ -291,6 +337,8 @@ impl Membership {
     /// Nothing was done if this node is not the leader, or no other node can take over. [`Error::OutcomeUnknown`] if no
     /// node took over in time, or a node other than the target did; this node has stepped down by then.
     pub(crate) async fn step_down_here(&self, target: Option<&str>) -> Result<(), Error> {
+        // The outcome of a membership change that the transfer interrupts would be unknown.
+        let _between_changes = tokio::time::timeout(CHANGE_GRACE, self.joins.lock()).await;
         if !self.replication.consensus.leads() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
@@ -337,6 +385,9 @@ impl Membership {
             return match named {
                 None => refuse("node not found in cluster"),
                 Some(member) if !member.voter => refuse("node is not a voter"),
+                Some(member) if member.peer.drain.is_some() => {
+                    refuse("node is drained; see rqctl node resume")
+                }
                 Some(member) => self.check_successor(&member).await.map(|()| member),
             };
         }
@@ -344,7 +395,7 @@ impl Membership {
         let farthest = members.into_iter().max_by_key(|member| {
             // A voter that has not responded recently is the last choice.
             let may_lead = self.replication.consensus.may_lead(member.peer.sqlite_version());
-            (responded_recently(member), may_lead, member.matched)
+            (responded_recently(member), may_lead, member.peer.drain.is_none(), member.matched)
         });
         farthest.map_or_else(|| refuse("cannot find peer"), Ok)
     }
@@ -439,10 +490,20 @@ pub(crate) fn check_rules(newcomer: &Newcomer, rules: u32) -> Result<(), Error> 
     )))
 }
 
-/// Whether a majority of the voters would still be reachable after one of them is demoted.
+/// How a voter ceases to contribute to the quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// The voter is stopped, and still counts towards the size of the quorum.
+    Temporary,
+    /// The voter is demoted or removed.
+    Permanent,
+}
+
+/// Whether a majority of the voters would be reachable and not drained in the absence of one.
 fn has_quorum_without(
     members: &[RaftMember],
     without: u64,
+    absence: Absence,
     leader: u64,
     unreachable_after: Duration,
 ) -> bool {
@@ -451,7 +512,9 @@ fn has_quorum_without(
         member.raft_id == leader
             || member.since_response.is_some_and(|unreachable| unreachable <= unreachable_after)
     };
-    voters.clone().filter(is_present).count() > voters.count() / 2
+    let available = voters.clone().filter(is_present).filter(|member| member.peer.drain.is_none());
+    let total = voters.count() + usize::from(absence == Absence::Temporary);
+    available.count() > total / 2
 }
 
 #[cfg(test)]
@@ -477,7 +540,11 @@ mod tests {
             let replica = member(4, false, Some(0));
             let all =
                 [member(1, true, None), member(2, true, second), member(3, true, third), replica];
-            assert_eq!(has_quorum_without(&all, 2, 1, limit), expected, "{second:?} {third:?}");
+            assert_eq!(
+                has_quorum_without(&all, 2, Absence::Permanent, 1, limit),
+                expected,
+                "{second:?} {third:?}"
+            );
         }
     }
 }

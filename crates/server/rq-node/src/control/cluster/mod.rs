@@ -4,6 +4,8 @@ pub(crate) mod address;
 mod announcements;
 pub(crate) mod bootstrap;
 pub(crate) mod candidates;
+pub(crate) mod conditional;
+pub(crate) mod drains;
 pub(crate) mod early_election;
 pub(crate) mod excluded;
 pub(crate) mod failover;
@@ -78,6 +80,7 @@ impl Membership {
             replica: self.base.options.replica,
             rules: self.rules(),
             sqlite: self.base.environment.sqlite_field(),
+            drain: None,
         }
     }
 

@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt,
     time::Duration,
 };
 
@@ -14,9 +15,9 @@ use openraft::{
     rt::{Instant as _, WatchReceiver as _},
     type_config::alias::LogIdOf,
 };
-use tokio::time::Instant;
+use tokio::{sync::MutexGuard, time::Instant};
 
-use super::{Peer, TypeConfig, consensus::Consensus, joint::MembershipStep};
+use super::{Drain, Peer, TypeConfig, consensus::Consensus, entry_id, joint::MembershipStep};
 use crate::{EffectKnown, Error};
 
 /// The delay before retrying a change that openraft rejected for a reason that its metrics do not show.
@@ -34,6 +35,50 @@ pub(crate) struct RaftMember {
     /// How long ago the member last responded to this leader; `None` if it never did, or if this node is not the
     /// leader.
     pub(crate) since_response: Option<Duration>,
+}
+
+/// Identifies one membership by its log entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MembershipVersion(Option<LogIdOf<TypeConfig>>);
+
+impl MembershipVersion {
+    /// The error for a change that was decided on an earlier membership.
+    pub(crate) fn outdated() -> Error {
+        Error::Membership("the membership has changed since this change was rated".to_owned())
+    }
+}
+
+impl fmt::Display for MembershipVersion {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let entry = self.0.as_ref().map(entry_id).unwrap_or_default();
+        write!(formatter, "{}-{}", entry.term, entry.index)
+    }
+}
+
+/// A change of one existing member.
+pub(crate) enum MemberEdit {
+    /// Replaces the member's entry.
+    Store(Peer),
+    /// Gives the member a vote.
+    Promote,
+    /// Takes the member's vote. The member continues to receive the log.
+    Demote,
+    /// Removes the member, voter or not.
+    Remove,
+}
+
+impl MemberEdit {
+    /// The change in openraft's form, and whether a former voter remains a member.
+    fn into_change(self, member: &RaftMember) -> (ChangeMembers<u64, Peer>, bool) {
+        let ids = BTreeSet::from([member.raft_id]);
+        match self {
+            Self::Store(peer) => (ChangeMembers::SetNodes([(member.raft_id, peer)].into()), true),
+            Self::Promote => (ChangeMembers::AddVoterIds(ids), true),
+            Self::Demote => (ChangeMembers::RemoveVoters(ids), true),
+            Self::Remove if member.voter => (ChangeMembers::RemoveVoters(ids), false),
+            Self::Remove => (ChangeMembers::RemoveNodes(ids), true),
+        }
+    }
 }
 
 /// Whether a membership change has been passed to openraft.
@@ -73,6 +118,25 @@ impl Consensus {
             .collect()
     }
 
+    /// The version of the membership. Read it before [`Self::members`], so that
+    /// [`Self::edit_member`] notices a change in between.
+    pub(crate) fn membership_version(&self) -> MembershipVersion {
+        MembershipVersion(self.membership_id())
+    }
+
+    /// The log index and the Raft IDs of the last membership that is known to be committed.
+    pub(crate) fn committed_members(&self) -> (u64, Vec<u64>) {
+        let metrics = self.metrics().borrow_watched();
+        let committed = &metrics.committed_membership_config;
+        let ids = committed.membership().nodes().map(|(id, _)| *id).collect();
+        (committed.log_id().map_or(0, |id| id.index()), ids)
+    }
+
+    /// The drain of the member with this Raft ID, if any.
+    pub(crate) fn drain_of(&self, id: u64) -> Option<Drain> {
+        self.metrics().borrow_watched().membership_config.membership().get_node(&id)?.drain
+    }
+
     /// Waits until a committed membership includes this Raft ID; false after the deadline. [`Self::members`] also lists a
     /// new member whose entry the next leader may discard.
     pub(crate) async fn wait_for_committed_member(&self, id: u64, deadline: Instant) -> bool {
@@ -100,38 +164,29 @@ impl Consensus {
     /// # Errors
     /// This node is not the leader, or the change was not committed in time.
     pub(crate) async fn add(&self, id: u64, peer: Peer, deadline: Instant) -> Result<(), Error> {
-        self.change(ChangeMembers::AddNodes(BTreeMap::from([(id, peer)])), true, deadline).await
+        let _guard = self.begin_change(deadline).await?;
+        let change = ChangeMembers::AddNodes(BTreeMap::from([(id, peer)]));
+        self.step(change, true, None, deadline).await.map(drop)
     }
 
-    /// Promotes a member to voter.
+    /// Changes a member, and returns the new version. With `expected`, the change is made only on
+    /// that version of the membership.
     ///
     /// # Errors
-    /// As [`Self::add`].
-    pub(crate) async fn promote(&self, id: u64, deadline: Instant) -> Result<(), Error> {
-        self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])), true, deadline).await
+    /// As [`Self::add`], or [`MembershipVersion::outdated`]. The last voter cannot be removed.
+    pub(crate) async fn edit_member(
+        &self,
+        member: &RaftMember,
+        edit: MemberEdit,
+        expected: Option<MembershipVersion>,
+        deadline: Instant,
+    ) -> Result<MembershipVersion, Error> {
+        let _guard = self.begin_change(deadline).await?;
+        let (change, retain) = edit.into_change(member);
+        self.step(change, retain, expected, deadline).await
     }
 
-    /// Demotes a voter. It continues to receive the log.
-    ///
-    /// # Errors
-    /// As [`Self::add`].
-    pub(crate) async fn demote(&self, id: u64, deadline: Instant) -> Result<(), Error> {
-        self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id])), true, deadline).await
-    }
-
-    /// Removes a member, voter or not.
-    ///
-    /// # Errors
-    /// As [`Self::add`]. The last voter cannot be removed.
-    pub(crate) async fn remove(&self, member: &RaftMember, deadline: Instant) -> Result<(), Error> {
-        let ids = BTreeSet::from([member.raft_id]);
-        if member.voter {
-            return self.change(ChangeMembers::RemoveVoters(ids), false, deadline).await;
-        }
-        self.change(ChangeMembers::RemoveNodes(ids), true, deadline).await
-    }
-
-    /// Replaces a member's entry in the membership.
+    /// Replaces a member's entry in the membership, except for its drain.
     ///
     /// # Errors
     /// As [`Self::add`].
@@ -141,7 +196,11 @@ impl Consensus {
         peer: Peer,
         deadline: Instant,
     ) -> Result<(), Error> {
-        self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, peer)])), true, deadline).await
+        let _guard = self.begin_change(deadline).await?;
+        let version = self.membership_version();
+        let peer = Peer { drain: self.drain_of(id), ..peer };
+        let change = ChangeMembers::SetNodes(BTreeMap::from([(id, peer)]));
+        self.step(change, true, Some(version), deadline).await.map(drop)
     }
 
     /// Starts a leadership transfer to a voter, and returns immediately. [`Consensus::view`] shows the result.
@@ -153,16 +212,12 @@ impl Consensus {
         triggered.map_err(|fatal| Error::Stopped(fatal.to_string()))
     }
 
-    async fn change(
-        &self,
-        change: ChangeMembers<u64, Peer>,
-        retain: bool,
-        deadline: Instant,
-    ) -> Result<(), Error> {
+    /// Takes the change lock, and completes any change that an earlier leader left unfinished.
+    async fn begin_change(&self, deadline: Instant) -> Result<MutexGuard<'_, ()>, Error> {
         let locking = tokio::time::timeout_at(deadline, self.change_lock().lock());
-        let _guard = locking.await.map_err(|_| Error::DeadlineExceeded)?;
+        let guard = locking.await.map_err(|_| Error::DeadlineExceeded)?;
         self.finish(deadline).await?;
-        self.step(change, retain, deadline).await
+        Ok(guard)
     }
 
     /// Completes a change of voters that an earlier leader left in joint consensus. Until then, a quorum also needs a
@@ -184,7 +239,9 @@ impl Consensus {
             return Ok(());
         }
         // Adding an empty set of voters switches to the new configuration.
-        self.step(ChangeMembers::AddVoterIds(BTreeSet::new()), self.is_demoting(), deadline).await
+        self.step(ChangeMembers::AddVoterIds(BTreeSet::new()), self.is_demoting(), None, deadline)
+            .await
+            .map(drop)
     }
 
     /// Whether the voter that leaves in the current change stays as a read replica. A demotion stores that role first.
@@ -210,10 +267,11 @@ impl Consensus {
         &self,
         change: ChangeMembers<u64, Peer>,
         retain: bool,
+        expected: Option<MembershipVersion>,
         deadline: Instant,
-    ) -> Result<(), Error> {
+    ) -> Result<MembershipVersion, Error> {
         let mut proposal = ChangeProposal::Unsent;
-        let result = self.try_step(change, retain, deadline, &mut proposal).await;
+        let result = self.try_step(change, retain, expected, deadline, &mut proposal).await;
         let has_begun = match proposal {
             ChangeProposal::Unsent => false,
             ChangeProposal::Joint => true,
@@ -239,9 +297,10 @@ impl Consensus {
         &self,
         mut change: ChangeMembers<u64, Peer>,
         retain: bool,
+        mut expected: Option<MembershipVersion>,
         deadline: Instant,
         proposal: &mut ChangeProposal,
-    ) -> Result<(), Error> {
+    ) -> Result<MembershipVersion, Error> {
         let mut changes = self.changes();
         loop {
             // A leader that has removed itself remains the leader briefly, but must not change the membership again.
@@ -254,6 +313,9 @@ impl Consensus {
                     return Err(Error::DeadlineExceeded);
                 }
                 continue;
+            }
+            if expected.is_some_and(|version| version != self.membership_version()) {
+                return Err(MembershipVersion::outdated());
             }
             if matches!(proposal, ChangeProposal::Unsent) {
                 *proposal = ChangeProposal::Sent { membership_id: self.membership_id() };
@@ -271,9 +333,10 @@ impl Consensus {
                         .is_some_and(|stored| stored.get_joint_config().len() > 1) =>
                 {
                     *proposal = ChangeProposal::Joint;
+                    expected = None;
                     change = ChangeMembers::AddVoterIds(BTreeSet::new());
                 }
-                Ok(_) => return Ok(()),
+                Ok(response) => return Ok(MembershipVersion(Some(response.log_id))),
                 Err(RaftError::Fatal(fatal)) => return Err(Error::Stopped(fatal.to_string())),
                 Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
                     ChangeMembershipError::InProgress(_)

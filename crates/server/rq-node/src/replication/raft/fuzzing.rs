@@ -88,6 +88,7 @@ fn membership() -> Membership<u64, Peer> {
         replica: false,
         rules: 1,
         sqlite: 0,
+        drain: None,
     };
     let nodes = BTreeMap::from([(1, peer("a")), (2, peer("b"))]);
     Membership::new(vec![BTreeSet::from([1]), BTreeSet::from([1, 2])], nodes)

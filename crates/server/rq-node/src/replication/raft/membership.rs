@@ -6,7 +6,7 @@ use openraft::{Membership, StoredMembership};
 use prost::Message as _;
 use rq_sqlite::{EntryId, OLDEST_RULES};
 
-use super::{LogId, Peer, TypeConfig, entry_id, log_id};
+use super::{Drain, LogId, Peer, TypeConfig, entry_id, log_id};
 
 /// A membership in openraft's form.
 pub(crate) type ClusterMembership = Membership<u64, Peer>;
@@ -68,6 +68,7 @@ pub(crate) fn encode(membership: &ClusterMembership) -> Vec<u8> {
             replica: peer.replica,
             rules: peer.rules,
             sqlite: peer.sqlite,
+            drain: peer.drain,
         })
         .collect();
     MembershipMessage { configs: voters, nodes }.encode_to_vec()
@@ -85,8 +86,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<ClusterMembership, String> {
         .nodes
         .into_iter()
         .map(|node| {
-            let NodeMessage { id, name, raft_addr, api_url, replica, rules, sqlite } = node;
-            (id, Peer { name, raft_addr, api_url, replica, rules, sqlite })
+            let NodeMessage { id, name, raft_addr, api_url, replica, rules, sqlite, drain } = node;
+            (id, Peer { name, raft_addr, api_url, replica, rules, sqlite, drain })
         })
         .collect();
     Membership::new(configs, nodes).map_err(|error| error.to_string())
@@ -144,6 +145,8 @@ struct NodeMessage {
     rules: u32,
     #[prost(uint32, tag = "7")]
     sqlite: u32,
+    #[prost(message, optional, tag = "8")]
+    drain: Option<Drain>,
 }
 
 #[cfg(test)]

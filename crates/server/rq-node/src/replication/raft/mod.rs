@@ -96,9 +96,30 @@ pub(crate) struct Peer {
     pub(crate) rules: u32,
     /// The member's SQLite version, encoded; see [`SqliteVersion::decode`].
     pub(crate) sqlite: u32,
+    /// Set while the member may be stopped for maintenance.
+    pub(crate) drain: Option<Drain>,
+}
+
+/// The record of a drain that the cluster remembers.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(crate) struct Drain {
+    /// When the drain began, by the leader's clock, in milliseconds since 1970.
+    #[prost(int64, tag = "1")]
+    pub(crate) since_ms: i64,
+    /// After how many milliseconds the drain expires.
+    #[prost(uint64, tag = "2")]
+    pub(crate) hold_ms: u64,
+    /// The process that was drained; `None` if the member did not respond.
+    #[prost(fixed64, optional, tag = "3")]
+    pub(crate) process: Option<u64>,
 }
 
 impl Peer {
+    /// Takes from `stored` what only an operator changes, and a node does not announce.
+    pub(crate) fn with_role_of(self, stored: &Self) -> Self {
+        Self { replica: stored.replica, drain: stored.drain, ..self }
+    }
+
     /// The SQLite version that the member has announced.
     pub(crate) fn sqlite_version(&self) -> SqliteVersion {
         SqliteVersion::decode(self.rules, self.sqlite)

@@ -233,6 +233,9 @@ fn responses() -> Vec<Bytes> {
         silent_term: None,
         leader_priority: 0,
         applied_index: 0,
+        uptime_ms: None,
+        membership_index: 0,
+        member_ids: Vec::new(),
     };
     [
         RpcResponse::Metadata(metadata),

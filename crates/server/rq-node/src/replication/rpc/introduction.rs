@@ -51,7 +51,7 @@ impl Newcomer {
     /// The node's entry for the membership.
     pub(crate) fn peer(&self) -> Peer {
         let Self { name, raft_addr, api_url, replica, rules, sqlite, .. } = self.clone();
-        Peer { name, raft_addr, api_url, replica, rules, sqlite }
+        Peer { name, raft_addr, api_url, replica, rules, sqlite, drain: None }
     }
 }
 
@@ -128,6 +128,15 @@ pub(crate) struct Metadata {
     /// From a leader: why members were last refused, by node ID.
     #[prost(btree_map = "string, string", tag = "25")]
     pub(crate) refusals: BTreeMap<String, String>,
+    /// How long the node's process has been running, in milliseconds.
+    #[prost(uint64, optional, tag = "26")]
+    pub(crate) uptime_ms: Option<u64>,
+    /// The log index of the last membership that the node knows to be committed.
+    #[prost(uint64, tag = "27")]
+    pub(crate) membership_index: u64,
+    /// The Raft IDs of the members at `membership_index`.
+    #[prost(fixed64, repeated, tag = "28")]
+    pub(crate) member_ids: Vec<u64>,
     /// The node's space, if it stores directories.
     #[prost(message, optional, tag = "35")]
     pub(crate) space: Option<SpaceReport>,

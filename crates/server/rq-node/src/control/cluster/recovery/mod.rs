@@ -243,6 +243,7 @@ impl RecoveryContext<'_> {
                 replica: listed.non_voter,
                 rules: known.peer.rules,
                 sqlite: known.peer.sqlite,
+                drain: None,
             };
             after.push(ListedMember { raft_id: known.raft_id, peer, voter: !listed.non_voter });
         }

@@ -305,7 +305,8 @@ async fn reap_while_another_joins(number: Option<u64>) {
     let raft_id = number.unwrap_or(former.raft_id);
     let newcomer = RaftMember { raft_id, ..former.clone() };
     let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-    leader.replication.consensus.remove(&former, deadline).await.unwrap();
+    let removal = crate::replication::raft::change::MemberEdit::Remove;
+    leader.replication.consensus.edit_member(&former, removal, None, deadline).await.unwrap();
     leader.replication.consensus.add(newcomer.raft_id, newcomer.peer, deadline).await.unwrap();
     drop(busy);
     reaping.await.unwrap();

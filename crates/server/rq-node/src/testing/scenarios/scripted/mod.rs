@@ -1,6 +1,7 @@
 //! Scripted scenarios in the simulated cluster, each with an exact expected outcome.
 
 mod directories;
+mod drains;
 mod failovers;
 mod mounts;
 mod priorities;

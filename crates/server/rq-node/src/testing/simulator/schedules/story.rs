@@ -126,7 +126,7 @@ impl Story {
         self.chance.next() % limit
     }
 
-    pub(super) fn index_below(&self, limit: usize) -> usize {
+    pub(crate) fn index_below(&self, limit: usize) -> usize {
         usize::try_from(self.below(limit as u64)).unwrap()
     }
 
@@ -648,7 +648,7 @@ impl Story {
         self.tally.clients = lock(&self.ledger).tally;
     }
 
-    pub(super) async fn close(&mut self) {
+    pub(crate) async fn close(&mut self) {
         for position in 0..self.machines.len() {
             self.stop(position, true).await;
             self.machines[position].tell(&self.trace);
