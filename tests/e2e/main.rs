@@ -72,6 +72,9 @@ mod cluster;
 /// Membership changes and request forwarding through the HTTP API.
 mod members;
 
+/// Scripts that change or restart a cluster, several at once.
+mod automation;
+
 /// Requests that one node relays to another.
 mod relay;
 

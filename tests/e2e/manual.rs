@@ -35,6 +35,7 @@ executed! {
     connecting "connecting",
     multi_region "multi-region",
     clusters "clusters",
+    automation "automation",
     history "history",
     diff "diff",
     backups "backups",

@@ -56,6 +56,7 @@ pub(super) fn suites() -> Vec<Suite> {
             the_old_release_refuses_a_database_with_transactions,
             need_rqd
         ),
+        suite!("format_7", FORMAT_7, one_command_upgrades_the_cluster, need_rqd),
         suite!("format_7", FORMAT_7, rolling_upgrade_under_load, need_rqd),
     ]);
     suites
@@ -426,6 +427,29 @@ fn mixed_versions_interoperate(release: &Release) {
     );
     assert_archive_continues(release, cluster.node(cluster.wait_leader()), &data);
     cluster.assert_equal_images();
+}
+
+/// `node roll` works without holds, which become available with the last upgraded member.
+fn one_command_upgrades_the_cluster(release: &Release) {
+    let directory = release.data();
+    let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
+    let hosts = [0, 1, 2].map(|position| cluster.http_addr(position)).join(",");
+    let rqctl = |line: &str| {
+        let mut command = Command::new(binaries::rqctl());
+        command.args(["--host", &hosts, "--yes"]).args(line.split(' '));
+        command
+    };
+    let hold = || rqctl("node drain 2 --hold 1h").output().unwrap().status.code();
+    assert_eq!(hold(), Some(12));
+    let mut roll = rq_tests::Process::start_command(rqctl("node roll -- echo {id}"));
+    for turn in 0..3 {
+        let id: usize = cluster.wait("the next command", || {
+            roll.stderr().iter().filter_map(|line| line.parse().ok()).nth(turn)
+        });
+        upgrade(&mut cluster, id - 1);
+    }
+    assert!(roll.wait(Duration::from_secs(120)).success(), "{:?}", roll.stderr());
+    assert_eq!(hold(), Some(0));
 }
 
 /// Whether a write sees the SQLite of this version, and so runs under its rules.

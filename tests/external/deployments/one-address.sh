@@ -198,6 +198,9 @@ change_members() {
   eventually rqctl leader stepdown --yes
   eventually rqctl leader transfer 3 --yes
   eventually rqctl node drain 3 --yes
+  eventually rqctl node drain 3 --hold 1h --yes
+  rqctl node resume 3
+  rqctl node roll --dry-run -- echo '{id}'
   rqctl node demote 3 --confirm 3
   rqctl node wait 3 --for replica,caught-up
   eventually rqctl node promote 3 --yes

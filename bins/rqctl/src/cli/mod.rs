@@ -120,7 +120,7 @@ pub enum Command {
     /// Creates a directory for each host and a profile for the administrator, and prints how to start the nodes. Contacts
     /// no host, and overwrites nothing.
     Init(Init),
-    /// List, add, remove, promote and drain members
+    /// List, add, remove, promote, drain and restart members
     #[command(subcommand, arg_required_else_help = true)]
     Node(Node),
     /// Show the leader, or transfer leadership

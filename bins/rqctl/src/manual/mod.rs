@@ -16,7 +16,7 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 42] = documents! { "man":
+pub const PAGES: [(&str, &str); 43] = documents! { "man":
     "tutorial"
     "install"
     "production"
@@ -30,6 +30,7 @@ pub const PAGES: [(&str, &str); 42] = documents! { "man":
     "kubernetes"
     "multi-region"
     "clusters"
+    "automation"
     "discovery"
     "stores"
     "encryption"

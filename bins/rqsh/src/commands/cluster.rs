@@ -113,8 +113,11 @@ pub(super) fn stepdown(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(
 /// `.remove`.
 pub(super) fn remove(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), Failure> {
     run(shell, arguments, Effect::Changes, async |context, args: RemoveArgs| {
-        commands::members::node::run(context, &Node::Remove { node: args.node, force: args.force })
-            .await
+        commands::members::node::run(
+            context,
+            &Node::Remove { node: args.node, force: args.force, if_exists: false },
+        )
+        .await
     })
 }
 

@@ -146,9 +146,13 @@ impl Cluster {
         }
     }
 
-    /// Counts the voters as if `name` were stopped: it is unreachable, but still counts towards the quorum.
+    /// Counts the voters as if `name` and all drained members were stopped: they are unreachable,
+    /// but still count towards the quorum.
     pub fn votes_while_stopped(&self, name: &str) -> Votes {
-        Votes { voters: self.votes(None).voters, reachable: self.votes(Some(name)).reachable }
+        Votes {
+            voters: self.votes(None).voters,
+            reachable: self.undrained_votes(Some(name)).reachable,
+        }
     }
 
     /// Counts the voters that can commit a write now. A node that is not ready still stores entries.
@@ -164,7 +168,7 @@ impl Cluster {
     }
 
     /// Whether a voter is reachable and healthy. Without a leader no node is ready, so readiness is ignored then.
-    fn is_healthy(&self, member: &Member) -> bool {
+    pub(crate) fn is_healthy(&self, member: &Member) -> bool {
         let is_fit = member.state.as_ref().map_or(true, |state| {
             // A node that cannot apply entries cannot become the leader, and its log fills its disk.
             let applies = !state.has(ImpairmentKind::ApplyStalled);
@@ -261,6 +265,7 @@ impl Member {
             "role": self.role(),
             "voter": self.node.is_voter,
             "reachable": self.is_reachable(),
+            "drained_until": cluster.drained_until(&self.node.id),
             "api_addr": self.api_url(),
             "raft_addr": self.node.address,
             "error": match &self.node.contact {

@@ -8,6 +8,7 @@ mod blockers;
 mod catch_up;
 pub mod certificates;
 mod cluster;
+mod drains;
 pub mod history;
 mod impairment;
 pub mod latency;

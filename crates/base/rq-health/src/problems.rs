@@ -7,6 +7,7 @@ use crate::{
     applications::{self, ApplicationState},
     blockers, catch_up, certificates,
     cluster::{Cluster, Member, Votes},
+    drains,
     history::{History, LogPosition},
     latency, mounts,
     older_nodes::archive_owner,
@@ -31,6 +32,7 @@ pub fn problems(cluster: &Cluster) -> Vec<Problem> {
     // The archive is usually newer than any backup, so its advice comes first.
     problems.extend(foreign_archive(cluster).or_else(|| foreign_backup(cluster)));
     for member in &cluster.members {
+        problems.extend(drains::problem(cluster, member));
         problems.extend(unreachable::problem(cluster, member));
         problems.extend(impairments(cluster, member));
         problems.extend(catch_up::problem(cluster, member));

@@ -28,7 +28,7 @@ const CAUSES: &[(&[&str], &str)] = &[
     (
         &["is for Raft ID"],
         "it was started with a new data directory. Start it with its old one, or with -join (and -join-as, if the \
-         cluster has users)",
+         cluster has users). If it has a new node ID, first remove the old member with rqctl node remove",
     ),
     (
         &["apply rules", "protocol versions"],
@@ -73,6 +73,11 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let advice = if member.is_in_other_cluster() {
         // Without a quorum, `second_cluster` reports the member.
         (has_quorum || cluster.leader().is_some()).then(|| other_cluster_advice(cluster, error))?
+    } else if has_quorum && error.contains(" answers as node ") {
+        format!(
+            "another node has its address. If that node replaces it, run rqctl node remove {id}, and then start \
+             the new node with -join. Otherwise start node {id} at a free address, which it announces to the others"
+        )
     } else if let Some((_, advice)) =
         CAUSES.iter().find(|(words, _)| words.iter().any(|word| error.contains(word)))
     {

@@ -20,6 +20,47 @@ pub async fn survey(client: &Client) -> Result<Cluster, Failure> {
     Cluster::survey(client).await
 }
 
+/// Lists the members. If the host was removed from the cluster, the client turns to the members
+/// that the host still knows.
+///
+/// # Errors
+/// No host responds, or only a removed one.
+pub(crate) async fn list_current(client: &Client) -> Result<Cluster, Failure> {
+    let cluster = Cluster::list(client).await?;
+    if cluster.leader().is_some() || !is_host_removed(client).await {
+        return Ok(cluster);
+    }
+    client.note_members(cluster.members.iter().filter_map(|member| member.api_url().parse().ok()));
+    let cluster = Cluster::list(client).await?;
+    if cluster.leader().is_none() && is_host_removed(client).await {
+        let message = format!(
+            "the node at {} was removed from the cluster. Use --host to query another node",
+            client.preferred_host()
+        );
+        return Err(Failure::new(Exit::NotReady, message));
+    }
+    Ok(cluster)
+}
+
+async fn is_host_removed(client: &Client) -> bool {
+    let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, client.status()).await else { return false };
+    let impairments = MemberStatus::read(status).impairments;
+    impairments.iter().any(|impairment| impairment.kind == rq_health::ImpairmentKind::Removed)
+}
+
+/// Like [`list_current`], with the status of each member.
+pub(crate) async fn survey_current(client: &Client) -> Result<Cluster, Failure> {
+    Ok(with_states(list_current(client).await?, client).await)
+}
+
+async fn with_states(mut cluster: Cluster, client: &Client) -> Cluster {
+    let states = join_all(cluster.members.iter().map(|member| member.ask(client))).await;
+    for (member, state) in cluster.members.iter_mut().zip(states) {
+        member.state = state;
+    }
+    cluster
+}
+
 /// The operations on a cluster that need a client, or fail with an exit code.
 pub(crate) trait ClusterRequests: Sized {
     /// Lists the members, without requesting their status.
@@ -71,13 +112,7 @@ impl ClusterRequests for Cluster {
     }
 
     async fn survey(client: &Client) -> Result<Self, Failure> {
-        let mut cluster = Self::list(client).await?;
-        let states = cluster.members.iter().map(|member| member.ask(client));
-        let states = join_all(states).await;
-        for (member, state) in cluster.members.iter_mut().zip(states) {
-            member.state = state;
-        }
-        Ok(cluster)
+        Ok(with_states(Self::list(client).await?, client).await)
     }
 
     fn member(&self, name: &str) -> Result<&Member, Failure> {

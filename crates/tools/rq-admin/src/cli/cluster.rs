@@ -61,22 +61,46 @@ pub enum Node {
         node: String,
     },
     /// Prepare a node to be stopped: transfer leadership, and check that the others have a quorum
+    ///
+    /// Without --hold, nothing is recorded, so several nodes can each be told that they may stop.
     Drain {
         /// Node ID
         node: String,
+        /// Have the cluster remember the drain, for at most this long
+        ///
+        /// The node avoids leadership, and counts as down in other drains, demotions and removals, until it has
+        /// restarted and caught up, or until rqctl node resume.
+        #[arg(long, value_name = "TIME", value_parser = hold)]
+        hold: Option<Duration>,
+        /// If the quorum needs the node, wait up to --within instead of exiting with code 11
+        #[arg(long)]
+        wait: bool,
         /// How long to wait [default: --timeout, or 1m]
         #[arg(long, value_name = "TIME", value_parser = duration)]
         within: Option<Duration>,
     },
+    /// End a drain with --hold, without restarting the node
+    Resume {
+        /// Node ID
+        node: String,
+    },
+    /// Restart or upgrade all members, one at a time (rolling restart)
+    ///
+    /// For each member, the leader last: drains the node, runs the command, and waits until the node has restarted and
+    /// caught up. Stops at the first failure, and prints how to continue.
+    Roll(Roll),
     /// Permanently remove (decommission) a member
     ///
     /// If the node is the leader, leadership is transferred first. The change is refused if it would leave no quorum.
     Remove {
         /// Node ID
         node: String,
-        /// Remove it even if the remaining reachable voters are not a quorum
+        /// Remove it even if the remaining voters that are reachable and not drained are not a quorum
         #[arg(long)]
         force: bool,
+        /// Succeed if the node is not a member
+        #[arg(long)]
+        if_exists: bool,
     },
     /// Wait until a member reaches a state; exits with code 124 on timeout
     Wait {
@@ -95,6 +119,28 @@ pub enum Node {
         #[arg(long, value_name = "TIME", value_parser = duration)]
         within: Option<Duration>,
     },
+}
+
+/// The arguments of `rqctl node roll`.
+#[derive(Args, Clone, Debug)]
+pub struct Roll {
+    /// Restart only these nodes, to continue a roll; the first one may be down or drained
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    pub only: Vec<String>,
+    /// How long to wait for each drain, and for each restart [default: --timeout, or 5m]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub within: Option<Duration>,
+    /// Command that restarts one node, run without a shell; {id} is the node ID, {host} the host of its Raft address
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    pub command: Vec<String>,
+}
+
+fn hold(text: &str) -> Result<Duration, String> {
+    let hold = duration(text)?;
+    if !(1..=u128::from(rq_api::membership::HOLD_MS_MAX)).contains(&hold.as_millis()) {
+        return Err("a hold lasts from 1ms to 7d".to_owned());
+    }
+    Ok(hold)
 }
 
 /// The states that `node wait` can wait for.

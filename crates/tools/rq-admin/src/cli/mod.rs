@@ -22,7 +22,7 @@ pub use self::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
         parse_location,
     },
-    cluster::{Health, Leader, Node, NodeState, Snapshot, Status, Transaction},
+    cluster::{Health, Leader, Node, NodeState, Roll, Snapshot, Status, Transaction},
     comparison::{Diff, Rehearse},
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},

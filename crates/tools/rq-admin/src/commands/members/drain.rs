@@ -1,7 +1,9 @@
-//! `node drain`: prepares a node to be stopped without interrupting clients.
+//! `node drain` and `node resume`: prepare a node to be stopped without interrupting clients.
 
 use std::time::Duration;
 
+use jiff::Timestamp;
+use rq_api::membership::{HOLD_MS_MAX, MemberAction};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -13,7 +15,8 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     leader,
-    membership::{POLL_INTERVAL, last_copy_of_history},
+    membership::{POLL_INTERVAL, last_copy_of_history, quorum_advice},
+    rating::{Attempt, RatedCluster, holds_unsupported, until_current},
 };
 use crate::{
     Context,
@@ -24,17 +27,196 @@ use crate::{
 /// How long to wait for the node's open transactions to end. Clients may keep beginning new ones.
 const TRANSACTIONS_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long an upgraded node may take to announce its version to the leader.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Whether the cluster remembers a drain, and for how long.
+#[derive(Clone, Copy)]
+pub(super) enum Hold {
+    None,
+    /// `--hold`, which renews an existing drain of the node.
+    Required(Duration),
+    /// For a roll that the user has confirmed: the drain is remembered if the cluster supports that.
+    /// Unless `takes_over` is set, an existing drain of the node must end first.
+    ForRoll {
+        duration: Duration,
+        takes_over: bool,
+    },
+}
+
+/// Which node to drain, and how.
+pub(super) struct DrainRequest<'a> {
+    pub(super) name: &'a str,
+    pub(super) hold: Hold,
+    /// Whether to wait while the quorum needs the node.
+    pub(super) waits: bool,
+    pub(super) within: Duration,
+}
+
+/// The state in which a node can be stopped.
+pub(super) struct Drained {
+    pub(super) cluster: Cluster,
+    /// When the drain expires, if the cluster remembers it.
+    pub(super) until: Option<Timestamp>,
+    leader: String,
+    open_transactions: u64,
+}
+
+/// The result of asking to stop a node.
+enum Admission {
+    Granted {
+        is_held: bool,
+    },
+    /// The node is needed at present, for this reason.
+    Blocked(String),
+    DryRun,
+}
+
 /// `node drain`.
+pub(super) async fn run(
+    context: &Context,
+    client: &Client,
+    request: &DrainRequest<'_>,
+) -> Result<(), Failure> {
+    let Some(drained) = drain(context, client, request).await? else { return Ok(()) };
+    let Drained { cluster, until, leader, open_transactions } = drained;
+    let name = request.name;
+    if let Some(warning) = last_copy_of_history(&cluster, cluster.member(name)?) {
+        terminal::warn(&warning);
+    }
+    let mut text = format!(
+        "node {name} can be stopped now: node {leader} is the leader, and the other nodes have a quorum. Restart \
+         it with the same flags"
+    );
+    if let Some(until) = until {
+        text.push_str(&format!(
+            "\nIt counts as down until it has restarted and caught up, or until {until:.0}"
+        ));
+    }
+    let data = json!({
+        "drained": name,
+        "leader": leader,
+        "open_transactions": open_transactions,
+        "drained_until": until,
+    });
+    context.done(&text, name, data)
+}
+
+/// One attempt of `node resume`.
+pub(super) async fn resume(
+    context: &Context,
+    client: &Client,
+    rated: &RatedCluster,
+    name: &str,
+) -> Result<Attempt, Failure> {
+    rated.cluster.member(name)?;
+    let was_drained = rated.cluster.drained_until(name).is_some();
+    if was_drained {
+        let request = rated.describe(name, MemberAction::Resume);
+        if !context.agree(&format!("This ends the drain of node {name}"), None, &[request])? {
+            return Ok(Attempt::Done(()));
+        }
+        if let outdated @ Attempt::Outdated(_) =
+            rated.submit(context, client, name, MemberAction::Resume).await?
+        {
+            return Ok(outdated);
+        }
+    }
+    let text = format!("node {name} is {} drained", if was_drained { "no longer" } else { "not" });
+    context
+        .done(&text, name, json!({ "resumed": name, "was_drained": was_drained }))
+        .map(Attempt::Done)
+}
+
+/// Drains a node, and returns once it can be stopped; `None` after a dry run.
 pub(super) async fn drain(
     context: &Context,
     client: &Client,
-    name: &str,
-    within: Duration,
-) -> Result<(), Failure> {
-    let cluster = Cluster::survey(client).await?;
+    request: &DrainRequest<'_>,
+) -> Result<Option<Drained>, Failure> {
+    let DrainRequest { name, within, .. } = *request;
+    if !matches!(request.hold, Hold::None) {
+        await_announcements(client, within.min(ANNOUNCEMENT_TIMEOUT)).await;
+    }
+    let is_held = match queue(context, client, request).await? {
+        Admission::Granted { is_held } => is_held,
+        Admission::Blocked(reason) => return Err(Failure::new(Exit::Refused, reason)),
+        Admission::DryRun => return Ok(None),
+    };
+    let (cluster, leader) = settle(context, client, name, is_held, within).await?;
+    let open_transactions =
+        wait_for_transactions(context, client, cluster.member(name)?, within).await;
+    if open_transactions > 0 {
+        terminal::warn(&format!(
+            "node {name} still has {}, which stopping it aborts; see rqctl transaction list",
+            counted(open_transactions, "open transaction")
+        ));
+    }
+    Ok(Some(Drained { until: cluster.drained_until(name), cluster, leader, open_transactions }))
+}
+
+/// Waits while all members support holds, but the leader does not know that yet.
+async fn await_announcements(client: &Client, limit: Duration) {
+    let end = Instant::now() + limit;
+    while let Ok(cluster) = Cluster::survey(client).await
+        && cluster.members.iter().all(|member| member.membership().is_some())
+        && cluster.leader().and_then(Member::membership).is_some_and(|known| !known.supports_holds)
+        && Instant::now() < end
+    {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Asks to stop the node: once, or repeatedly if the request waits.
+async fn queue(
+    context: &Context,
+    client: &Client,
+    request: &DrainRequest<'_>,
+) -> Result<Admission, Failure> {
+    let end = Instant::now() + request.within;
+    let mut last_reason = String::new();
+    loop {
+        let admission =
+            until_current(client, async |rated| admit(context, client, rated, request).await).await;
+        let reason = match admission {
+            _ if !request.waits || context.global.dry_run => return admission,
+            Ok(Admission::Blocked(reason)) => reason,
+            // The host itself may be restarting.
+            Err(Failure { exit: Exit::NotReady | Exit::Unreachable, message }) => message,
+            _ => return admission,
+        };
+        if Instant::now() >= end {
+            return Err(Failure::new(
+                Exit::TimedOut,
+                format!("do not stop node {} yet: {reason}", request.name),
+            ));
+        }
+        // A spinner would overwrite the prompt of the next attempt.
+        if reason != last_reason {
+            context.say(&format!("waiting: {reason}"));
+            last_reason = reason;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Rates the drain, and then records it or transfers leadership.
+async fn admit(
+    context: &Context,
+    client: &Client,
+    rated: &RatedCluster,
+    request: &DrainRequest<'_>,
+) -> Result<Attempt<Admission>, Failure> {
+    let (cluster, name) = (&rated.cluster, request.name);
     let member = cluster.member(name)?;
-    if let Some(reason) = missing_quorum(&cluster, name) {
-        return Err(Failure::new(Exit::Refused, reason));
+    let hold = match request.hold {
+        Hold::None => None,
+        Hold::Required(_) if !rated.supports_holds() => return Err(holds_unsupported()),
+        Hold::Required(duration) => Some(duration),
+        Hold::ForRoll { duration, .. } => rated.supports_holds().then_some(duration),
+    };
+    if let Some(reason) = obstacle(cluster, request) {
+        return Ok(Attempt::Done(Admission::Blocked(reason)));
     }
     if cluster.last_old_voter() == Some(name) {
         let reason = format!(
@@ -43,37 +225,62 @@ pub(super) async fn drain(
         );
         return Err(Failure::new(Exit::Refused, reason));
     }
+    let action = hold.map(|hold| MemberAction::Drain {
+        hold_ms: u64::try_from(hold.as_millis()).unwrap_or(u64::MAX).min(HOLD_MS_MAX),
+    });
+    if !matches!(request.hold, Hold::ForRoll { .. }) && !agree(context, rated, member, action)? {
+        return Ok(Attempt::Done(Admission::DryRun));
+    }
+    if let Some(action) = action {
+        // A leader with a recorded drain transfers leadership automatically.
+        if let Attempt::Outdated(reason) = rated.submit(context, client, name, action).await? {
+            return Ok(Attempt::Outdated(reason));
+        }
+    } else if member.is_leader() {
+        let leader = leader::transfer(client, cluster, None).await?;
+        context.say(&format!("node {leader} is now the leader"));
+    }
+    Ok(Attempt::Done(Admission::Granted { is_held: action.is_some() }))
+}
+
+/// Explains why the node cannot be drained at present.
+fn obstacle(cluster: &Cluster, request: &DrainRequest<'_>) -> Option<String> {
+    let name = request.name;
+    if let Hold::ForRoll { takes_over: false, .. } = request.hold
+        && let Some(until) = cluster.drained_until(name)
+    {
+        return Some(format!(
+            "node {name} is already drained until {until:.0}. If nothing else is restarting it, run rqctl node \
+             resume {name}"
+        ));
+    }
+    missing_quorum(cluster, name)
+}
+
+/// Asks for confirmation if the member is the leader; see [`Context::agree`].
+fn agree(
+    context: &Context,
+    rated: &RatedCluster,
+    member: &Member,
+    action: Option<MemberAction>,
+) -> Result<bool, Failure> {
+    let name = &member.node.id;
+    let requests = match action {
+        Some(action) => vec![rated.describe(name, action)],
+        None => leader::requests_to_leave(member),
+    };
     if member.is_leader() {
         let change = format!(
             "This transfers leadership away from node {name}, so that it can be stopped; writes pause briefly"
         );
-        let requests = leader::requests_to_leave(member);
-        if !context.agree(&change, Some(&Danger::Moderate), &requests)? {
-            return Ok(());
-        }
-        let leader = leader::transfer(client, &cluster, None).await?;
-        context.say(&format!("node {leader} is now the leader"));
+        return context.agree(&change, Some(&Danger::Moderate), &requests);
     }
-    let leader = settle(context, client, name, within).await?;
-    if let Some(warning) = last_copy_of_history(&cluster, member) {
-        terminal::warn(&warning);
-    }
-    let open = wait_for_transactions(context, client, member, within).await;
-    if open > 0 {
-        terminal::warn(&format!(
-            "node {name} still has {}, which stopping it aborts; see rqctl transaction list",
-            counted(open, "open transaction")
-        ));
-    }
-    let text = format!(
-        "node {name} can be stopped now: node {leader} is the leader, and the other nodes have a quorum. Restart \
-         it with the same flags"
-    );
-    context.done(
-        &text,
-        name,
-        json!({ "drained": name, "leader": leader, "open_transactions": open }),
-    )
+    Ok(requests.is_empty()
+        || context.agree(
+            &format!("This records that node {name} may be stopped"),
+            None,
+            &requests,
+        )?)
 }
 
 /// Waits briefly until a member's sessions have no open transaction, and returns how many remain.
@@ -110,7 +317,7 @@ async fn wait_for_transactions(
 }
 
 /// Explains why there would be no quorum while `name` is stopped; `None` if there would be one.
-fn missing_quorum(cluster: &Cluster, name: &str) -> Option<String> {
+pub(super) fn missing_quorum(cluster: &Cluster, name: &str) -> Option<String> {
     let votes = cluster.votes_while_stopped(name);
     if votes.spare().is_some() {
         return None;
@@ -120,31 +327,45 @@ fn missing_quorum(cluster: &Cluster, name: &str) -> Option<String> {
             "node {name} is the only voter: writes are unavailable while it is stopped"
         ));
     }
+    let advice = if votes.voters == 2 {
+        "add a third voter first".to_owned()
+    } else {
+        quorum_advice(cluster, name)
+    };
     Some(format!(
-        "without node {name} only {} of {} voters are healthy, and the quorum is {}: writes would stop. Start the \
-         others first; see rqctl status",
+        "without node {name} only {} of {} voters are healthy, and the quorum is {}: writes would stop; {advice}",
         votes.reachable,
         votes.voters,
         votes.needed()
     ))
 }
 
-/// Waits until another node is the leader and there is a quorum without `name`, and returns the leader's ID.
+/// Waits until another node is the leader and there is a quorum without `name`, and returns the cluster
+/// and the leader's ID.
 async fn settle(
     context: &Context,
     client: &Client,
     name: &str,
+    is_held: bool,
     within: Duration,
-) -> Result<String, Failure> {
+) -> Result<(Cluster, String), Failure> {
     let mut waiting = WaitIndicator::begin(context.progress());
     let end = Instant::now() + within;
     loop {
         let missing = match Cluster::survey(client).await {
             Ok(cluster) => match cluster.leader() {
                 None => "there is no leader".to_owned(),
+                Some(leader)
+                    if is_held && leader.state.is_ok() && cluster.drained_until(name).is_none() =>
+                {
+                    let message = format!(
+                        "do not stop node {name}: its drain has already ended. Drain it again"
+                    );
+                    return Err(Failure::new(Exit::Refused, message));
+                }
                 Some(leader) if leader.node.id == name => "it is still the leader".to_owned(),
                 Some(leader) => match missing_quorum(&cluster, name) {
-                    None => return Ok(leader.node.id.clone()),
+                    None => return Ok((cluster.clone(), leader.node.id.clone())),
                     Some(reason) => reason,
                 },
             },
@@ -152,10 +373,19 @@ async fn settle(
             Err(failure) => failure.message,
         };
         if Instant::now() >= end {
-            let message = format!("do not stop node {name} yet: {missing}");
+            let mut message = format!("do not stop node {name} yet: {missing}");
+            if is_held {
+                let resume = context.command(&["node", "resume", name]);
+                message.push_str(&format!("\nThe node remains drained; to end that: {resume}"));
+            }
             return Err(Failure::new(Exit::TimedOut, message));
         }
-        waiting.show(&format!("waiting: {missing}"), "");
+        if is_held {
+            // Waiting for the automatic transfer is normal, so logs get only the result.
+            waiting.show("", &format!("waiting: {missing}"));
+        } else {
+            waiting.show(&format!("waiting: {missing}"), "");
+        }
         sleep(POLL_INTERVAL).await;
     }
 }

@@ -15,7 +15,9 @@ use tokio::time::sleep;
 
 use crate::{
     Context, cli,
-    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _},
+    cluster::{
+        Cluster, ClusterRequests as _, Member, MemberRequests as _, list_current, survey_current,
+    },
 };
 
 /// How long to wait for the new leader to become known. rqlite responds before the election has finished.
@@ -32,7 +34,7 @@ pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure
         cli::Leader::Transfer { node } => Some(node.as_str()),
         cli::Leader::Stepdown => None,
     };
-    let cluster = Cluster::survey(&client).await?;
+    let cluster = survey_current(&client).await?;
     let leader = leader_of(&cluster)?;
     if let Some(name) = target {
         let member = cluster.member(name)?;
@@ -46,6 +48,13 @@ pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure
                 Exit::Refused,
                 format!("node {name} cannot become the leader: it {reason}"),
             ));
+        }
+        if cluster.drained_until(name).is_some() {
+            let resume = context.command(&["node", "resume", name]);
+            let message = format!(
+                "node {name} cannot become the leader while it is drained; to end the drain: {resume}"
+            );
+            return Err(Failure::new(Exit::Refused, message));
         }
         if let Some(lag) = cluster.lag(member).filter(|lag| *lag > LAG_ALLOWED) {
             let message = format!(
@@ -77,7 +86,7 @@ pub async fn run(context: &Context, command: &cli::Leader) -> Result<(), Failure
 }
 
 async fn show(context: &Context, client: &Client) -> Result<(), Failure> {
-    let cluster = Cluster::list(client).await?;
+    let cluster = list_current(client).await?;
     let name = leader_of(&cluster)?;
     let leader = cluster.member(&name)?;
     let row = vec![name.clone(), leader.api_url().to_owned(), leader.node.address.clone()];
@@ -119,7 +128,7 @@ pub(super) async fn transfer(
     direct.as_ref().unwrap_or(client).transfer_leadership(target).await?;
     let deadline = Instant::now() + ELECTION_TIMEOUT;
     loop {
-        let leader = Cluster::list(client).await.and_then(|cluster| leader_of(&cluster));
+        let leader = list_current(client).await.and_then(|cluster| leader_of(&cluster));
         match (leader, target) {
             (Ok(leader), Some(target)) if leader != before && leader != target => {
                 let message = format!("node {leader} became the leader instead of node {target}");

@@ -15,15 +15,81 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Context,
     cli::NodeState,
-    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _, Votes},
+    cluster::{Cluster, ClusterRequests as _, Member, MemberRequests as _, Votes, list_current},
 };
 
 /// The polling interval while waiting for a state.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Rates a membership change as severe if the cluster then tolerates fewer failures.
-pub(super) fn danger(before: Votes, after: Votes, name: &str) -> Danger {
+fn danger(before: Votes, after: Votes, name: &str) -> Danger {
     if after.spare() < before.spare() { Danger::Severe(name.to_owned()) } else { Danger::Moderate }
+}
+
+/// Rates the loss of a member's vote, both during the current drains and after them.
+pub(super) fn danger_of_losing(cluster: &Cluster, name: &str) -> Danger {
+    match danger(cluster.votes(None), cluster.votes(Some(name)), name) {
+        Danger::Moderate => {
+            danger(cluster.undrained_votes(None), cluster.undrained_votes(Some(name)), name)
+        }
+        severe => severe,
+    }
+}
+
+/// Says what to do when the quorum needs the member `name`.
+pub(super) fn quorum_advice(cluster: &Cluster, name: &str) -> String {
+    let others = cluster.members.iter().map(|member| &member.node);
+    let drained = others
+        .filter(|node| node.is_voter && node.id != name)
+        .find_map(|node| Some((&node.id, cluster.drained_until(&node.id)?)));
+    match drained {
+        Some((id, until)) => format!(
+            "node {id} is drained until {until:.0}, and counts as down. Wait for its restart, or if none is \
+             planned, run rqctl node resume {id}"
+        ),
+        None => "fix the other voters first (rqctl status)".to_owned(),
+    }
+}
+
+/// Rejects an empty node ID, which usually comes from an unset variable of a script.
+pub(super) fn require_id(name: &str) -> Result<(), Failure> {
+    if name.trim().is_empty() {
+        return Err(Failure::new(Exit::Usage, "the node ID is empty"));
+    }
+    Ok(())
+}
+
+/// The host of an address or URL, without its port and brackets.
+pub(super) fn host_of(address: &str) -> &str {
+    let address = without_scheme(address);
+    address.rsplit_once(':').map_or(address, |(host, _port)| host).trim_matches(['[', ']'])
+}
+
+fn without_scheme(address: &str) -> &str {
+    address.split_once("://").map_or(address, |(_, rest)| rest).trim_end_matches('/')
+}
+
+/// Rejects a `name` that is no node ID, but the address of a member, which must not pass for gone.
+pub(super) fn reject_address(cluster: &Cluster, name: &str) -> Result<(), Failure> {
+    let normalize = |address: &str| {
+        without_scheme(address.trim()).to_lowercase().replace("localhost", "127.0.0.1")
+    };
+    let given = normalize(name);
+    let owner = cluster.members.iter().find(|member| {
+        let (raft, api) = (member.node.address.as_str(), member.api_url());
+        member.node.id == name.trim()
+            || [raft, api, host_of(raft), host_of(api)].map(normalize).contains(&given)
+    });
+    match owner {
+        Some(Member { node, .. }) => Err(Failure::new(
+            Exit::Usage,
+            format!(
+                "{name:?} is not a node ID, but refers to node {}, which is a member; give the node ID",
+                node.id
+            ),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Says which part of the history would be lost with a member's disk, if any.
@@ -76,15 +142,17 @@ pub(super) async fn wait(
 }
 
 /// Explains why a member is not yet in all of `states`; `None` if it is.
-async fn lack(
+pub(super) async fn lack(
     client: &Client,
     name: &str,
     states: &[NodeState],
 ) -> Result<Option<String>, Failure> {
     let is_wanted = |state| states.contains(&state);
-    let cluster = Cluster::list(client).await?.require_members()?;
+    let cluster = list_current(client).await?.require_members()?;
     let member = match cluster.member(name) {
-        Err(_) if is_wanted(NodeState::Gone) => return Ok(None),
+        Err(_) if is_wanted(NodeState::Gone) => {
+            return reject_address(&cluster, name).map(|()| None);
+        }
         Err(absent) => return Ok(Some(absent.message)),
         Ok(_) if is_wanted(NodeState::Gone) => return Ok(Some("it is still a member".to_owned())),
         Ok(member) => member,

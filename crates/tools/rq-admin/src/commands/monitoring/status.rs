@@ -257,7 +257,8 @@ pub(crate) fn age(at: Timestamp) -> String {
 }
 
 fn row(cluster: &Cluster, member: &Member) -> Vec<String> {
-    let mut row = vec![member.node.id.clone(), member.role_label().to_owned()];
+    let drained = if cluster.drained_until(&member.node.id).is_some() { ", drained" } else { "" };
+    let mut row = vec![member.node.id.clone(), format!("{}{drained}", member.role_label())];
     match &member.state {
         Ok(state) => row.extend([
             state.version.clone(),

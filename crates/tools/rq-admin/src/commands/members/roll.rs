@@ -1,0 +1,279 @@
+//! `node roll`: restarts the members one at a time.
+
+use std::time::Duration;
+
+use rq_api::{duration::GoDuration, membership::MemberAction};
+use rq_client::Client;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::WaitIndicator,
+    report::{Format, Report},
+    terminal::{self, Danger},
+};
+use rq_text::command_line;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::{
+    drain::{self, DrainRequest, Drained, Hold},
+    membership::{POLL_INTERVAL, lack},
+    rating::{Attempt, RatedCluster, until_current},
+    roll_command,
+};
+use crate::{
+    Context,
+    cli::{NodeState, Roll},
+    cluster::{Cluster, ClusterRequests as _, Member},
+    counted,
+    signals::unless_stopped,
+};
+
+/// How much longer a hold lasts than the drain and the restart may take.
+const HOLD_MARGIN: Duration = Duration::from_secs(60);
+/// The exit code with which `ssh` reports a lost connection. The remote command may still run.
+const SSH_FAILURE: i32 = 255;
+
+/// A member to restart, and the command that restarts it.
+struct RollStep {
+    id: String,
+    command: Vec<String>,
+}
+
+/// A roll in progress.
+struct Rollout<'a> {
+    context: &'a Context,
+    client: &'a Client,
+    args: &'a Roll,
+    within: Duration,
+    /// The nodes that have not restarted yet, beginning with the current one.
+    pending: Vec<RollStep>,
+    /// The report on each node that has restarted.
+    restarted: Vec<Value>,
+}
+
+/// `node roll`.
+pub(super) async fn run(
+    context: &Context,
+    client: &Client,
+    args: &Roll,
+    within: Duration,
+) -> Result<(), Failure> {
+    let cluster = RatedCluster::survey(client).await?.cluster.require_members()?;
+    let pending = plan(&cluster, args)?;
+    if pending.windows(2).any(|pair| pair[0].command == pair[1].command) {
+        terminal::warn("several nodes get the same command; use {id} or {host} to tell them apart");
+    }
+    let nodes = counted(pending.len(), "node");
+    let change = format!("This restarts {nodes}, one at a time: {}", ids(&pending).join(", "));
+    let commands: Vec<_> = pending.iter().map(|step| command_line(&step.command)).collect();
+    if !context.agree(&change, Some(&Danger::Moderate), &commands)? {
+        return Ok(());
+    }
+    let mut rollout = Rollout { context, client, args, within, pending, restarted: Vec::new() };
+    let result =
+        unless_stopped(Box::pin(rollout.restart_all()), "the current node may still restart").await;
+    let names = rollout
+        .restarted
+        .iter()
+        .filter_map(|node| node["id"].as_str())
+        .map(str::to_owned)
+        .collect();
+    let mut data = json!({ "restarted": rollout.restarted, "remaining": ids(&rollout.pending) });
+    let result = result.map_err(|failure| {
+        let command = rollout.continuation();
+        data["continue"] = json!(command);
+        let message = format!(
+            "the roll stopped after {} of {nodes}: {}\nCorrect the cause, and continue with: {command}",
+            rollout.restarted.len(),
+            failure.message
+        );
+        Failure::new(failure.exit, message)
+    });
+    if context.global.output != Format::Table {
+        return result.and(context.print_change(&Report { data, names, text: String::new() }));
+    }
+    result.map(|()| context.say(&format!("{nodes} restarted")))
+}
+
+fn ids(steps: &[RollStep]) -> Vec<&str> {
+    steps.iter().map(|step| step.id.as_str()).collect()
+}
+
+/// Orders the members, and checks all of them before the first is touched.
+fn plan(cluster: &Cluster, args: &Roll) -> Result<Vec<RollStep>, Failure> {
+    for id in &args.only {
+        cluster.member(id)?;
+    }
+    let is_continued = |member: &Member| args.only.first() == Some(&member.node.id);
+    let mut members: Vec<_> = cluster.members.iter().collect();
+    members.retain(|member| args.only.is_empty() || args.only.contains(&member.node.id));
+    members.sort_by_key(|member| (member.is_leader(), !is_continued(member)));
+    let mut steps = Vec::new();
+    for member in members {
+        let id = member.node.id.clone();
+        let command = roll_command::expand(&args.command, &id, &member.node.address)?;
+        // Waiting cannot help a cluster that tolerates no failure.
+        if cluster.votes(None).voters < 3
+            && let Some(reason) = drain::missing_quorum(cluster, &id)
+        {
+            return Err(Failure::new(
+                Exit::Refused,
+                format!("a roll needs three voters: {reason}"),
+            ));
+        }
+        if let Err(reason) = &member.state
+            && !is_continued(member)
+            && cluster.drained_until(&id).is_none()
+        {
+            let message = format!(
+                "nothing was restarted: {reason}. Start node {id} first, or leave it out with --only"
+            );
+            return Err(Failure::new(Exit::Refused, message));
+        }
+        steps.push(RollStep { id, command });
+    }
+    Ok(steps)
+}
+
+/// When a member's process started, which every release reports.
+fn start_time(member: &Member) -> Option<&str> {
+    member.state.as_ref().ok()?.document["node"]["start_time"].as_str()
+}
+
+impl Rollout<'_> {
+    async fn restart_all(&mut self) -> Result<(), Failure> {
+        let total = self.pending.len();
+        while let Some(step) = self.pending.first() {
+            let prefix = format!("[{}/{total}] node {}", self.restarted.len() + 1, step.id);
+            let cluster = self.restart(step, &prefix).await?;
+            let version =
+                cluster.member(&step.id)?.state.as_ref().map_or("", |state| &state.version);
+            self.context.say(&format!("{prefix}: restarted and caught up ({version})"));
+            self.restarted.push(json!({ "id": step.id, "version": version }));
+            self.pending.remove(0);
+            // Leadership may have moved.
+            self.pending.sort_by_key(|step| cluster.member(&step.id).is_ok_and(Member::is_leader));
+        }
+        Ok(())
+    }
+
+    /// Restarts one node, and returns the state of the cluster afterwards.
+    async fn restart(
+        &self,
+        RollStep { id, command }: &RollStep,
+        prefix: &str,
+    ) -> Result<Cluster, Failure> {
+        self.context.say(&format!("{prefix}: draining"));
+        let hold = Hold::ForRoll {
+            duration: self.within * 2 + HOLD_MARGIN,
+            takes_over: self.args.only.first() == Some(id),
+        };
+        let request = DrainRequest { name: id, hold, waits: true, within: self.within };
+        let drained = drain::drain(self.context, self.client, &request).await?;
+        let drained = drained.expect("a dry run ends before the first drain");
+        let member = drained.cluster.member(id)?;
+        if member.is_reachable() && start_time(member).is_none() {
+            let message = format!(
+                "node {id} does not report its start time, so its restart could not be verified"
+            );
+            return Err(Failure::new(Exit::NotReady, message));
+        }
+        let line = command_line(command);
+        self.context.say(&format!("{prefix}: running {line}"));
+        let deadline = Instant::now() + self.within;
+        let (reason, has_ended) = match timeout_at(deadline, roll_command::execute(command)).await {
+            Ok(Ok(status)) if status.success() => {
+                return self.await_restart(id, &drained, deadline).await;
+            }
+            Ok(Ok(status)) => {
+                (status.to_string(), status.code().is_some_and(|code| code != SSH_FAILURE))
+            }
+            Ok(Err(error)) => (error.to_string(), true),
+            Err(_) => {
+                return Err(self.timed_out(id, &format!("{line} did not exit, and was killed")));
+            }
+        };
+        if has_ended && drained.until.is_some() {
+            self.resume_if_untouched(id, &drained).await;
+        }
+        Err(Failure::new(
+            Exit::Failed,
+            format!("the command for node {id} failed: {line}: {reason}"),
+        ))
+    }
+
+    /// Ends the drain of a node that a failed command has left running.
+    async fn resume_if_untouched(&self, id: &str, drained: &Drained) {
+        let resumed = until_current(self.client, async |rated| {
+            let started = start_time(rated.cluster.member(id)?);
+            if started.is_none()
+                || started != start_time(drained.cluster.member(id)?)
+                || rated.cluster.drained_until(id) != drained.until
+            {
+                return Ok(Attempt::Done(()));
+            }
+            rated.submit(self.context, self.client, id, MemberAction::Resume).await
+        });
+        if let Err(failure) = resumed.await {
+            terminal::warn(&format!("node {id} remains drained: {}", failure.message));
+        }
+    }
+
+    async fn await_restart(
+        &self,
+        id: &str,
+        drained: &Drained,
+        deadline: Instant,
+    ) -> Result<Cluster, Failure> {
+        let mut waiting = WaitIndicator::begin(self.context.progress());
+        let mut missing = "it did not respond in time".to_owned();
+        loop {
+            match timeout_at(deadline, self.check_restart(id, drained)).await {
+                Ok(Ok(cluster)) => return Ok(cluster),
+                Ok(Err(failure)) if failure.exit == Exit::Unauthorized => return Err(failure),
+                Ok(Err(failure)) => missing = failure.message,
+                Err(_) => return Err(self.timed_out(id, &missing)),
+            }
+            waiting.show("", &format!("waiting for node {id}: {missing}"));
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Checks that a new process serves the node's role and has caught up, and that its drain has ended.
+    async fn check_restart(&self, id: &str, drained: &Drained) -> Result<Cluster, Failure> {
+        let pending = |reason: &str| Err(Failure::new(Exit::NotReady, reason));
+        let cluster = Cluster::survey(self.client).await?;
+        let (before, now) = (drained.cluster.member(id)?, cluster.member(id)?);
+        if let Err(reason) = &now.state {
+            return pending(reason);
+        }
+        if start_time(now) == start_time(before) {
+            return pending("the command succeeded, but the node has not restarted");
+        }
+        let mut states = vec![NodeState::CaughtUp];
+        states.extend(before.node.is_voter.then_some(NodeState::Voter));
+        if let Some(reason) = lack(self.client, id, &states).await? {
+            return pending(&reason);
+        }
+        if drained.until.is_some() && cluster.drained_until(id) == drained.until {
+            return pending("the leader has not seen it restart and catch up");
+        }
+        Ok(cluster)
+    }
+
+    fn timed_out(&self, id: &str, reason: &str) -> Failure {
+        let within = GoDuration::from(self.within);
+        Failure::new(
+            Exit::TimedOut,
+            format!("timed out after {within} waiting for node {id}: {reason}"),
+        )
+    }
+
+    /// The command line that restarts the remaining nodes.
+    fn continuation(&self) -> String {
+        let only = format!("--only={}", ids(&self.pending).join(","));
+        let within = format!("--within={}", GoDuration::from(self.within));
+        let roll = self.context.command(&["node", "roll", &only, &within, "--yes"]);
+        format!("{roll} -- {}", command_line(&self.args.command))
+    }
+}
