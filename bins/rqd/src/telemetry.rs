@@ -67,10 +67,12 @@ const OWN: [&str; 14] = [
 /// The Raft library.
 const RAFT: &str = "openraft";
 
-/// Raft modules that warn several times a second while a member is unreachable. The node logs that itself, once.
-const RAFT_PER_HEARTBEAT: [&str; 3] = [
+/// Raft modules that warn repeatedly while a member is unreachable or the membership changes. The
+/// node logs those events itself, once.
+const RAFT_PER_HEARTBEAT: [&str; 4] = [
     "openraft::core::raft_core",
     "openraft::engine::handler::replication_handler",
+    "openraft::proposer::leader",
     "openraft::replication",
 ];
 /// Raft modules that log an ordinary stop or a change of leader as an error. Their real errors also reach the node,
