@@ -1503,7 +1503,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # List, add, remove, promote and drain members
+  # List, add, remove, promote, drain and restart members
   export extern "rqctl node" [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -1781,6 +1781,8 @@ module completions {
 
   # Prepare a node to be stopped: transfer leadership, and check that the others have a quorum
   export extern "rqctl node drain" [
+    --hold: string            # Have the cluster remember the drain, for at most this long
+    --wait                    # If the quorum needs the node, wait up to --within instead of exiting with code 11
     --within: string          # How long to wait [default: --timeout, or 1m]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -1810,6 +1812,99 @@ module completions {
     node: string@"nu-complete rqctl node"              # Node ID
   ]
 
+  def "nu-complete rqctl node resume tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl node resume output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl node resume progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl node resume log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # End a drain with --hold, without restarting the node
+  export extern "rqctl node resume" [
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl node resume tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl node resume output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl node resume progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl node resume log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+    node: string@"nu-complete rqctl node"              # Node ID
+  ]
+
+  def "nu-complete rqctl node roll tls" [] {
+    [ "off" "require" "verify-full" ]
+  }
+
+  def "nu-complete rqctl node roll output" [] {
+    [ "table" "json" "ndjson" "yaml" "name" ]
+  }
+
+  def "nu-complete rqctl node roll progress" [] {
+    [ "auto" "json" "none" ]
+  }
+
+  def "nu-complete rqctl node roll log_format" [] {
+    [ "text" "json" ]
+  }
+
+  # Restart or upgrade all members, one at a time (rolling restart)
+  export extern "rqctl node roll" [
+    --only: string            # Restart only these nodes, to continue a roll; the first one may be down or drained
+    --within: string          # How long to wait for each drain, and for each restart [default: --timeout, or 5m]
+    --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
+    --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
+    --password-file: path     # File whose first line is the password; - for standard input
+    --password-command: string # Command that prints the password
+    --tls: string@"nu-complete rqctl node roll tls" # TLS mode [default: determined by each host's URL scheme]
+    --ca: path                # PEM file of the CA certificates to trust instead of the system's
+    --cert: path              # PEM file of the client certificate, for mTLS; requires --key
+    --key: path               # PEM file of the private key for --cert
+    --server-name: string     # Host name to expect in the server's certificate [default: the host connected to]
+    --insecure                # Do not verify the server's certificate; allows man-in-the-middle attacks
+    --profile: string@"nu-complete rqctl profile"         # Connection profile to use; see rqctl profile
+    --connect-timeout: string # Timeout for connecting to a host
+    --timeout: string         # Total timeout for a request, like 90s or 2h [default: 2m; none for backups and restores]
+    --identity: path          # File with the private keys for encrypted backups and archives
+    --output(-o): string@"nu-complete rqctl node roll output" # Output format
+    --fields: string          # Show only these fields, like id,role; -o json lists them. Use dots for nested fields: manifest.bytes
+    --quiet(-q)               # Print only data, warnings and errors
+    --verbose(-v)             # Log each request with its status and duration
+    --progress: string@"nu-complete rqctl node roll progress" # How to show progress on standard error
+    --log-format: string@"nu-complete rqctl node roll log_format" # Format of messages on standard error
+    --dry-run(-n)             # Check the command and show what it would change, without changing anything
+    --exit-code               # With --dry-run or diff: exit with code 13 if something would change or differs, and 0 otherwise
+    --yes(-y)                 # Answer yes to yes/no prompts
+    --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
+    --help(-h)                # Print help (see more with '--help')
+  ]
+
   def "nu-complete rqctl node remove tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -1828,7 +1923,8 @@ module completions {
 
   # Permanently remove (decommission) a member
   export extern "rqctl node remove" [
-    --force                   # Remove it even if the remaining reachable voters are not a quorum
+    --force                   # Remove it even if the remaining voters that are reachable and not drained are not a quorum
+    --if-exists               # Succeed if the node is not a member
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -1935,6 +2031,14 @@ module completions {
 
   # Prepare a node to be stopped: transfer leadership, and check that the others have a quorum
   export extern "rqctl node help drain" [
+  ]
+
+  # End a drain with --hold, without restarting the node
+  export extern "rqctl node help resume" [
+  ]
+
+  # Restart or upgrade all members, one at a time (rolling restart)
+  export extern "rqctl node help roll" [
   ]
 
   # Permanently remove (decommission) a member
@@ -5846,7 +5950,7 @@ module completions {
   ]
 
   def "nu-complete rqctl manual words" [] {
-    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "discovery" "stores" "encryption" "watch" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
+    [ "tutorial" "install" "production" "backups" "archive" "history" "diff" "recovery" "troubleshooting" "connecting" "kubernetes" "multi-region" "clusters" "automation" "discovery" "stores" "encryption" "watch" "security" "monitoring" "operation" "rows" "changes" "local-reads" "apps" "compose" "mount" "hosting" "architecture" "transactions" "consistency" "http-api" "hrana" "backup-api" "sql" "shell" "rqctl" "configuration" "console" "limits" "differences" "performance" "changelog" ]
   }
 
   def "nu-complete rqctl manual tls" [] {
@@ -6563,7 +6667,7 @@ module completions {
   export extern "rqctl help init" [
   ]
 
-  # List, add, remove, promote and drain members
+  # List, add, remove, promote, drain and restart members
   export extern "rqctl help node" [
   ]
 
@@ -6589,6 +6693,14 @@ module completions {
 
   # Prepare a node to be stopped: transfer leadership, and check that the others have a quorum
   export extern "rqctl help node drain" [
+  ]
+
+  # End a drain with --hold, without restarting the node
+  export extern "rqctl help node resume" [
+  ]
+
+  # Restart or upgrade all members, one at a time (rolling restart)
+  export extern "rqctl help node roll" [
   ]
 
   # Permanently remove (decommission) a member
