@@ -441,7 +441,7 @@ fn one_command_upgrades_the_cluster(release: &Release) {
     };
     let hold = || rqctl("node drain 2 --hold 1h").output().unwrap().status.code();
     assert_eq!(hold(), Some(12));
-    let mut roll = rq_tests::Process::start_command(rqctl("node roll -- echo {id}"));
+    let mut roll = Process::start_command(rqctl("node roll -- echo {id}"));
     for turn in 0..3 {
         let id: usize = cluster.wait("the next command", || {
             roll.stderr().iter().filter_map(|line| line.parse().ok()).nth(turn)

@@ -246,6 +246,7 @@ impl Connection {
 }
 
 /// Converts a response or a network error to openraft's result.
+#[expect(clippy::result_large_err, reason = "openraft defines the error type")]
 fn convert_response(
     peer: &Peer,
     response: Result<Result<RaftResponse, String>, CallError>,
@@ -583,6 +584,7 @@ where
 
     /// Handles a request that overtook an earlier one. The follower reports a gap, which is filled by the time the
     /// response is read. Unchanged, that response would tell openraft that the follower has lost entries.
+    #[expect(clippy::result_large_err, reason = "openraft defines the error type")]
     fn in_order(
         &mut self,
         response: Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::ValueEnum as _;
 use rq_api::nodes::Contact;
+use rq_client::Client;
 use serde_json::{Value, json};
 
 use super::{
@@ -34,17 +35,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn run(context: &Context, command: &Node) -> Result<(), Failure> {
     let client = context.client()?;
     match command {
-        Node::List => {
-            // The list of nodes has all the table's columns; only other formats need each member's status.
-            let is_brief = matches!(context.global.output, Format::Table | Format::Name)
-                && context.global.fields.is_empty();
-            let cluster = if is_brief {
-                list_current(&client).await?
-            } else {
-                survey_current(&client).await?
-            };
-            context.print(&list(&cluster.require_members()?))
-        }
+        Node::List => print_list(context, &client).await,
         Node::Show { node } => {
             let cluster = survey_current(&client).await?;
             context.print(&show(&cluster, cluster.member(node)?))
@@ -103,6 +94,15 @@ pub async fn run(context: &Context, command: &Node) -> Result<(), Failure> {
             context.done(&text, node, json!({ "node": node, "states": states }))
         }
     }
+}
+
+async fn print_list(context: &Context, client: &Client) -> Result<(), Failure> {
+    // The list of nodes has all the table's columns; only other formats need each member's status.
+    let is_brief = matches!(context.global.output, Format::Table | Format::Name)
+        && context.global.fields.is_empty();
+    let cluster =
+        if is_brief { list_current(client).await? } else { survey_current(client).await? };
+    context.print(&list(&cluster.require_members()?))
 }
 
 fn list(cluster: &Cluster) -> Report {
