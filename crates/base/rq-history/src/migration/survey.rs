@@ -219,8 +219,22 @@ pub(crate) fn rebuilds(writes: &[&Write]) -> Vec<Rebuild> {
         };
         let later = &writes[writes.partition_point(|write| write.id < new.created.moment.0)..];
         if new.created.moment < dropped.moment {
+            // The application may fill the new table too, but not from the old one.
+            let old_versions = &tables.instances[replaced.instance].versions;
+            let old_name = &tables.versions[old_versions[old_versions.len() - 1]].layout.name;
+            let reads_old_table = |write: &Write| {
+                let mentions = |sql: &String| {
+                    sql.ends_with('…')
+                        || mentioned_names(sql).contains(&old_name.to_ascii_lowercase())
+                };
+                write.id < takeover.since.moment.0 || write.statements.iter().any(mentions)
+            };
             let meanwhile = later.iter().take_while(|write| write.id <= dropped.moment.0);
-            ids.extend(meanwhile.filter(|write| fills_table(write)).map(|write| write.id));
+            ids.extend(
+                meanwhile
+                    .filter(|write| fills_table(write) && reads_old_table(write))
+                    .map(|write| write.id),
+            );
         } else if let Some(copy) = later.iter().take(2).find(|write| fills_table(write))
             && ids.len() > 1
         {

@@ -15,7 +15,6 @@ use super::{
     later::LaterChanges,
     mapping::{Mapping, Replacement},
     net_changes::RestoredValues,
-    rollback::is_hidden_by_preview,
     routing::HeldDeletion,
     schema::{Link, Schema},
     selection::{Selection, add_sentence},
@@ -91,8 +90,7 @@ impl ChosenChanges {
 impl Planner {
     /// Begins the search.
     pub fn new(selection: Selection, mut schema: Schema) -> Self {
-        schema.foreign_keys.retain(|key| !is_hidden_by_preview(&key.child));
-        schema.indexes.retain(|index| !is_hidden_by_preview(&index.name));
+        selection.complete_preview(&mut schema);
         let mut planner = Self::default();
         let mut tables = selection.tables.clone();
         for (number, key) in schema.foreign_keys.iter().enumerate() {

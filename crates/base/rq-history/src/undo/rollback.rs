@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use rq_sql::{
     quote_identifier,
-    schema::{IndexDefinition, ObjectKind, SchemaObject, TableDefinition},
+    schema::{IndexDefinition, ObjectChange, ObjectKind, SchemaObject, TableDefinition},
 };
 
 use super::{
@@ -15,6 +15,7 @@ use super::{
     entry::{Action, Step, TableCopy, UndoEntry},
     goal::Goal,
     planner::Planner,
+    schema::Schema,
     selection::Selection,
 };
 use crate::{
@@ -35,9 +36,12 @@ impl Selection {
         }
         let definitions = &self.migration.definitions;
         for (number, object) in definitions.after.iter().enumerate() {
+            if find(&definitions.before, ObjectKind::Table, &object.name).is_none() {
+                continue;
+            }
             if object.kind == ObjectKind::Table {
                 steps.push(rename(&object.name, &format!("{HIDDEN_PREFIX} {number}")));
-            } else if find(&definitions.before, ObjectKind::Table, &object.name).is_some() {
+            } else {
                 steps.push(drop_object(object));
             }
         }
@@ -45,11 +49,22 @@ impl Selection {
         steps.extend(tables.map(create_object));
         steps
     }
-}
 
-/// Whether a table is one that [`Selection::preview_steps`] has moved out of the way.
-pub(super) fn is_hidden_by_preview(table: &str) -> bool {
-    table.starts_with(HIDDEN_PREFIX)
+    /// Removes the tables that a preview has hidden, or has left although the rollback removes them.
+    pub(super) fn complete_preview(&self, schema: &mut Schema) {
+        if self.goal != Goal::Rollback {
+            return;
+        }
+        let changes = self.migration.definitions.changes();
+        let created =
+            changes.iter().filter(|change| change.before.is_none()).map(ObjectChange::object);
+        let tables = created.filter(|object| object.kind == ObjectKind::Table);
+        let removed: BTreeSet<_> = tables.map(|table| &table.name).collect();
+        let stays = |name: &String| !name.starts_with(HIDDEN_PREFIX) && !removed.contains(name);
+        schema.tables.retain(|table| stays(&table.name));
+        schema.foreign_keys.retain(|key| stays(&key.child));
+        schema.indexes.retain(|index| stays(&index.name));
+    }
 }
 
 impl Planner {

@@ -359,7 +359,8 @@ impl<S: Subject> Run<'_, S> {
                 "ALTER TABLE {name} ALTER {column} DROP NOT NULL; CREATE TABLE {fresh} AS SELECT id FROM {name}"
             ),
             9 => format!(
-                "CREATE TABLE old AS SELECT * FROM {name}; DELETE FROM {name}; INSERT INTO {name} SELECT * FROM old; DROP TABLE old"
+                "CREATE TABLE old AS SELECT * FROM {name}; DELETE FROM {name}; PRAGMA foreign_keys = OFF;
+                 INSERT INTO {name} SELECT * FROM old; DROP TABLE old; PRAGMA foreign_keys = ON"
             ),
             _ => {
                 table.columns.push(Column {
