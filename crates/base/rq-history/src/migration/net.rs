@@ -186,8 +186,13 @@ impl NetRows {
         self.numbers = HashMap::new();
     }
 
-    pub(crate) fn row_bytes(&self, number: usize) -> usize {
-        self.images[number].len()
+    pub(crate) fn count(&self) -> usize {
+        self.images.len()
+    }
+
+    /// Whether the old and the new version of a row exist.
+    pub(crate) fn versions(&self, number: usize) -> [bool; 2] {
+        Image::versions(&self.images[number])
     }
 
     /// All rows, each with its number.
@@ -364,12 +369,13 @@ impl NetRows {
         result
     }
 
-    fn take(&mut self, number: usize) -> Box<[u8]> {
+    /// Removes a row, and returns its bytes for [`Self::decode`].
+    pub(crate) fn take(&mut self, number: usize) -> Box<[u8]> {
         self.value_bytes -= self.images[number].len();
         std::mem::take(&mut self.images[number])
     }
 
-    fn decode<'a>(&self, number: usize, bytes: &'a [u8]) -> Image<'a> {
+    pub(crate) fn decode<'a>(&self, number: usize, bytes: &'a [u8]) -> Image<'a> {
         let mut image = Image::decode(bytes, self.slot_count);
         if image.old.presence == Presence::Unknown && Some(number) < self.final_count {
             image.old.presence = Presence::Absent;
@@ -377,7 +383,7 @@ impl NetRows {
         image
     }
 
-    fn store(&mut self, number: usize, image: &Image<'_>) {
+    pub(crate) fn store(&mut self, number: usize, image: &Image<'_>) {
         self.buffer.clear();
         image.encode(&mut self.buffer);
         self.value_bytes += self.buffer.len();

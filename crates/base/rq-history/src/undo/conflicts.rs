@@ -81,6 +81,8 @@ pub(super) struct Conflicts {
     pub(super) rows: BTreeMap<usize, Conflict>,
     /// The rows whose groups are not skipped yet.
     unsettled: Vec<usize>,
+    /// Whether only net changes follow. An update of those needs no entry in `keys`.
+    pub(super) has_all_later_changes: bool,
 }
 
 impl Conflicts {
@@ -113,7 +115,10 @@ impl Conflicts {
         });
         let new_key = footprint.new_key.filter(|key| Some(*key) != footprint.old_key);
         let mut is_inserted = footprint.old_key.is_none();
-        for (position, key) in footprint.old_key.into_iter().chain(new_key).enumerate() {
+        let old_key = footprint
+            .old_key
+            .filter(|key| !self.has_all_later_changes || Some(*key) != footprint.new_key);
+        for (position, key) in old_key.into_iter().chain(new_key).enumerate() {
             let state = self
                 .keys
                 .entry(key)

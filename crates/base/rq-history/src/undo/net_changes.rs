@@ -21,9 +21,6 @@ use crate::{
     row::{Cell, Change, Operation, Table},
 };
 
-/// How many rows are chosen between two checks of the memory.
-const ROWS_PER_CHECK: usize = 64;
-
 /// The values that a table gets back without any risk of a conflict.
 #[derive(Debug, Default)]
 pub(super) struct RestoredValues {
@@ -94,6 +91,7 @@ impl Planner {
     }
 
     pub(super) fn choose_net_changes(&mut self) {
+        self.conflicts.has_all_later_changes = true;
         self.conflicts.lost_parents.extend(self.later.lost_parents.keys());
         let tables = &self.selection.migration.tables;
         let mut numbers: Vec<_> =
@@ -110,7 +108,7 @@ impl Planner {
                         format!("the migration cannot be undone, because it {obstacle}").into(),
                     );
                 } else {
-                    self.choose_rows(&target, &rows);
+                    self.choose_rows(&target, &mut rows);
                     self.warn_of_lasting_losses(&target, &rows);
                 }
             }
@@ -173,22 +171,28 @@ impl Planner {
     }
 
     /// The undo runs backward. So it deletes first and inserts last, which keeps unique values free.
-    fn choose_rows(&mut self, target: &Target<'_>, rows: &NetRows) {
+    fn choose_rows(&mut self, target: &Target<'_>, rows: &mut NetRows) {
         let is_unmatched = target.migrated.is_unmatched;
         // A rollback discards the rows of an unmatched table without naming them.
         let discards = is_unmatched && self.selection.goal == Goal::Rollback;
         for operation in [Operation::Delete, Operation::Update, Operation::Insert] {
-            let images = rows.images_where(|[is_old, is_new]| match operation {
+            let is_wanted = |[is_old, is_new]: [bool; 2]| match operation {
                 Operation::Delete => is_old && (is_unmatched || !is_new),
                 Operation::Update => is_old && is_new && !is_unmatched,
                 Operation::Insert => is_new && (is_unmatched || !is_old) && !discards,
-            });
-            for (count, (number, image)) in images.enumerate() {
-                let is_large = rows.row_bytes(number) > 64 << 10;
-                if (is_large || count % ROWS_PER_CHECK == 0)
-                    && !self.has_memory_for(rows.memory_bytes())
-                {
+            };
+            for number in 0..rows.count() {
+                if !is_wanted(rows.versions(number)) {
+                    continue;
+                }
+                // The memory of the net rows shrinks as that of the changes grows.
+                let bytes = rows.take(number);
+                if !self.has_memory_for(rows.memory_bytes() + 2 * bytes.len()) {
                     return;
+                }
+                let image = rows.decode(number, &bytes);
+                if is_unmatched && !discards {
+                    rows.store(number, &image);
                 }
                 let conflict = rows.conflicts.get(&number).filter(|_| !is_unmatched);
                 let cells = match operation {
