@@ -88,6 +88,17 @@ impl SchemaModel {
             Some("INSERT") => format!("INSERT INTO {quoted} DEFAULT VALUES"),
             Some("UPDATE") => {
                 self.compile(&format!("SELECT * FROM {quoted}"))?;
+                // SQLite accepts a missing column after UPDATE OF, and never fires for it.
+                let header = tokens(sql).take_while(|token| !token.is_word("ON"));
+                let names = header
+                    .skip_while(|token| !token.is_word("UPDATE"))
+                    .filter_map(|token| token.name());
+                for column in names.skip(2) {
+                    self.compile(&format!(
+                        "SELECT {quoted}.{} FROM {quoted}",
+                        quote_identifier(&column)
+                    ))?;
+                }
                 let query = r#"SELECT group_concat(format('"%w" = NULL', name)) FROM pragma_table_info(?1)"#;
                 let assignments: String = self.0.query_row(query, [table], |row| row.get(0))?;
                 format!("UPDATE {quoted} SET {assignments}")

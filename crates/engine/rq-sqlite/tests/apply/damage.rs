@@ -191,6 +191,8 @@ fn lost_and_broken_objects_are_found() {
         ("DROP TABLE log", "broken audit; broken v"),
         ("ALTER TABLE log ADD b", "broken audit"),
         ("CREATE VIEW w AS SELECT missing FROM t", "broken w"),
+        ("CREATE TRIGGER idle AFTER UPDATE OF a, gone ON t BEGIN SELECT 1; END", "broken idle"),
+        ("CREATE TRIGGER busy AFTER UPDATE OF a, [b] ON t BEGIN SELECT 1; END", ""),
         ("DROP TABLE p", "broken child"),
         ("ALTER TABLE note RENAME body TO text", "broken search"),
         ("UPDATE schema_migrations SET version = 2", ""),
@@ -199,6 +201,9 @@ fn lost_and_broken_objects_are_found() {
         assert_eq!(findings(schema, script), expected, "{script}");
     }
     assert_eq!(findings("CREATE VIEW v AS SELECT * FROM missing", "CREATE TABLE t (a)"), "");
+    let generated = "CREATE TABLE t (a, twice AS (a * 2))";
+    assert!(findings(generated, "ALTER TABLE t DROP twice").starts_with("twice AS"));
+    assert_eq!(findings(generated, "ALTER TABLE t RENAME twice TO double"), "");
 }
 
 #[test]

@@ -151,7 +151,23 @@ impl KeptTable<'_> {
             }
         }
         for column in &old.columns {
-            let Some(successor) = new.column(self.new_name(&column.name)) else { continue };
+            let Some(successor) = new.column(self.new_name(&column.name)) else {
+                // The values of a generated column are not compared, so only its expression shows a rename.
+                if let Some(expression) = &column.generated_as
+                    && !new
+                        .columns
+                        .iter()
+                        .flat_map(|other| &other.generated_as)
+                        .any(|other| self.is_same_expression(expression, other))
+                {
+                    add(
+                        None,
+                        vec![column.name.clone()],
+                        format!("{} AS {}", column.name, single_line(expression)),
+                    );
+                }
+                continue;
+            };
             let mut clauses = self.lost_clauses(column, successor);
             // A column that was copied before it was changed still has its own constraints.
             if let Some(namesake) = new.column(&column.name) {
