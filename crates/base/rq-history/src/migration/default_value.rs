@@ -47,8 +47,9 @@ fn number(text: &str) -> Option<Value> {
     text.parse().ok().filter(|real: &f64| real.is_finite()).map(Value::Real)
 }
 
+/// The value that a column with this affinity stores.
 #[expect(clippy::cast_possible_truncation, reason = "the number is whole and within range")]
-fn with_affinity(value: Value, affinity: Affinity) -> Value {
+pub(crate) fn with_affinity(value: Value, affinity: Affinity) -> Value {
     match (value, affinity) {
         (Value::Integer(integer), Affinity::Text) => Value::text(integer.to_string()),
         (Value::Real(real), Affinity::Text) => Value::text(format!("{real:?}")),

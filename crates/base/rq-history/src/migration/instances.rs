@@ -149,6 +149,7 @@ impl Instances {
     /// The version of another instance whose place a version takes.
     fn replaced_version(&self, number: usize) -> Option<usize> {
         let version = &self.versions[number];
+        let created = self.instances[version.instance].created.moment;
         let own_root = self.root(version.instance);
         let is_established =
             |root: usize| self.instances[root].created.phase != version.since.phase;
@@ -159,7 +160,11 @@ impl Instances {
         earlier.find(|other| {
             let instance = &self.instances[self.versions[*other].instance];
             let root = self.root(self.versions[*other].instance);
+            // A rebuild often moves the old table to a name that a scratch table has had.
+            let has_coexisted = instance.created.moment < created
+                && instance.dropped.is_none_or(|dropped| created < dropped.moment);
             *other >= instance.takeover
+                && (has_coexisted || created == version.since.moment || is_established(root))
                 && instance.successor.is_none()
                 && instance.dropped.is_some_and(|dropped| dropped.phase <= version.since.phase)
                 && root != own_root

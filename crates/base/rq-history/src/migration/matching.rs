@@ -15,20 +15,26 @@ use crate::row::{KeyHash, is_identical};
 pub(super) fn renamed_slots(table: &MigratedTable, rows: &NetRows) -> Vec<(usize, usize)> {
     let mut added = table.added_slots();
     added.retain(|slot| !rows.written_slots.contains(slot));
-    // The flag says that a value other than the default has arrived. Two unrelated columns can
-    // have their default in all rows.
+    // The flag says that the values are no coincidence. Two unrelated columns can have the same
+    // constant in all rows.
     let mut pairs: Vec<(usize, usize, bool)> = Vec::new();
     for old in table.dropped_slots() {
         pairs.extend(added.iter().map(|new| (old, *new, false)));
     }
-    for image in settled(rows).filter(|image| image.old.exists() && image.new.exists()) {
+    let kept_rows = || settled(rows).filter(|image| image.old.exists() && image.new.exists());
+    let (first_row, has_one_row) = (kept_rows().next(), kept_rows().nth(1).is_none());
+    for image in kept_rows() {
         if pairs.is_empty() {
             break;
         }
         pairs.retain_mut(|(old, new, has_evidence)| {
             let Some(value) = image.old.values[*old] else { return true };
             let default = table.slots[*new].default.as_ref().map(Value::as_ref);
-            *has_evidence |= default != Some(value);
+            let first = first_row.as_ref().and_then(|row| row.old.values[*old]);
+            let is_usual = default == Some(value)
+                || matches!(value, ValueRef::Null | ValueRef::Integer(0 | 1) | ValueRef::Text(b""));
+            *has_evidence |=
+                first.is_some_and(|first| first != value) || (has_one_row && !is_usual);
             image.new_value(&table.slots, *new).is_some_and(|arrived| is_identical(value, arrived))
         });
     }
@@ -95,6 +101,23 @@ impl MigratedTable {
         let new_rows = rows.images_where(|[_, is_new]| is_new).map(|(_, image)| image);
         new_rows.filter(move |image| !originals.contains(&values_hash(&image.new, &slots)))
     }
+}
+
+/// Whether a copy has converted all values of a row, so that only the key says which row it was.
+pub(super) fn is_unrecognizable(table: &MigratedTable, image: &Image<'_>) -> bool {
+    let mut slots = table.surviving_slots();
+    slots.retain(|slot| !table.key.contains(slot));
+    let [old, new] = [&image.old, &image.new].map(|half| -> Vec<_> {
+        slots
+            .iter()
+            .filter_map(|slot| half.values[*slot])
+            .filter(|value| *value != ValueRef::Null)
+            .collect()
+    });
+    table.is_replaced()
+        && !old.is_empty()
+        && !new.is_empty()
+        && !old.iter().any(|value| new.contains(value))
 }
 
 fn has_moved_values(rows: &NetRows, slots: &[usize]) -> bool {

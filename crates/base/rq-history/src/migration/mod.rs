@@ -11,7 +11,7 @@
 //!    migration. `matching` compares them, to find renamed columns and renumbered rows.
 //! 5. `losses` says which rows and values are gone, and `list` adds that to a list of writes.
 
-mod default_value;
+pub(crate) mod default_value;
 pub(crate) mod definitions;
 mod description;
 pub(crate) mod image;

@@ -56,6 +56,7 @@ pub(crate) enum NetConflict {
     ValuesSet(Vec<OverwrittenValue>),
     InsertedRowUpdated(WriteId),
     KeyReused(WriteId),
+    RowRemoved(WriteId),
 }
 
 /// A value that both the migration and a later write have changed.
@@ -252,7 +253,12 @@ impl NetRows {
         if from != to {
             self.move_row(from, to, Sides { is_old: true, is_new: false }, Some(write));
         } else if change.operation == Operation::Insert {
-            self.displace_old_version(to, Some(write));
+            self.displace_old_version(to, Some(NetConflict::KeyReused(write)));
+        } else if change.operation == Operation::Delete
+            && self.final_count.is_some()
+            && matching::is_unrecognizable(table, &self.decode(to, &self.images[to]))
+        {
+            self.displace_old_version(to, Some(NetConflict::RowRemoved(write)));
         }
         let bytes = self.take(to);
         let mut image = self.decode(to, &bytes);
@@ -309,7 +315,7 @@ impl NetRows {
     /// Gives some versions of a row another key. `write` is the cause, unless that is the migration.
     fn move_row(&mut self, from: usize, to: usize, sides: Sides, write: Option<WriteId>) {
         if sides.is_old {
-            self.displace_old_version(to, write);
+            self.displace_old_version(to, write.map(NetConflict::KeyReused));
             if let Some(conflict) = self.conflicts.remove(&from) {
                 self.conflicts.insert(to, conflict);
             }
@@ -330,7 +336,7 @@ impl NetRows {
     }
 
     /// Frees a key for another row. An old version that has the key becomes a row of its own.
-    fn displace_old_version(&mut self, number: usize, write: Option<WriteId>) {
+    fn displace_old_version(&mut self, number: usize, conflict: Option<NetConflict>) {
         if !Image::versions(&self.images[number])[0] {
             return;
         }
@@ -341,7 +347,7 @@ impl NetRows {
         image.old.take();
         image.is_removed = false;
         self.store(number, &image);
-        let conflict = write.map(NetConflict::KeyReused).or(self.conflicts.remove(&number));
+        let conflict = conflict.or(self.conflicts.remove(&number));
         self.conflicts.extend(conflict.map(|conflict| (self.images.len(), conflict)));
         self.images.push(Box::default());
         self.store(self.images.len() - 1, &displaced);

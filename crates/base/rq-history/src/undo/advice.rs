@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use rq_sql::token::{Token, tokens};
+use rq_sql::{
+    schema::is_migration_journal,
+    token::{Token, tokens},
+};
 
 use crate::{
     WriteId,
@@ -160,8 +163,15 @@ async fn complete(
 ) -> Option<Way> {
     for _ in 0..PLANS_MAX {
         let report = plan(&request).await?;
+        // The journal must stay true: its rows are never skipped, and go with all their statements.
+        let journal = report.tables.iter().find(|(name, _)| is_migration_journal(name));
+        if journal.is_some() && add_writes(&mut request, &report.related_writes) {
+            continue;
+        }
         if report.outcome == UndoOutcome::Planned {
-            return report.stale_indexes.is_empty().then_some(Way { purpose, request, report });
+            let is_safe = report.stale_indexes.is_empty()
+                && journal.is_none_or(|(_, plan)| plan.conflicts == 0);
+            return is_safe.then_some(Way { purpose, request, report });
         }
         if !amend(&mut request, &report) {
             break;

@@ -53,7 +53,7 @@ pub struct Step {
     #[prost(string, tag = "1")]
     pub table: String,
     /// What to do.
-    #[prost(oneof = "Action", tags = "2, 3, 4, 5")]
+    #[prost(oneof = "Action", tags = "2, 3, 4, 5, 6")]
     pub action: Option<Action>,
 }
 
@@ -72,6 +72,9 @@ pub enum Action {
     /// Creates the table, and fills it from another one.
     #[prost(message, boxed, tag = "5")]
     Rebuild(Box<TableCopy>),
+    /// Drops the triggers of the table, and gives it this name.
+    #[prost(string, tag = "6")]
+    Rename(String),
 }
 
 /// How a table is rebuilt. The entry's changes to the table are made while its rows are copied.

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     WriteId,
     document::{SchemaConflict, literal, to_json},
-    migration::{MigratedTable, Placement, Storage},
+    migration::{MigratedTable, Placement, Storage, definitions::table_definition},
     row::{Change, Operation, Side},
 };
 
@@ -50,7 +50,10 @@ pub(super) struct LaterChanges {
     /// By the position in the schema: the writes to a table, and those that refer to its rows.
     pub(super) written: BTreeMap<usize, Culprits>,
     referring: BTreeMap<usize, Culprits>,
-    with_inserts: BTreeSet<usize>,
+    /// The tables and columns in which values were inserted or set.
+    filled_columns: BTreeSet<(usize, usize)>,
+    /// The net changes that bring back what other writes did between a copy and its `DROP`.
+    pub(super) concurrent_changes: BTreeSet<usize>,
     /// Whether the keys below are collected. Net changes need them, because they are chosen last.
     pub(super) tracks_keys: bool,
     pub(super) new_parents: HashMap<u64, WriteId>,
@@ -134,9 +137,11 @@ impl LaterChanges {
         footprint: &Footprint,
     ) {
         self.written.entry(change.table).or_default().add(write);
-        if change.operation == Operation::Insert {
-            self.with_inserts.insert(change.table);
-        }
+        let filled = change
+            .cells
+            .iter()
+            .filter(|cell| change.operation == Operation::Insert || cell.differs());
+        self.filled_columns.extend(filled.map(|cell| (change.table, cell.column)));
         if !self.tracks_keys {
             return;
         }
@@ -184,6 +189,7 @@ impl Planner {
         let mut names = self.selection.overview.names.iter();
         if self.selection.goal != Goal::Rows || names.any(|name| is_migration_journal(name)) {
             self.warn_of_conversions();
+            self.warn_of_later_migrations();
         }
         if self.selection.goal == Goal::Rollback {
             self.warn_of_idle_triggers();
@@ -265,11 +271,30 @@ impl Planner {
             } else {
                 format!(" after {}", culprits.subject())
             };
+            let remedy = match self.required_dropped_column(&name) {
+                Some(column) => format!(
+                    "Add the column {column} again, fill it in the later rows, and undo that ALTER TABLE together with the migration"
+                ),
+                None => "Correct that row, and undo again".to_owned(),
+            };
             let reason = format!(
-                "{row} of {name} does not fit the old definition{cause}: {reason}. Correct that row, and undo again"
+                "{row} of {name} does not fit the old definition{cause}: {reason}. {remedy}"
             );
             self.add_schema_conflict(&culprits, reason, false);
         }
+    }
+
+    /// A column that comes back, and for which later rows have no value.
+    fn required_dropped_column(&self, name: &str) -> Option<String> {
+        let table = self.selection.rolled_back(name)?;
+        let definition = table_definition(&self.selection.migration.definitions.before, name)?;
+        let mut dropped = table
+            .dropped_slots()
+            .into_iter()
+            .filter_map(|slot| definition.column(&table.slots[slot].name));
+        dropped
+            .find(|column| column.is_not_null && column.default.is_none())
+            .map(|column| column.name.clone())
     }
 
     /// An unmatched table is replaced as a whole, so a skipped row would be lost.
@@ -315,15 +340,31 @@ impl Planner {
         checks.filter(|(_, keys)| !keys.is_empty()).collect()
     }
 
+    fn warn_of_later_migrations(&mut self) {
+        for (table, writes) in &self.later.written {
+            let journal = &self.schema.tables[*table].name;
+            if is_migration_journal(journal) {
+                self.selection.warn(format!(
+                    "{} later changed the journal {journal}; unless later migrations are undone too, the tool may not run this one again",
+                    writes.subject()
+                ));
+            }
+        }
+    }
+
     fn warn_of_conversions(&mut self) {
-        if self.later.with_inserts.is_empty() {
+        if self.later.filled_columns.is_empty() {
             return;
         }
         let mut converted = BTreeSet::new();
-        for number in 0..self.changes.count() {
+        for number in (0..self.changes.count())
+            .filter(|number| !self.later.concurrent_changes.contains(number))
+        {
             let change = self.changes.get(number, &self.schema);
-            for cell in
-                change.cells.iter().filter(|_| self.later.with_inserts.contains(&change.table))
+            for cell in change
+                .cells
+                .iter()
+                .filter(|cell| self.later.filled_columns.contains(&(change.table, cell.column)))
             {
                 if cell.differs() && ![cell.before, cell.after].contains(&ValueRef::Null) {
                     converted.insert((change.table, cell.column));
@@ -332,8 +373,11 @@ impl Planner {
         }
         for (table, column) in converted {
             let table = &self.schema.tables[table];
+            if is_migration_journal(&table.name) {
+                continue;
+            }
             self.selection.warn(format!(
-                "the migration converted the values of {}.{}, and rows were inserted since; those rows keep their values, so check them",
+                "the migration converted the values of {}.{}, and later writes have inserted or set others; those stay, so check them",
                 table.name, table.columns[column].name
             ));
         }

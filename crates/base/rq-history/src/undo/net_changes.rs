@@ -1,6 +1,6 @@
 //! Turns the net rows of migrated tables into chosen changes, once all later writes are known.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, mem::discriminant, sync::Arc};
 
 use rq_sql::ValueRef;
 
@@ -14,11 +14,12 @@ use crate::{
     landmarks::renumbered,
     migration::{
         MigratedTable, Storage,
+        default_value::with_affinity,
         definitions::table_definition,
         image::{Half, Image},
         net::{NetConflict, NetRows},
     },
-    row::{Cell, Change, Operation, Table},
+    row::{Cell, Change, Operation, Side, Table},
 };
 
 /// The values that a table gets back without any risk of a conflict.
@@ -39,6 +40,8 @@ struct Target<'a> {
     migrated: &'a MigratedTable,
     position: usize,
     table: Table,
+    /// The side of the migration whose definition `table` has.
+    side: Side,
     /// The columns that are not generated, in their order.
     columns: Vec<TargetColumn>,
 }
@@ -144,7 +147,7 @@ impl Planner {
             });
         }
         columns.sort_by_key(|column| column.position);
-        Some(Target { migrated, position, table: table.clone(), columns })
+        Some(Target { migrated, position, table: table.clone(), side, columns })
     }
 
     /// Why the net changes cannot be reverted. The text completes a sentence about the migration.
@@ -205,6 +208,9 @@ impl Planner {
                     operation != Operation::Update || change.cells.iter().any(Cell::differs);
                 self.restore_values(target, &image, operation, is_chosen);
                 if is_chosen {
+                    self.later
+                        .concurrent_changes
+                        .extend(image.is_concurrent.then(|| self.changes.count()));
                     self.choose_net_change(
                         change,
                         image.since,
@@ -362,6 +368,15 @@ impl Target<'_> {
             let after =
                 slot.after.and(image.new_value(slots, column.slot)).unwrap_or(ValueRef::Null);
             let mut cell = Cell { column: column.position, before, after };
+            // If today's type stays, it would convert the old value again.
+            let affinity = self.table.columns[column.position].affinity();
+            if self.side == Side::After
+                && after != ValueRef::Null
+                && discriminant(&before) != discriminant(&after)
+                && with_affinity(before.to_owned(), affinity).as_ref() == after
+            {
+                cell.before = after;
+            }
             if let Some(NetConflict::ValuesSet(values)) = conflict
                 && let Some(value) = values.iter().find(|value| value.slot == column.slot)
                 && !self.table.identifies_rows(column.position)
@@ -382,6 +397,7 @@ impl Target<'_> {
                 return Some((Cause::InsertedRowUpdated, *write));
             }
             NetConflict::KeyReused(write) => return Some((Cause::KeyReused, *write)),
+            NetConflict::RowRemoved(write) => return Some((Cause::RowRemoved, *write)),
             NetConflict::ValuesSet(values) => values,
         };
         let (mut columns, mut write) = (Vec::new(), None);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rq_sql::{Value, ValueRef};
+use rq_sql::{Value, ValueRef, schema::is_migration_journal};
 
 use super::{
     conflicts::{Cause, Conflict},
@@ -71,6 +71,15 @@ impl Planner {
         let tables = self.table_plans();
         let advice =
             conflicts.iter().find_map(|conflict| self.advise_on_partial_undo(conflict.write?));
+        // A later migration has changed the journal's row. Skipping it would leave the journal wrong.
+        for (number, conflict) in &self.conflicts.rows {
+            let table = &self.schema.tables[self.changes.get(*number, &self.schema).table];
+            if let Some(write) =
+                conflict.write.as_ref().filter(|_| is_migration_journal(&table.name))
+            {
+                self.selection.report.required_writes.push(write.id);
+            }
+        }
         if entry.is_none() {
             skipped_rows = Vec::new();
         }

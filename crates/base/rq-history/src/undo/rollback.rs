@@ -299,8 +299,5 @@ fn drop_table(name: &str) -> Step {
 }
 
 fn rename(old: &str, new: &str) -> Step {
-    Step::run(
-        old,
-        format!("ALTER TABLE main.{} RENAME TO {}", quote_identifier(old), quote_identifier(new)),
-    )
+    Step::new(old, Action::Rename(new.to_owned()))
 }

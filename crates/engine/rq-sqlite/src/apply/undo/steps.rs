@@ -5,14 +5,15 @@ use rq_history::{
     Note, NoteKind,
     undo::{Action, Misfit, Step, TrialResult, UndoEntry},
 };
-use rq_sql::{ValueRef, classify::begins_with, quote_identifier};
-use rusqlite::{config::DbConfig, ffi};
+use rq_sql::{ValueRef, quote_identifier};
+use rusqlite::ffi;
 
 use super::{compile, define, execute, malformed, rebuild, watch};
 use crate::{
     apply::facts::{Schema, StatementFacts},
     apply::history::catalog::{Catalog, HeaderField},
     apply::session::WriterConnection,
+    connection::name_at,
     error::SqliteError,
     statement::{pragma::Writable, prepared::PreparedStatement},
 };
@@ -61,19 +62,25 @@ fn run_step(
     let table = &step.table;
     let mut notes = Vec::new();
     match step.action.as_ref().ok_or_else(|| malformed("a step has no action"))? {
-        Action::Run(sql) if begins_with(sql, &["alter"]) => {
-            // In this mode, a rename leaves the foreign keys and views that name the table alone.
-            let legacy_mode = DbConfig::SQLITE_DBCONFIG_LEGACY_ALTER_TABLE;
-            session.connection().set_db_config(legacy_mode, true)?;
-            let outcome = define(session, sql);
-            session.connection().set_db_config(legacy_mode, false)?;
-            notes = outcome?;
-            session.reload_schema()?;
+        Action::Rename(name) => {
+            let triggers = "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
+            let names: Vec<String> = session
+                .connection()
+                .prepare(triggers)?
+                .query_map([table], |row| name_at(row, 0))?
+                .collect::<Result<_, _>>()?;
+            for trigger in names {
+                define(session, &format!("DROP TRIGGER main.{}", quote_identifier(&trigger)))?;
+            }
+            let clause = format!("RENAME TO {}", quote_identifier(name));
+            notes =
+                edit_schema(session, table, None, |session| alter_alone(session, table, &clause))?;
         }
         Action::Run(sql) => notes = define(session, sql)?,
         Action::DropColumn(column) => {
+            let clause = format!("DROP COLUMN {}", quote_identifier(column));
             notes = edit_schema(session, table, Some(column), |session| {
-                drop_column(session, table, column)
+                alter_alone(session, table, &clause)
             })?;
         }
         Action::Redefine(sql) => {
@@ -129,14 +136,15 @@ fn edit_schema(
     })
 }
 
-/// With a writable schema, SQLite tolerates broken views and triggers. It still rewrites the
-/// double-quoted strings of all definitions, which this reverses.
-fn drop_column(
+/// Runs an `ALTER TABLE`, and reverses what SQLite does to other definitions: it rewrites the
+/// table's name and all double-quoted strings. With a writable schema, it tolerates broken views.
+fn alter_alone(
     session: &mut WriterConnection,
     table: &str,
-    column: &str,
+    clause: &str,
 ) -> Result<(), SqliteError> {
-    let query = "SELECT rowid, sql FROM main.sqlite_schema WHERE instr(sql, '\"') AND (type <> 'table' OR name <> ?)";
+    let query =
+        "SELECT rowid, sql, tbl_name FROM main.sqlite_schema WHERE type <> 'table' OR name <> ?";
     let mut others = PreparedStatement::internal(session.connection(), query)?;
     others.bind(1, ValueRef::Text(table.as_bytes()))?;
     let mut definitions = Vec::new();
@@ -144,9 +152,11 @@ fn drop_column(
         definitions.push(others.owned_row());
     }
     drop(others);
-    let [table, column] = [table, column].map(quote_identifier);
-    execute(&mut compile(session, &format!("ALTER TABLE main.{table} DROP COLUMN {column}"))?, [])?;
-    let update = "UPDATE main.sqlite_schema SET sql = ?2 WHERE rowid = ?1 AND sql <> ?2";
+    let table = quote_identifier(table);
+    execute(&mut compile(session, &format!("ALTER TABLE main.{table} {clause}"))?, [])?;
+    // The indexes and shadow tables of a renamed table keep their new text.
+    let update =
+        "UPDATE main.sqlite_schema SET sql = ?2 WHERE rowid = ?1 AND sql <> ?2 AND tbl_name = ?3";
     let mut restore = PreparedStatement::internal(session.connection(), update)?;
     for definition in definitions {
         execute(&mut restore, definition.iter().map(rq_sql::Value::as_ref))?;

@@ -3,9 +3,10 @@
 use super::{oracle::Subject as _, recorded::RecordedEngine};
 
 const SCHEMA: &str = r#"
-    CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL CHECK (name <> "nobody"), phone TEXT, zip INT);
+    CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL CHECK ("users".name <> "nobody"), phone TEXT, zip INT);
     CREATE TABLE posts (id INTEGER PRIMARY KEY, author REFERENCES users ON DELETE CASCADE, title DEFAULT 'untitled', size AS (1) STORED);
     CREATE TABLE tags (post NOT NULL, tag NOT NULL, note); CREATE UNIQUE INDEX tagged ON tags (post, tag);
+    CREATE INDEX by_title ON posts (id) WHERE posts.id > 1;
     CREATE TABLE log (line, level); CREATE TABLE alembic_version (version_num PRIMARY KEY);
     CREATE VIEW lines AS SELECT 1 AS line; CREATE TRIGGER ignored INSTEAD OF INSERT ON lines BEGIN SELECT 1; END;
     CREATE TRIGGER greet AFTER INSERT ON users BEGIN SELECT new.name; END;
@@ -159,12 +160,16 @@ fn later_rows_must_fit_the_old_definition() {
     ] {
         check(&loose, later, words, &[]);
     }
-    check(
+    let mut engine = check(
         &new_users("phone, zip", "id, phone, zip"),
         "INSERT INTO users (id) VALUES (3)",
-        "users.name",
+        "Add the column name again",
         &[COPY],
     );
+    let added = engine.write("ALTER TABLE users ADD name");
+    engine.write("UPDATE users SET name = 'eve' WHERE id = 3");
+    engine.undo(&format!("2.1 {added}"));
+    assert_eq!(engine.texts("SELECT name FROM users"), ["ada", "bob", "eve"]);
     let unlinked = rebuild("posts", "id INTEGER PRIMARY KEY, author, title", "id, author, title");
     check(&unlinked, "DELETE FROM users", "missing row of users", &[]);
     let mut engine = check(
@@ -362,4 +367,37 @@ fn a_plan_and_its_undo_have_the_same_limits() {
             assert!(engine.undo(&id).id.is_some());
         }
     }
+}
+
+#[test]
+fn values_that_prove_nothing_match_no_column_and_no_row() {
+    let mut engine = engine();
+    engine.write("UPDATE users SET zip = 0");
+    let id = engine
+        .write("ALTER TABLE users DROP zip; ALTER TABLE users ADD paid; UPDATE users SET paid = 0");
+    engine.write("UPDATE users SET paid = 1");
+    assert!(engine.undo(&id).text.contains("users.paid, which the migration added"));
+    let converted = new_users("name", "3 - id, upper(name)");
+    check(
+        &converted,
+        "DELETE FROM users WHERE name = 'ADA'",
+        "later deleted the row",
+        &["M --skip-conflicts", COPY],
+    );
+}
+
+#[test]
+fn a_conversion_is_reported_where_it_stays() {
+    let converted = "ALTER TABLE posts RENAME title TO caps; UPDATE posts SET caps = upper(caps)";
+    check(converted, "UPDATE posts SET caps = 'LATER' WHERE id = 2", "converted the values", &[]);
+    let mut engine = engine();
+    let id = engine.write(&new_users("name, phone, zip TEXT", "*"));
+    assert!(engine.undo(&format!("{id} --table users")).text.contains("nothing_to_undo"));
+}
+
+#[test]
+fn no_advice_leaves_the_journal_wrong() {
+    let [first, second] = [("ALTER TABLE users DROP zip", 2), ("CREATE TABLE t (x)", 3)]
+        .map(|(sql, version)| format!("{sql}; UPDATE alembic_version SET version_num = {version}"));
+    check(&first, &second, "write L later changed the journal", &["M L", COPY]);
 }

@@ -331,8 +331,8 @@ impl<S: Subject> Run<'_, S> {
                 format!("ALTER TABLE {name} RENAME TO {fresh}")
             }
             1 => {
-                table.columns[position].name.clone_from(&fresh);
-                format!("ALTER TABLE {name} RENAME {column} TO {fresh}")
+                table.columns[position].name = format!("renamed{fresh}");
+                format!("ALTER TABLE {name} RENAME {column} TO renamed{fresh}")
             }
             2 | 3 if has_several => {
                 table.columns.remove(position);
@@ -452,8 +452,7 @@ impl<S: Subject> Run<'_, S> {
                 return false;
             }
             // A rename shows only in the values, and may pass for a dropped and an added column.
-            is_comparable &= !(result.text.contains("dropped column renamed")
-                || result.text.contains("renamed column") && result.text.contains("added column"));
+            is_comparable &= !result.text.contains("dropped column renamed");
         }
         let mut contents = self.migrated.contents();
         contents.retain(|line| !line.contains("_set_aside"));

@@ -79,7 +79,7 @@ pub(super) fn migration_list(writes: &[WriteDocument]) -> String {
         lines.push(match write.lost.as_deref() {
             Some([]) => "  Lost: nothing".to_owned(),
             Some(losses) => format!("  Lost: {}", losses.join(", ")),
-            None => "  Lost: unknown; the rows are not recorded, or too many to compare".to_owned(),
+            None => "  Lost: unknown; the record is incomplete, or too large to compare".to_owned(),
         });
     }
     join_lines(&lines)
