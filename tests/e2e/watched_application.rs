@@ -116,15 +116,40 @@ fn spooled_changes_are_as_private_as_their_database() {
 }
 
 #[test]
-fn a_large_wal_is_truncated_once_it_is_archived() {
+fn a_large_wal_is_kept_until_the_last_process_closes_it() {
     let desk = Desk::new();
     create(&desk, &["a.db"]);
-    let application = rusqlite::Connection::open(desk.path("data/a.db")).unwrap();
-    let large = "PRAGMA busy_timeout = 60000; CREATE TABLE large AS SELECT zeroblob(20000000)";
-    application.execute_batch(large).unwrap();
+    let idle_worker = rusqlite::Connection::open(desk.path("data/a.db")).unwrap();
+    idle_worker.execute_batch("UPDATE t SET v = 1").unwrap();
+    let script = format!(
+        "PRAGMA wal_autocheckpoint = 0; CREATE TABLE large AS SELECT zeroblob(17000000);\n\
+         BEGIN IMMEDIATE;\n{COPY_FILES}\n.shell {WATCH} --once\nINSERT INTO t VALUES (2); COMMIT;"
+    );
+    fs::write(desk.path("script"), script).unwrap();
+    desk.expect(&format!("{SQLITE} data/a.db < script"), 0, "archived 1 database");
     let watcher = start(&desk, &[]);
-    wait("the WAL is kept", || desk.path("data/a.db-wal").metadata().unwrap().len() == 0);
-    application.execute_batch("UPDATE t SET v = 1").unwrap();
+    wait("the commit is not archived", || archived(&desk, "a.db") == "1,2");
+    drop(idle_worker);
+    wait("the WAL is kept", || wal_bytes(&desk) == 0);
     stop(watcher, 0);
+}
+
+#[test]
+fn a_wal_is_not_emptied_under_a_connection_that_has_yet_to_open_the_index() {
+    let desk = Desk::new();
+    create(&desk, &["a.db"]);
+    desk.ok("sqlite3 data/a.db '.dbconfig no_ckpt_on_close on' 'UPDATE t SET v = 1'");
+    let wal = fs::File::open(desk.path("data/a.db-wal")).unwrap();
+    desk.ok(&format!("{WATCH} --once"));
+    assert_ne!(wal_bytes(&desk), 0);
+    drop(wal);
+    let watcher = start(&desk, &[]);
+    wait("the WAL is kept", || wal_bytes(&desk) == 0);
+    stop(watcher, 0);
+    assert_eq!(desk.ok("sqlite3 data/a.db 'SELECT v FROM t'"), "1");
     assert_eq!(archived(&desk, "a.db"), "1");
+}
+
+fn wal_bytes(desk: &Desk) -> u64 {
+    desk.path("data/a.db-wal").metadata().map_or(0, |file| file.len())
 }

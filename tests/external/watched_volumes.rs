@@ -16,6 +16,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "watched_volumes::a_small_volume", need, run: small_volume },
         Suite { name: "watched_volumes::another_user", need, run: another_user },
         Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
+        Suite { name: "watched_volumes::without_leases", need, run: without_leases },
     ]
 }
 
@@ -70,4 +71,27 @@ fn one_off_container() {
     ));
     desk.ok("rqctl restore run vault --to copy/");
     assert_eq!(desk.ok("sqlite3 copy/a.db 'SELECT v FROM t'"), "2");
+}
+
+/// Without these capabilities, root gets no lease on the files of another user.
+fn without_leases() {
+    let desk = Desk::new();
+    let watch = format!("setpriv --bounding-set -lease,-setuid {WATCH}");
+    desk.ok(&format!(
+        "mkdir data; sqlite3 data/a.db {CREATE}; chown 1234 data/a.db; cp -a data old"
+    ));
+    let script = "UPDATE t SET v = 2;\n\
+        .shell until grep -qs '\"time\"' vault/a.db/rq/proof.json; do sleep 0.1; done\n\
+        BEGIN IMMEDIATE; SELECT length(readfile('data/a.db')), length(readfile('data/a.db-shm'));\n\
+        .shell sleep 2\n\
+        UPDATE t SET v = 3; COMMIT;";
+    fs::write(desk.path("script"), script).unwrap();
+    desk.ok(&format!("{watch} -- timeout 120 {SQLITE} data/a.db < script"));
+    desk.ok("test -s data/a.db-wal; rqctl restore run vault --to copy/");
+    assert_eq!(desk.ok("sqlite3 copy/a.db 'SELECT v FROM t'"), "3");
+
+    let start =
+        format!("{watch} --if-stale restore -- {SQLITE} data/a.db \"SELECT 'v' || v FROM t\"");
+    desk.expect(&format!("rm -r data; mv old data; {start}"), 11, "may have it open");
+    desk.expect(&format!("mv data/a.db* .; {start}"), 0, "v3");
 }

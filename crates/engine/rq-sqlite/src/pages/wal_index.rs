@@ -7,7 +7,7 @@ use std::{
     io,
     os::{
         fd::AsRawFd as _,
-        unix::fs::{FileExt as _, MetadataExt as _},
+        unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
     },
     path::Path,
     sync::{Arc, Mutex},
@@ -44,35 +44,55 @@ pub(super) struct WalIndex(Arc<File>);
 ///
 /// If SQLite finds no lock on the index, it truncates the file, and a process that has mapped the
 /// index but lost its locks dies of SIGBUS. The pin is a lock that SQLite takes for another process.
-/// An unused index of unknown age is not pinned: after a power failure, it must be rebuilt.
 pub(super) struct IndexPin {
     index: Option<WalIndex>,
     /// Whether the pin has opened the descriptor, so that no earlier connection depends on it.
     has_opened: bool,
     /// Whether the index was open when the pin was taken.
     pub(super) usage: FileUsage,
+    /// Whether the index was emptied, so that the next connection rebuilds it.
+    pub(super) is_reset: bool,
 }
 
 impl IndexPin {
-    /// Pins the index if it is in use. `is_valid` says that this process has just used the index.
-    pub(super) fn take(database: &Path, is_valid: bool) -> Self {
-        let Ok((index, has_opened)) = WalIndex::find_or_open(database) else {
-            return Self { index: None, has_opened: false, usage: FileUsage::Unused };
-        };
-        let mut usage = index.usage();
-        if usage == FileUsage::Open && !is_valid && !index.is_locked(libc::F_OFD_GETLK, USERS_LOCK)
-        {
+    /// Pins an index of unknown age. An unused index is reset first, because it may date from
+    /// before a power failure.
+    pub(super) fn take(database: &Path) -> Self {
+        let is_reset = reset_if_unused(database, None);
+        let mut pin = Self::unlocked(database, is_reset);
+        let Some(index) = &pin.index else { return pin };
+        if pin.usage == FileUsage::Open && !index.is_locked(libc::F_OFD_GETLK, USERS_LOCK) {
             // The other process may be the first user, and about to rebuild the index.
             thread::sleep(LOCKING_TIME);
-            usage = index.usage();
+            pin.usage = index.usage();
         }
-        // Rebuilding a valid index would read the whole WAL, and erase the traces of checkpoints.
-        let is_worth_keeping = is_valid && index.state().is_ok_and(|wal| wal.frames > 0);
-        if usage == FileUsage::Open || is_worth_keeping {
+        if is_reset || pin.usage == FileUsage::Open {
+            pin.lock();
+        }
+        pin
+    }
+
+    /// Pins an index that this process has just left in the state `wal`. If the WAL is completely
+    /// checkpointed and unused, both files are emptied first.
+    pub(super) fn retake(database: &Path, wal: WalState) -> Self {
+        let is_reset = wal.copied == wal.frames && reset_if_unused(database, Some(wal));
+        let pin = Self::unlocked(database, is_reset);
+        pin.lock();
+        pin
+    }
+
+    fn unlocked(database: &Path, is_reset: bool) -> Self {
+        let Ok((index, has_opened)) = WalIndex::find_or_open(database) else {
+            return Self { index: None, has_opened: false, usage: FileUsage::Unused, is_reset };
+        };
+        Self { usage: index.usage(), index: Some(index), has_opened, is_reset }
+    }
+
+    fn lock(&self) {
+        if let Some(index) = &self.index {
             // This fails only while the index is being rebuilt, for which SQLite waits.
             index.control_lock(libc::F_OFD_SETLK, libc::F_RDLCK, USERS_LOCK);
         }
-        Self { index: Some(index), has_opened, usage }
     }
 
     /// Unpins the index, and closes a descriptor that only the pin's closed connections needed.
@@ -95,6 +115,32 @@ impl Drop for IndexPin {
     fn drop(&mut self) {
         self.unpin();
     }
+}
+
+/// Empties the index unless the database is open, and returns whether it did. With `checkpointed`,
+/// the WAL must still have that state, and is emptied too.
+///
+/// SQLite opens the WAL before the index, so a lease on the WAL keeps every connection out. A
+/// `TRUNCATE` checkpoint would overlook a new transaction that has already lost its locks.
+fn reset_if_unused(database: &Path, checkpointed: Option<WalState>) -> bool {
+    let open = |suffix| {
+        let path = sibling_path(database, suffix);
+        File::options().read(true).write(true).custom_flags(libc::O_NOFOLLOW).open(path)
+    };
+    let Ok(wal) = open("-wal") else { return false };
+    let reset = || -> io::Result<bool> {
+        let index = WalIndex(Arc::new(open("-shm")?));
+        let is_deleted = wal.metadata()?.nlink() == 0;
+        if is_deleted || (checkpointed.is_some() && checkpointed != index.state().ok()) {
+            return Ok(false);
+        }
+        index.0.set_len(0)?;
+        if checkpointed.is_some_and(|state| state.frames > 0) {
+            wal.set_len(0)?;
+        }
+        Ok(true)
+    };
+    matches!(usage::while_unused(&wal, Descriptors::All, reset), Ok(Ok(true)))
 }
 
 /// The state of a WAL.

@@ -7,7 +7,7 @@
 //!
 //! The guard also keeps SQLite from removing the WAL when the other program closes the database. A file that is then
 //! copied or moved into place would be combined with that WAL, so this module empties it, and resets its index.
-//! It first disconnects, to prove that the database is not open elsewhere (`usage`).
+//! It disconnects for that, and holds a lease that keeps other connections out (`usage`).
 
 use std::{
     fs,
@@ -36,8 +36,6 @@ use crate::{
 
 /// From this many frames on the WAL is checkpointed, as SQLite does by default.
 const CHECKPOINT_FRAMES: u32 = 1000;
-/// A larger WAL file is truncated after a checkpoint. SQLite itself only reuses its space.
-const WAL_BYTES_KEPT: u64 = 16 << 20;
 /// How long a checkpoint tries to get the write lock.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 /// The pause between two tries. Short, because a busy writer leaves only short gaps.
@@ -106,8 +104,7 @@ impl WatchedDatabase {
     /// # Errors
     /// The file is missing, is not a database, or is not in WAL mode.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, PageReadError> {
-        let open =
-            OpenDatabase::new(Readers::of_file(path, scratch)?, &IndexPin::take(path, false))?;
+        let open = OpenDatabase::new(Readers::of_file(path, scratch)?, &IndexPin::take(path))?;
         Ok(Self { tracker: Tracker::new(&open.readers), open: Ok(open), replacement: None })
     }
 
@@ -144,7 +141,7 @@ impl WatchedDatabase {
                 connection::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE, readers.file().1)?;
             Ok(connection.query_row("PRAGMA journal_mode = WAL", [], |_| Ok(()))?)
         };
-        let pin = IndexPin::take(path, false);
+        let pin = IndexPin::take(path);
         let enabled = enable();
         pin.release();
         enabled.map_err(|error| error.into_local("enabling WAL mode").into())
@@ -228,14 +225,7 @@ impl WatchedDatabase {
             if !is_trusted || !is_idle || !open.may_be_abandoned() {
                 return Ok(open);
             }
-            let mut open = self.reconnect(open)?;
-            if open.usage != FileUsage::Unused {
-                open.found_in_use = Some(Instant::now());
-            } else if open.observation.wal.frames > 0 {
-                // After a failure, the next poll observes the files and tries again.
-                drop(open.empty_wal());
-            }
-            Ok(open)
+            self.empty_wal(open)
         });
         self.close_if_replaced();
     }
@@ -254,13 +244,32 @@ impl WatchedDatabase {
         self.open.as_ref().map_err(Clone::clone).and(snapshot)
     }
 
-    /// Reconnects, which shows whether the database is open elsewhere. If not, SQLite rebuilds the
-    /// index of an empty WAL. The old index would impose its size on a new file.
+    /// Checkpoints and empties the WAL, unless the database is open elsewhere.
+    fn empty_wal(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
+        let wal = open.observation.wal;
+        let mut open = self.reconnect(open)?;
+        // A transaction that has begun since the reconnection sees all of these frames, so copying
+        // them is safe even if that transaction has lost its locks.
+        if open.usage == FileUsage::Unused
+            && open.observation.wal == wal
+            && open.copy_frames().is_ok()
+            && open.observe()? < FileChange::Unexplained
+        {
+            open = self.reconnect(open)?;
+        }
+        if open.usage != FileUsage::Unused || open.observation.wal.salt == wal.salt {
+            open.found_in_use = Some(Instant::now());
+        }
+        Ok(open)
+    }
+
+    /// Reconnects, which shows whether the database is open elsewhere. If not, a checkpointed WAL
+    /// is emptied, and so is its index, which would impose its size on a new file.
     fn reconnect(&mut self, open: OpenDatabase) -> Result<OpenDatabase, PageReadError> {
         let (readers, before, change) = (open.readers.clone(), open.observation, open.change);
         let recorded = open.recorded;
         drop(open);
-        let pin = IndexPin::take(readers.file().0, true);
+        let pin = IndexPin::retake(readers.file().0, before.wal);
         let open = OpenDatabase::new(readers, &pin).map_err(|error| {
             self.replacement = Some(FileReplacement::default());
             refusal(&format!("the file may have been replaced or overwritten: {error}"))
@@ -274,6 +283,8 @@ impl WatchedDatabase {
                 open.observe()?;
                 return Ok(open);
             }
+        } else if pin.is_reset && before.has_precise_times() {
+            // The time of the database file shows whether a checkpoint has followed the reset.
         } else if before.wal.frames > 0 && open.observation.wal.salt != before.wal.salt {
             // The WAL has restarted while there was no guard.
             self.tracker = Tracker::new(&open.readers);
@@ -410,42 +421,18 @@ impl OpenDatabase {
         Ok(snapshot)
     }
 
-    /// Advances the guard, and checkpoints the WAL if it has grown large.
+    /// Advances the guard, and checkpoints the WAL if it has grown large. The file keeps its size,
+    /// because truncating it would break a transaction that has lost its locks.
     fn limit_wal(&mut self) -> Result<(), PageReadError> {
         self.advance_guard()?;
         if self.observation.wal.attempted > self.observation.wal.copied {
             // A recovered index looks like a checkpoint in progress, which would explain every change.
             self.copy_frames()?;
         }
-        let mut wal = self.readers.file().0.as_os_str().to_owned();
-        wal.push("-wal");
-        let is_large = fs::metadata(wal).is_ok_and(|file| file.len() > WAL_BYTES_KEPT);
-        if (self.frames >= CHECKPOINT_FRAMES || is_large) && self.frames != self.checkpointed {
+        if self.frames >= CHECKPOINT_FRAMES && self.frames != self.checkpointed {
             self.checkpoint()?;
         }
-        // A program that has lost its locks may be in a transaction, which needs the WAL.
-        if is_large && self.frames == self.checkpointed && self.index.has_other_user() {
-            // This never waits. It has no effect if there are new frames, which the guard keeps from being copied.
-            if checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_TRUNCATE).map_err(local)?
-                == (0, 0)
-            {
-                self.checkpointed = 0;
-            }
-        }
         Ok(())
-    }
-
-    /// Checkpoints and truncates the WAL, unless a new transaction prevents that.
-    fn empty_wal(&mut self) -> Result<(), PageReadError> {
-        self.advance_guard()?;
-        if self.change >= FileChange::Unexplained {
-            return Ok(());
-        }
-        self.copy_frames()?;
-        self.advance_guard()?;
-        checkpoint(&self.checkpointer, ffi::SQLITE_CHECKPOINT_TRUNCATE).map_err(local)?;
-        self.checkpointed = 0;
-        self.observe().map(drop)
     }
 
     fn check_integrity(&self) -> Result<(), PageReadError> {
@@ -509,7 +496,7 @@ fn read_once<T>(
     scratch: &Path,
     read: impl FnOnce(&mut PageReader) -> Result<T, PageReadError>,
 ) -> Result<T, PageReadError> {
-    let pin = IndexPin::take(path, false);
+    let pin = IndexPin::take(path);
     let result = read(&mut Readers::of_file(path, scratch)?.page_reader()?);
     pin.release();
     result

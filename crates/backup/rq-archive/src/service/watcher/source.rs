@@ -164,7 +164,7 @@ impl Source {
 
     /// Empties a WAL that no other program uses, as SQLite would have done without this process.
     pub(super) fn empty_abandoned_wal(&mut self) {
-        /// Two polls empty the WAL, and two more reset its index.
+        /// Two polls empty the WAL, and two more allow for a change in between.
         const POLLS: usize = 4;
         let Some((open, _)) = self.open.as_mut().filter(|(open, _)| open.has_abandoned_wal())
         else {
