@@ -94,4 +94,13 @@ fn without_leases() {
         format!("{watch} --if-stale restore -- {SQLITE} data/a.db \"SELECT 'v' || v FROM t\"");
     desk.expect(&format!("rm -r data; mv old data; {start}"), 11, "may have it open");
     desk.expect(&format!("mv data/a.db* .; {start}"), 0, "v3");
+
+    let script = format!(
+        "UPDATE t SET v = 4; SELECT length(readfile('data/a.db-shm')); BEGIN IMMEDIATE;\n\
+         .shell {watch} --once\n\
+         UPDATE t SET v = 5; COMMIT;"
+    );
+    fs::write(desk.path("script"), script).unwrap();
+    let application = format!("chown 1234 data/a.db*; {SQLITE} data/a.db < script");
+    desk.expect(&application, 0, "archived 1 database");
 }

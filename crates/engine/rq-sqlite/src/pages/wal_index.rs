@@ -66,7 +66,7 @@ impl IndexPin {
             thread::sleep(LOCKING_TIME);
             pin.usage = index.usage();
         }
-        if is_reset || pin.usage == FileUsage::Open {
+        if is_reset || pin.usage == FileUsage::Open || index.has_other_transaction() {
             pin.lock();
         }
         pin
@@ -213,6 +213,12 @@ impl WalIndex {
     /// Whether another process is in a write transaction.
     pub(super) fn has_other_writer(&self) -> bool {
         self.is_locked_by_other(WRITER_LOCK)
+    }
+
+    /// Whether another process is in a transaction or a checkpoint. Each takes its locks again, so
+    /// even without leases this reveals a process that has lost the lock of its connection.
+    fn has_other_transaction(&self) -> bool {
+        (WRITER_LOCK..USERS_LOCK).any(|byte| self.is_locked_by_other(byte))
     }
 
     /// Closes the descriptor, unless it is shared. This process must have no other connection to the database.
