@@ -224,6 +224,8 @@ pub(super) fn a_stop_hides_no_commit_and_resembles_no_corruption() {
     for _ in 0..3 {
         mount.launch().wait_for("Mounted");
         let before = stored();
+        let idle = connect(&database);
+        number(&idle, COUNT);
         let (acknowledged, error) = thread::scope(|scope| {
             let writer = scope.spawn(write_until_failure);
             wait_until("the application writes", || stored() > before + 5 || writer.is_finished());
@@ -235,6 +237,9 @@ pub(super) fn a_stop_hides_no_commit_and_resembles_no_corruption() {
         assert!(
             !["malformed", "not a database"].iter().any(|text| error.to_string().contains(text))
         );
+        for sql in [COUNT, INSERT] {
+            assert_fails(idle.execute_batch(sql), "unable to open database");
+        }
         assert_fails(rusqlite::Connection::open(&database), "unable to open database");
     }
 }

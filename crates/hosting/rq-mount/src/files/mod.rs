@@ -2,6 +2,7 @@
 //!
 //! `fuse` decodes the kernel's requests, `rules` decides them, and `state` carries the decisions out.
 
+mod closed_index;
 mod fuse;
 mod rules;
 mod state;
@@ -26,6 +27,7 @@ use tokio::sync::mpsc::Sender;
 
 pub(crate) use self::state::FileSettings;
 use self::{
+    closed_index::IndexPhase,
     rules::{CacheTask, Event, FileKind},
     state::{BARRIER_OFFSET, FileState},
 };
@@ -35,6 +37,8 @@ use crate::{cache::Cache, channel::Report};
 const TICK: Duration = Duration::from_millis(50);
 /// How long a commit in progress may take once the mount stops.
 const STOP_GRACE: Duration = Duration::from_secs(3);
+/// How long an application may then take to roll back its transaction.
+const ROLLBACK_GRACE: Duration = Duration::from_millis(500);
 
 /// A mounted file system; cheap to clone. Its threads run until the process exits.
 #[derive(Clone)]
@@ -109,6 +113,18 @@ impl FileServer {
         lock(&self.0).observe(Event::Stopped);
     }
 
+    /// Makes the later transactions of open connections fail at once. The agent must have finished.
+    pub(crate) fn close_index(&self) {
+        let mut state = lock(&self.0);
+        state.index_phase = IndexPhase::Closing;
+        state.timer.notify_one();
+        drop(state);
+        let deadline = clock::now() + ROLLBACK_GRACE;
+        while lock(&self.0).index_phase != IndexPhase::Closed && clock::now() < deadline {
+            thread::sleep(Duration::from_millis(2));
+        }
+    }
+
     /// Enforces the timeouts, and changes the kernel's cached pages. The kernel may wait for the dispatch thread meanwhile,
     /// so this runs on a thread of its own, without the lock.
     fn keep_time(&self, notifier: &Notifier) {
@@ -116,6 +132,14 @@ impl FileServer {
         loop {
             let mut state = lock(&self.0);
             state.observe(Event::Tick);
+            // A writer that rolls back would adopt the header without checking it.
+            if state.index_phase == IndexPhase::Closing && !state.rules.has_transaction() {
+                drop(state);
+                // This fails if no application has the index open.
+                drop(notifier.store(FileKind::Index.inode(), 0, &closed_index::headers()));
+                lock(&self.0).index_phase = IndexPhase::Closed;
+                return;
+            }
             let Some(task) = state.rules.next_cache_task() else {
                 let until_expiry =
                     state.rules.lease_end().checked_sub(clock::now()).unwrap_or(TICK);

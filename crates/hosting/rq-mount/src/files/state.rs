@@ -13,6 +13,7 @@ use rq_supervisor::{clock, lines, procfs};
 use tokio::sync::mpsc::Sender;
 
 use super::{
+    closed_index::IndexPhase,
     fuse::Reply,
     rules::{Effect, Event, FRAME_HEADER_BYTES, FileKind, Policy, Request, Rules, Verdict},
     warnings::Warning,
@@ -48,6 +49,7 @@ pub(super) struct FileState {
     pub(super) wal: File,
     /// The pages of the WAL index that the kernel has written back. The current ones are in the kernel's cache.
     pub(super) index: Vec<u8>,
+    pub(super) index_phase: IndexPhase,
     pub(super) last_handle: u64,
     /// The agent's process ID and socket.
     pub(super) agent: Option<(u32, UnixStream)>,
@@ -73,6 +75,7 @@ impl FileState {
             database: cache.open("")?,
             wal: cache.open("-wal")?,
             index: vec![0; 32 << 10],
+            index_phase: IndexPhase::Open,
             last_handle: 0,
             agent: None,
             timer: Arc::default(),

@@ -223,6 +223,9 @@ impl MountHost {
                 sleep(Duration::from_millis(2)).await;
                 self.reap();
             }
+            if self.agent.has_exited {
+                server.close_index();
+            }
         }
         while let Ok(report) = reports.try_recv() {
             // An agent that was still starting has not found the database.

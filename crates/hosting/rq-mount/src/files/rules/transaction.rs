@@ -58,6 +58,10 @@ enum CommitOutcome {
 }
 
 impl Rules {
+    pub(crate) fn has_transaction(&self) -> bool {
+        self.transaction.is_some()
+    }
+
     pub(super) fn is_committing(&self) -> bool {
         matches!(self.phase(), Some(Phase::Committing { .. }))
     }
