@@ -71,6 +71,8 @@ fn all_members_forget_even_those_that_are_down_or_join_later() {
         wait_until("the records are erased", || !has_files_up_to(node, &last));
     }
     assert!(!serves_secret(&joining));
+    wait_until("the new member has caught up", || !has_files_up_to(&joining, &last));
+    desk.expect("rqctl history", 0, "have expired, were forgotten");
 
     // The last replica gets a snapshot in place of the entry.
     leader.kill();

@@ -370,6 +370,7 @@ impl Worker {
         writer.set_history(if is_recorded {
             self.history.begin_entry(entry, command)
         } else {
+            self.history.skip_entry();
             None
         });
         loop {

@@ -64,6 +64,15 @@ impl History {
         None
     }
 
+    /// Begins an entry that is not recorded. Earlier records are removed if they hold no write,
+    /// because they would make erased or expired writes appear as a gap.
+    pub(crate) fn skip_entry(&self) {
+        let is_blank = |segment: &Segment| segment.last.is_some() && segment.oldest_ms.is_none();
+        if lock(&self.state).segments.values().all(is_blank) {
+            self.discard();
+        }
+    }
+
     /// Begins an entry that replaces the database with a loaded file.
     pub(crate) fn begin_load(&self, id: EntryId, command: &Command) {
         let is_script = command.origin(0).is_some_and(|origin| origin.is_script);
@@ -237,5 +246,46 @@ fn complete(write: &mut Write, id: EntryId, command: &Command) {
         | Operation::Membership(_)
         | Operation::Pages(_)
         | Operation::Mounts(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::Mutex, time::Duration};
+
+    use rq_storage::{FaultFiles, FaultHook, OperationKind, Verdict};
+
+    use super::*;
+    use crate::base::options::Recording;
+
+    /// The extensions of the files that were synced, in order.
+    #[derive(Default)]
+    struct SyncLog(Mutex<Vec<String>>);
+
+    impl FaultHook for SyncLog {
+        fn before(&self, operation: &rq_storage::Operation<'_>) -> Verdict {
+            if operation.kind == OperationKind::Sync {
+                lock(&self.0).push(operation.path.extension().unwrap().display().to_string());
+            }
+            Verdict::Proceed
+        }
+    }
+
+    #[test]
+    fn the_rows_of_a_large_write_are_synced_before_their_segment() {
+        let directory = tempfile::tempdir().unwrap();
+        let syncs = Arc::new(SyncLog::default());
+        let files = Arc::new(FaultFiles::new(Arc::clone(&syncs) as _));
+        let options = Recording { history_keep: Duration::from_secs(10), ..Recording::default() };
+        let history = History::new(files, directory.path(), options, 0);
+        history.resume(1, 0);
+        let id = WriteId::of_request(1, 0);
+        let chunk = history.write_chunk(id, 0, &[b"rows"]).unwrap().unwrap();
+        history.append(1, &[Write { id, chunks: vec![chunk], ..Write::default() }]);
+        history.commit(1);
+        assert!(lock(&syncs.0).is_empty(), "a write does not wait for the history");
+        history.maintain(0);
+        assert!(history.path(1, "segment").exists());
+        assert_eq!(*lock(&syncs.0), ["rows", "partial"]);
     }
 }
