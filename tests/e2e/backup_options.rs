@@ -87,11 +87,14 @@ fn no_kind_of_search_index_keeps_excluded_words() {
         ("d", "fts5(token, content='')"),
         ("e", "fts4(token, content='')"),
         ("f", "fts3(token)"),
+        ("g", "fts5(token)"),
     ] {
         sql += &format!("CREATE VIRTUAL TABLE {name} USING {module};");
         let key = if module.starts_with("fts5") { "rowid" } else { "docid" };
         sql += &format!("INSERT INTO {name} ({key}, token) VALUES (1, 'swordfish');");
     }
+    sql +=
+        "CREATE TRIGGER fill AFTER INSERT ON tokens BEGIN INSERT INTO [G] VALUES (new.token); END";
     node.execute(&serde_json::json!([sql, "ANALYZE"]).to_string());
     assert_eq!(node.value("SELECT token FROM f"), "swordfish");
     let flags = ["tokens", "a", "d", "e", "f"].map(|name| format!("--exclude-rows {name}"));

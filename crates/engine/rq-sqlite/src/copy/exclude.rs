@@ -2,7 +2,12 @@
 
 use std::path::Path;
 
-use rq_sql::{quote_identifier, schema::TableDefinition, tables::LIST_TABLES};
+use rq_sql::{
+    quote_identifier,
+    schema::{ObjectKind, SchemaObject, TableDefinition},
+    tables::LIST_TABLES,
+    token::{Token, tokens},
+};
 use rusqlite::{Connection, config::DbConfig};
 use thiserror::Error;
 
@@ -94,11 +99,15 @@ fn clear_search_indexes(
     let objects = read_definitions(connection)?;
     let sources = with_dependent_views(excluded, &objects);
     let mut cleared = Vec::new();
-    for object in objects {
+    for object in &objects {
         let Some(definition) = TableDefinition::parse(&object.sql) else { continue };
+        if definition.module.is_none() {
+            continue;
+        }
         let content = definition.module_option("content");
         if !contains(excluded, &object.name)
             && content.as_ref().is_none_or(|name| !contains(&sources, name))
+            && !is_filled_only_from(&object.name, excluded, &objects)
         {
             continue;
         }
@@ -110,9 +119,26 @@ fn clear_search_indexes(
             Some("fts3" | "fts4") => format!("DROP TABLE {table}; {}", object.sql),
             _ => continue,
         })?;
-        cleared.push(object.name);
+        cleared.push(object.name.clone());
     }
     Ok(cleared)
+}
+
+/// Whether triggers insert into a table, and all of them belong to these sources.
+fn is_filled_only_from(table: &str, sources: &[String], objects: &[SchemaObject]) -> bool {
+    let mut triggers = objects
+        .iter()
+        .filter(|object| object.kind == ObjectKind::Trigger && inserts_into(&object.sql, table))
+        .peekable();
+    triggers.peek().is_some() && triggers.all(|trigger| contains(sources, &trigger.table))
+}
+
+fn inserts_into(sql: &str, table: &str) -> bool {
+    let words = || tokens(sql).filter(Token::is_significant);
+    words().zip(words().skip(1)).any(|(keyword, target)| {
+        keyword.is_word("into")
+            && target.name().is_some_and(|name| name.eq_ignore_ascii_case(table))
+    })
 }
 
 fn contains(names: &[String], name: &str) -> bool {
