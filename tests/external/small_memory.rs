@@ -25,6 +25,9 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::expanding_requests", need, run: expanding_requests },
         Suite { name: "small_memory::a_cluster", need, run: a_cluster },
         Suite { name: "small_memory::large_undos", need, run: large_undos },
+        Suite { name: "small_memory::large_schemas", need, run: large_schemas },
+        Suite { name: "small_memory::compressed_uploads", need, run: compressed_uploads },
+        Suite { name: "small_memory::reads_yield_to_writes", need, run: reads_yield_to_writes },
     ]
 }
 
@@ -200,6 +203,64 @@ fn expanding_requests() {
     node.kill();
     node.restart();
     assert_eq!(node.value("SELECT count(*) FROM t"), 1);
+}
+
+fn large_schemas() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let view =
+        |number| format!("CREATE VIEW v{number} AS SELECT 1 IN ({}1);", "1,".repeat(240_000));
+    let write = |sql: String| node.post("/db/execute", json!([sql]).to_string()).text();
+    assert!(!write(view(0)).contains("error"));
+    assert!(write(view(1)).contains("schema too large"));
+    let query = r#"["WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50000) SELECT max(i) FROM n"]"#;
+    assert_eq!(send_at_once(&[&node; 32], &Request::post("/db/query", query)), 32);
+    assert!(send_at_once(&[&node; 12], &Request::get("/db/backup?fmt=sql")) > 0);
+    assert!(!write(format!("DROP VIEW v0; {}", view(1))).contains("error"));
+
+    let file = container.place.path().join("views.db");
+    let views: String = (0..6).map(view).collect();
+    rusqlite::Connection::open(&file).unwrap().execute_batch(&views).unwrap();
+    let response = node.post("/boot", fs::read(file).unwrap()).text();
+    assert!(response.contains("schema too large"), "{response}");
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 1);
+}
+
+/// Uploads of a few kilobytes, each of which fills a window of 128 MiB, as `zstd --long` uses it.
+fn compressed_uploads() {
+    const FRAME_HEADER: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 17 << 3];
+    const BLOCK_OF_SPACES: [u8; 4] = [2, 0, 16, b' '];
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let truncated = [FRAME_HEADER.to_vec(), BLOCK_OF_SPACES.repeat(1100)].concat();
+    assert_eq!(send_at_once(&[&node; 8], &Request::post("/db/load", truncated)), 0);
+    let valid = [&FRAME_HEADER[..], &[(18 << 3) + 1, 0, 0], b"CREATE TABLE t(a);"].concat();
+    assert_eq!(node.post("/db/load", valid).status, 200);
+    assert_eq!(node.value("SELECT count(*) FROM t"), 0);
+}
+
+fn reads_yield_to_writes() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    node.execute(r#"["CREATE TABLE t(a)"]"#);
+    let value = |letter| format!("printf('%.*c', 36000000, '{letter}')");
+    let counter = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
+    let endless = json!([format!("{counter} SELECT {}, (SELECT max(i) FROM n)", value('r'))]);
+    let values = ['a', 'b', 'c', 'd'].map(value).join(",");
+    let write = json!([format!("INSERT INTO t VALUES (length(max({values})))")]);
+    // A read that begins during the write is refused instead of cancelled.
+    wait_until("a read is cancelled", || {
+        let request = Request::post("/db/query", endless.to_string());
+        let mut connection = node.connect();
+        let read = thread::spawn(move || connection.request(&request).unwrap().text());
+        wait_until("the read ends", || {
+            node.post("/db/execute", write.to_string());
+            read.is_finished()
+        });
+        read.join().unwrap().contains("a large write needs its memory")
+    });
+    assert_eq!(node.value("SELECT max(a) FROM t"), 36_000_000);
+    assert_eq!(node.value(&format!("SELECT length({})", value('r'))), 36_000_000);
 }
 
 fn a_cluster() {

@@ -99,6 +99,7 @@ mod file;
 mod functions;
 mod hooks;
 mod large_blocks;
+mod large_writes;
 mod library;
 mod limits;
 mod memory;
@@ -109,6 +110,7 @@ mod pages;
 mod prng;
 mod read;
 mod rules;
+mod schema_memory;
 mod statement;
 #[cfg(test)]
 mod testing;
@@ -125,7 +127,9 @@ pub use apply::undo::trial::UndoError;
 pub use apply::writer::{ApplyError, Writer, WriterOptions};
 pub use checkpoint::{Backfill, CheckpointOutcome, Checkpointer, WAL_FILE_KEPT, WalSize};
 pub use compile_options::sqlite_version;
-pub use copy::adopt::{AdoptError, adopt, mark_adopted, raise_schema_cookie, sync_adopted};
+pub use copy::adopt::{
+    AdoptError, adopt, check_schema_memory, mark_adopted, raise_schema_cookie, sync_adopted,
+};
 pub use copy::diff::{
     BrokenObject, Comparison, Damage, DiffError, Difference, LostObject, LostValues,
     LoweredCounter, SchemaChange, ValueChange, Violation,
@@ -161,6 +165,7 @@ pub use file::skips::Skips;
 pub use file::state::StoredState;
 pub use file::sums::{Sums, canonical, lock_page};
 pub use large_blocks::ReleasingAllocator;
+pub use large_writes::{available_to_reads, set_large_write_bytes};
 pub use limits::LONGEST_TEXT;
 pub use memory::{DEFAULT_MEMORY, limit_reads};
 pub use options::{

@@ -34,7 +34,11 @@ use std::{
 
 use rusqlite::ffi;
 
-use crate::{error::SqliteError, large_blocks::release_if_large};
+use crate::{
+    error::SqliteError,
+    large_blocks::release_if_large,
+    large_writes::{self, LargeWrite, available_to_reads},
+};
 
 /// An upper bound on the page cache's overhead for each page, in bytes.
 const PAGE_OVERHEAD_BYTES: usize = 4096;
@@ -52,6 +56,9 @@ static ALL_READS_BYTES_MAX: AtomicU64 = AtomicU64::new(2 << 30);
 /// The unit, in bytes, in which a read updates the common total [`READS_HELD`].
 const READS_ACCOUNTING_UNIT: u64 = 1 << 20;
 
+/// A read that holds at most this many bytes never yields to a write.
+const SMALL_READ_BYTES: u64 = 4 << 20;
+
 /// After a statement that was charged more than this, freed memory is returned to the operating system.
 const TRIM_THRESHOLD_BYTES: u64 = 32 << 20;
 
@@ -62,6 +69,8 @@ thread_local! {
     static FAILED_ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
     static LEDGER: Ledger = const { Ledger::closed() };
     static SHOULD_TRIM_HEAP: Cell<bool> = const { Cell::new(false) };
+    /// Set once an account of [`Charge::Values`] is that of a large write.
+    static LARGE_WRITE: Cell<Option<LargeWrite>> = const { Cell::new(None) };
     /// The allocations charged to an account of [`Charge::Values`].
     static VALUES: RefCell<BTreeSet<usize>> = const { RefCell::new(BTreeSet::new()) };
 }
@@ -69,6 +78,18 @@ thread_local! {
 /// Limits the memory that all reads of this process may hold together, in bytes.
 pub fn limit_reads(max_bytes: u64) {
     ALL_READS_BYTES_MAX.store(max_bytes, Ordering::Relaxed);
+}
+
+/// The limit that [`limit_reads`] has set.
+pub(crate) fn all_reads_bytes_max() -> u64 {
+    ALL_READS_BYTES_MAX.load(Ordering::Relaxed)
+}
+
+/// Whether this thread's read holds memory that a large write needs.
+pub(crate) fn must_yield_to_write() -> bool {
+    large_writes::is_running()
+        && charged() > SMALL_READ_BYTES
+        && READS_HELD.load(Ordering::Relaxed) > available_to_reads(all_reads_bytes_max())
 }
 
 /// The number of failed allocations in this thread's SQLite calls so far. Compare two readings.
@@ -113,7 +134,7 @@ impl Charge {
     /// Charges a SQL dump. It counts among the reads, and may exceed their limit because it must be
     /// able to read the largest row.
     pub(crate) fn dump() -> Self {
-        let reads = ALL_READS_BYTES_MAX.load(Ordering::Relaxed);
+        let reads = all_reads_bytes_max();
         Self::HeldUpTo { max_bytes: reads.saturating_add(crate::limits::LONGEST_TEXT as u64) }
     }
 
@@ -158,6 +179,9 @@ impl Drop for Account {
             let shared = ledger.shared.take();
             if shared > 0 {
                 READS_HELD.fetch_sub(shared, Ordering::Relaxed);
+            }
+            if large_writes::is_large(ledger.peak.get()) {
+                LARGE_WRITE.set(None);
             }
             if ledger.peak.get() >= TRIM_THRESHOLD_BYTES {
                 SHOULD_TRIM_HEAP.set(true);
@@ -288,13 +312,17 @@ impl Ledger {
         let charged = charged.saturating_add(new as u64);
         let is_too_much = new > freed_bytes && charged > self.max_bytes.get();
         let total_max = match charge {
-            Charge::Held => Some(ALL_READS_BYTES_MAX.load(Ordering::Relaxed)),
+            Charge::Held if charged <= SMALL_READ_BYTES => Some(all_reads_bytes_max()),
+            Charge::Held => Some(available_to_reads(all_reads_bytes_max())),
             Charge::HeldUpTo { max_bytes } => Some(max_bytes),
             Charge::Requested { .. } | Charge::Values { .. } => None,
         };
         if is_too_much || total_max.is_some_and(|total_max| !self.share(charged, total_max)) {
             self.has_refused.set(true);
             return false;
+        }
+        if matches!(charge, Charge::Values { .. }) && large_writes::is_large(charged) {
+            LARGE_WRITE.set(Some(LargeWrite::begin()));
         }
         self.charged.set(charged);
         self.peak.set(self.peak.get().max(charged));

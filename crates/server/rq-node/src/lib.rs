@@ -98,7 +98,7 @@ pub use control::cluster::recovery::{RecoveryBase, recovery_bases};
 pub use replication::raft::latency::Latency;
 pub use replication::rpc::forward::Route;
 pub use replication::rpc::relay::{RelayStep, RelayedChunk, RelayedRequest};
-pub use rq_compression::{Compression, decompress};
+pub use rq_compression::Compression;
 pub use rq_mount_protocol::{ApplicationState, ApplicationStatus, MissingWrites};
 pub use rq_sqlite::{
     AdoptError, Budget, Counters, ExtensionError, LONGEST_TEXT, ReleasingAllocator, ScriptError,

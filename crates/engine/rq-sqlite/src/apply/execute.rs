@@ -31,11 +31,13 @@ use crate::{
         Details, EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome,
     },
     error::SqliteError,
+    large_writes::{self, LargeWrite},
     memory,
     meter::Meter,
-    rules::PLAIN_SQL,
+    rules::{PLAIN_SQL, RULES_8},
+    schema_memory,
     statement::bind::Arguments,
-    statement::complexity::values_memory_limit,
+    statement::complexity::{copied_bytes, values_memory_limit},
     statement::pragma::{self, Setting},
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
@@ -266,6 +268,9 @@ impl<'a> Execution<'a> {
         };
         let mut text = SqlText::new(&statement.sql);
         let mut begins_with_read = None;
+        // The request and its log entry hold further copies.
+        let _large_write =
+            large_writes::is_large(3 * copied_bytes(statement)).then(LargeWrite::begin);
         self.values_memory =
             values_memory_limit(statement, self.session.rules(), self.settings.budget.memory);
         let is_old = self.session.rules() < PLAIN_SQL;
@@ -495,7 +500,7 @@ impl<'a> Execution<'a> {
             return self.step(statement, ordinal);
         }
         self.session.open_unit()?;
-        let mut ran = self.step(statement, ordinal)?;
+        let mut ran = self.step_within_schema_limit(statement, ordinal)?;
         if ran.is_ok()
             && let Some(table) = table
             && let Some(name) =
@@ -507,6 +512,28 @@ impl<'a> Execution<'a> {
             self.session.keep_unit()?;
         } else {
             self.session.undo_unit()?;
+        }
+        Ok(ran)
+    }
+
+    /// Steps a schema change, which fails if it grows the schema beyond the entry's limit.
+    fn step_within_schema_limit(
+        &mut self,
+        statement: &mut ClientStatement,
+        ordinal: usize,
+    ) -> Result<StatementResult, Stop> {
+        let limit = schema_memory::limit(self.settings.budget.memory);
+        let Some(limit) = limit.filter(|_| self.session.rules() >= RULES_8) else {
+            return self.step(statement, ordinal);
+        };
+        let before = schema_memory::estimate(self.session.connection())?;
+        let ran = self.step(statement, ordinal)?;
+        if ran.is_ok() {
+            let after = schema_memory::estimate(self.session.connection())?;
+            if after > limit.max(before) {
+                return Ok(Err(schema_memory::too_large().into_sql_error(Origin::Write)));
+            }
+            self.session.schema_gauge.set(after);
         }
         Ok(ran)
     }

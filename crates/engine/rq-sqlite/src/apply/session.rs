@@ -27,6 +27,7 @@ use crate::{
     error::SqliteError,
     functions::{self, ChargedPatterns},
     rules::{PLAIN_SQL, RULES_5},
+    schema_memory::{self, SchemaGauge},
     statement::prepared::PreparedStatement,
     vfs::disk_full,
 };
@@ -51,6 +52,8 @@ pub(crate) struct WriterConnection {
     request_page_limit: Option<u64>,
     /// The clock and the random generator that SQL sees.
     pub(crate) entry_context: Arc<EntryContext>,
+    /// Tells the readers how much memory the schema takes.
+    pub(crate) schema_gauge: Arc<SchemaGauge>,
     /// The page size in bytes; it never changes.
     page_size: u32,
     foreign_keys: ForeignKeys,
@@ -129,6 +132,7 @@ impl WriterConnection {
         mut connection: VfsConnection,
         entry_context: Arc<EntryContext>,
         cached_statements: usize,
+        schema_gauge: Arc<SchemaGauge>,
     ) -> Result<Self, SqliteError> {
         let now = database_settings(&connection)?;
         let changes = ChangeRecorder::default();
@@ -136,6 +140,7 @@ impl WriterConnection {
         let steps = StepBudget::install(&mut connection)?;
         let enforced = connection.db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY)?;
         authorizer.set_virtual_tables(&connect_virtual_tables(&connection)?);
+        schema_gauge.set(schema_memory::estimate(&connection)?);
         let page_size: u32 = connection.pragma_query_value(None, "page_size", |row| row.get(0))?;
         Ok(Self {
             statements: ClientStatements::new(cached_statements),
@@ -149,6 +154,7 @@ impl WriterConnection {
             pages: PageLimit::new(),
             request_page_limit: None,
             entry_context,
+            schema_gauge,
             page_size,
             foreign_keys: ForeignKeys { enforced, deferred: false },
             changes,

@@ -145,8 +145,12 @@ impl Writer {
             gauge,
             connection,
         } = parts;
-        let mut session =
-            WriterConnection::new(connection, entry_context, options.cached_statements)?;
+        let mut session = WriterConnection::new(
+            connection,
+            entry_context,
+            options.cached_statements,
+            readers.schema_gauge(),
+        )?;
         session.set_rules(stored.rules)?;
         readers
             .listeners()

@@ -33,6 +33,8 @@ use crate::{
     file::raw::SCHEMA_COOKIE,
     file::state::table,
     library::prepare_library,
+    memory::{self, Account, Charge},
+    schema_memory,
     vfs::write_back,
 };
 
@@ -115,6 +117,23 @@ pub fn adopt(from: &Path, to: &Path) -> Result<bool, AdoptError> {
     // The file may become the database, so restrict it to its owner.
     file.set_permissions(fs::Permissions::from_mode(0o600))?;
     Ok(!is_ours)
+}
+
+/// Checks that a node with this memory limit for writes can parse the schema of a file.
+///
+/// # Errors
+/// The schema is too large. Other faults of the file are left to [`adopt`].
+pub fn check_schema_memory(path: &Path, write_memory: u64) -> Result<(), AdoptError> {
+    let Some(limit) = schema_memory::limit(write_memory) else { return Ok(()) };
+    prepare_library()?;
+    let Ok(connection) = open_copy(path, Access::Immutable) else { return Ok(()) };
+    // A definition is held twice while it is parsed.
+    let account = Account::open(Charge::Values { large: 1, max_bytes: 2 * limit, overhead: 0 });
+    drop(connection.prepare("SELECT 1 FROM sqlite_schema"));
+    let is_too_large = memory::has_refused();
+    drop((account, connection));
+    memory::trim_heap();
+    if is_too_large { Err(AdoptError::Sqlite(schema_memory::too_large().message)) } else { Ok(()) }
 }
 
 /// Makes an adopted file durable. This is a step of its own, so that the file can be checked meanwhile.

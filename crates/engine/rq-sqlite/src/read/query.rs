@@ -427,6 +427,8 @@ pub(crate) enum StopReason {
     Cancelled,
     /// The query kept the WAL from restarting for too long, or the pool is being drained or closed.
     Revoked,
+    /// A large write needs the query's memory.
+    Displaced,
     /// The query used up its allowance.
     Allowance,
 }
@@ -440,6 +442,10 @@ impl StopReason {
                 ErrorKind::Cancelled,
                 "query cancelled by the server: it held up the write-ahead log for too long, or the \
                  database is being replaced or closed",
+            ),
+            Self::Displaced => (
+                ErrorKind::Cancelled,
+                "query cancelled by the server: a large write needs its memory; try again later",
             ),
             Self::Allowance => (ErrorKind::Cancelled, "query yielded"),
         };
@@ -521,6 +527,8 @@ impl QueryControl {
                 Some(StopReason::Cancelled)
             } else if limits.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 Some(StopReason::Deadline)
+            } else if memory::must_yield_to_write() {
+                Some(StopReason::Displaced)
             } else {
                 limits.spend(steps)
             };

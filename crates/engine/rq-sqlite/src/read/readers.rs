@@ -30,6 +30,7 @@ use crate::{
     options::Options,
     read::page_reader::PageReaderRegistry,
     read::query::QueryControl,
+    schema_memory::{self, SchemaGauge},
     statement::prepared::{PreparedStatement, StatementCache},
     vfs::{FaultDisk, Vfs},
 };
@@ -103,6 +104,8 @@ struct Pool {
     faults: Option<Arc<FaultDisk>>,
     limit: usize,
     snapshots_max: usize,
+    /// A large schema lowers both limits.
+    schema_gauge: Arc<SchemaGauge>,
     /// The value returned for `PRAGMA foreign_keys`.
     foreign_keys: bool,
     /// The maximum number of bytes that a request may write to temporary files; 0 means no limit.
@@ -208,6 +211,7 @@ impl Readers {
             faults: options.faults.clone(),
             limit: options.readers_max.max(1),
             snapshots_max: options.snapshots_max.max(1),
+            schema_gauge: Arc::default(),
             foreign_keys: options.foreign_keys,
             temporary_bytes: options.read_temporary_bytes,
             state: Mutex::default(),
@@ -231,6 +235,15 @@ impl Readers {
     /// The database's metadata.
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.pool.metadata
+    }
+
+    /// The estimated memory that each connection needs for the schema.
+    pub fn schema_bytes(&self) -> u64 {
+        self.pool.schema_gauge.bytes()
+    }
+
+    pub(crate) fn schema_gauge(&self) -> Arc<SchemaGauge> {
+        Arc::clone(&self.pool.schema_gauge)
     }
 
     pub(crate) fn listeners(&self) -> &Listeners {
@@ -365,7 +378,8 @@ impl Readers {
             if cancel.is_some_and(CancelFlag::is_cancelled) {
                 return Err(QueryError::Cancelled);
             }
-            if !state.is_paused && state.busy.len() < self.pool.limit {
+            let limit = self.pool.limit.min(self.pool.schema_gauge.affordable_readers());
+            if !state.is_paused && state.busy.len() < limit {
                 return Ok(Some(state));
             }
             let wait = match timeout {
@@ -445,6 +459,8 @@ impl Reader {
         entry_context: Arc<EntryContext>,
     ) -> Result<Self, SqliteError> {
         let (mut connection, watch) = connection::open_reader(&pool.path, vfs, pool.foreign_keys)?;
+        // The writer does not measure what a mount has changed.
+        pool.schema_gauge.raise_to(schema_memory::estimate(&connection)?);
         crate::functions::install_total_changes(&connection, &entry_context)?;
         let limits = Arc::clone(control);
         connection.progress_handler(STEPS_BETWEEN_CHECKS, Some(move || limits.must_stop()))?;
@@ -510,13 +526,17 @@ impl Drop for PooledConnection<'_> {
         // Clear `control` again: the query may have been revoked while it was still on the list.
         control.clear();
         let mut closing = state.take_expired();
+        let affordable = self.pool.schema_gauge.affordable_readers();
         match self.snapshot {
             _ if !usable || state.closed => closing.push(reader),
             Some(snapshot) => {
-                closing.extend(state.parked.park(snapshot, reader, self.pool.snapshots_max));
+                let limit = self.pool.snapshots_max.min(affordable);
+                closing.extend(state.parked.park(snapshot, reader, limit));
             }
             None => state.idle.push_back((Instant::now(), reader)),
         }
+        let excess = state.idle.len().saturating_sub(affordable);
+        closing.extend(state.idle.drain(..excess).map(|(_, reader)| reader));
         let is_awaited = state.waiting > 0;
         drop(state);
         if is_awaited {

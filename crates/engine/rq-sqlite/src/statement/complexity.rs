@@ -63,12 +63,16 @@ pub(crate) fn values_memory_limit(statement: &Statement, rules: u32, memory: u64
     if rules < RULES_8 || memory >= DEFAULT_MEMORY {
         return memory;
     }
+    memory - copied_bytes(statement).min(memory / 2)
+}
+
+/// The size of SQLite's copies of a statement and its parameters.
+pub(crate) fn copied_bytes(statement: &Statement) -> u64 {
     let parameters = statement.parameters.iter().map(|parameter| match &parameter.value {
         Value::Text(bytes) | Value::Blob(bytes) => bytes.len(),
         Value::Null | Value::Integer(_) | Value::Real(_) => 0,
     });
-    let copies = 2 * statement.sql.len() + parameters.sum::<usize>();
-    memory - (copies as u64).min(memory / 2)
+    (2 * statement.sql.len() + parameters.sum::<usize>()) as u64
 }
 
 /// The maximum memory that compiling the first statement of the rest of `text` may request, in bytes.

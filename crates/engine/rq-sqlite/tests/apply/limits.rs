@@ -172,6 +172,24 @@ fn from_rules_8_on_the_memory_of_an_entry_also_limits_the_compiler_and_counts_th
     }
 }
 
+#[test]
+fn from_rules_8_on_a_schema_beyond_the_limit_cannot_grow() {
+    let view = |name| format!("CREATE VIEW {name} AS SELECT 1 IN ({}1)", "1,".repeat(70_000));
+    let mut engine = Engine::new();
+    for (rules, sql, is_refused) in [
+        (rq_sqlite::RULES_6, format!("{}; {}", view("a"), view("b")).as_str(), false),
+        (rq_sqlite::RULES_8, "CREATE TABLE t (x)", true),
+        (rq_sqlite::RULES_8, "CREATE VIEW IF NOT EXISTS a AS SELECT 1", false),
+        (rq_sqlite::RULES_8, "DROP VIEW a; DROP VIEW b; CREATE TABLE t (x)", false),
+    ] {
+        let mut item = Item::requests(vec![execute(&[sql])]);
+        (item.rules, item.settings.budget.memory) = (rules, 64 << 20);
+        let applied = engine.apply(&item);
+        let result = &applied.requests[0].results[0];
+        assert_eq!(matches!(result.outcome, Outcome::Error(_)), is_refused, "{result:?}");
+    }
+}
+
 /// SQLite searches all parameter names for each lookup.
 #[test]
 fn tier2_very_many_named_parameters_are_bound() {

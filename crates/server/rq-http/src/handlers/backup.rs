@@ -40,11 +40,14 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
     if params.redirect && !params.noleader && !node.is_leader() {
         return error::text_reply(call, &Error::NotLeader { leader: node.leader() }, "");
     }
+    let Some(reservation) = node.admit_backup() else {
+        return error::overloaded("too much memory is in use for other backups; try again later");
+    };
     match node.backup(form, params.noleader, call.timeout()).await {
         Ok(copy) => {
             call.service.metrics.backups_made.increment();
             call.service.last_backup_ms.store(copy.made_at_ms, Ordering::Relaxed);
-            send(call, copy, node.cluster_id()).await
+            send(call, copy, node.cluster_id(), reservation).await
         }
         Err(CopyError::Node(error)) => error::text_reply(call, &error, ""),
         Err(error) if error.is_out_of_space() && form == CopyForm::Vacuumed => {
@@ -56,7 +59,12 @@ pub(crate) async fn backup(call: &HttpCall<'_>) -> Reply {
 }
 
 /// The reply that streams a backup. Its temporary file is deleted afterwards.
-async fn send(call: &HttpCall<'_>, copy: Backup, cluster: Option<String>) -> Reply {
+async fn send(
+    call: &HttpCall<'_>,
+    copy: Backup,
+    cluster: Option<String>,
+    reservation: impl Send + 'static,
+) -> Reply {
     let params = &call.params;
     let content = match params.backup_format {
         BackupFormat::Sql => Content::Sql(params.tables.clone()),
@@ -84,6 +92,7 @@ async fn send(call: &HttpCall<'_>, copy: Backup, cluster: Option<String>) -> Rep
     let (index, made_at) = (Some(copy.applied.index), http_time(copy.made_at_ms));
     let write_timeout = call.service.limits().request_time_max;
     let stream = outgoing::start("backup", length, write_timeout, move |outlet| {
+        let _reservation = reservation;
         let sum = copy.write_out(&content, compression, outlet).inspect_err(|error| {
             outlet.announce_abort(abort_notice::encode(&error.to_string()));
         })?;

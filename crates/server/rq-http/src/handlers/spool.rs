@@ -9,7 +9,7 @@ use std::{
 use bytes::{Buf as _, Bytes};
 use http::Version;
 use rq_node::{Compression, Error, Node, ScratchFile};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
 
 use crate::server::{
     body::{self, BodyError},
@@ -43,6 +43,7 @@ pub(crate) struct UploadProgress {
 /// Why a file was not written.
 enum SpoolError {
     DiskFull,
+    Overloaded,
     Shortage(rq_node::SpaceShortage),
     Unusable(String),
     Damaged(io::Error),
@@ -64,8 +65,8 @@ pub(crate) async fn spool(
     let written_bytes = progress.bytes.clone();
     let (chunks, waiting) = mpsc::channel(CHUNKS_BUFFERED);
     let writing = tokio::task::spawn_blocking(move || {
-        let mut decompressed = rq_node::decompress(ChunkReader { waiting, chunk: Bytes::new() })
-            .map_err(SpoolError::Damaged)?;
+        let (_permit, mut decompressed) =
+            decompress(&node, ChunkReader { waiting, chunk: Bytes::new() })?;
         let mut out = file.create().map_err(SpoolError::Damaged)?;
         let (mut bytes, mut beginning) = (0, Vec::new());
         let mut buffer = vec![0; 256 << 10];
@@ -108,6 +109,24 @@ pub(crate) async fn spool(
     written.map_err(refusal)
 }
 
+/// Returns the permit for the decoder's memory, if it needs one, and the uncompressed body.
+fn decompress(
+    node: &Node,
+    mut body: ChunkReader,
+) -> Result<(Option<OwnedSemaphorePermit>, Box<dyn Read + Send>), SpoolError> {
+    let mut magic = Vec::new();
+    let mut beginning = body.by_ref().take(Compression::MAGIC_BYTES as u64);
+    beginning.read_to_end(&mut magic).map_err(SpoolError::Damaged)?;
+    let compression = Compression::detect(&magic);
+    let permit = if compression == Compression::Zstd {
+        Some(node.admit_zstd_upload().ok_or(SpoolError::Overloaded)?)
+    } else {
+        None
+    };
+    let reader = compression.reader(Read::chain(io::Cursor::new(magic), body));
+    Ok((permit, reader.map_err(SpoolError::Damaged)?))
+}
+
 fn refusal(failure: SpoolError) -> Reply {
     match failure {
         SpoolError::Shortage(shortage) => error::disk_full(&format!(
@@ -116,6 +135,9 @@ fn refusal(failure: SpoolError) -> Reply {
         SpoolError::DiskFull => {
             error::disk_full("the disk has too little free space for the upload")
         }
+        SpoolError::Overloaded => error::overloaded(
+            "too much memory is in use for decompressing other uploads; try again later",
+        ),
         SpoolError::Unusable(reason) => error::bad_request(&reason),
         SpoolError::Damaged(problem) => {
             error::bad_request(&format!("decompressing the body: {problem}"))

@@ -21,6 +21,8 @@ const STATEMENT_BYTES: usize = 256;
 const LIST_BYTES_MAX: usize = 64 << 20;
 const MEMORY_PER_LIST_BYTE: usize = 64;
 const CONCURRENT_LISTS: usize = 2;
+/// Four times the largest window of a zstd decoder.
+const MEMORY_PER_ZSTD_UPLOAD: usize = 512 << 20;
 
 /// The shares of a node's memory.
 pub(crate) struct NodeMemory {
@@ -30,12 +32,16 @@ pub(crate) struct NodeMemory {
     pub(crate) results: Arc<MemoryPool>,
     /// The entries that change streams are sending.
     pub(crate) streams: Arc<MemoryPool>,
+    /// The schemas on the connections of requested backups.
+    pub(crate) backups: Arc<MemoryPool>,
     /// The size at which a list of the history ends.
     pub(crate) list_bytes_max: usize,
     /// Permits for building lists of the history.
     pub(crate) list_permits: Semaphore,
     /// The one permit for planning an undo, or for comparing the rows of a migration.
     pub(crate) planner_permit: Semaphore,
+    /// Permits for decompressing uploads with zstd.
+    pub(crate) zstd_permits: Arc<Semaphore>,
 }
 
 /// A limit on the sum of some reservations.
@@ -78,9 +84,11 @@ impl NodeMemory {
             requests: pool(total / 32 * 5),
             results: pool(total / 4),
             streams: pool(total / 4),
+            backups: pool(total / 8),
             list_bytes_max: LIST_BYTES_MAX.min(total / MEMORY_PER_LIST_BYTE),
             list_permits: Semaphore::new(CONCURRENT_LISTS),
             planner_permit: Semaphore::new(1),
+            zstd_permits: Arc::new(Semaphore::new((total / MEMORY_PER_ZSTD_UPLOAD).max(1))),
         }
     }
 
@@ -139,19 +147,24 @@ impl Reservation {
         self.pool.reserved.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
     }
 
-    /// Like [`Self::grow_to`], but the whole pool suffices for any size.
+    /// Grows the reservation to `bytes`, or to the whole pool, unless others hold too much of it.
     pub(crate) fn grow_to_at_most_all(&mut self, bytes: usize) -> bool {
-        self.grow_to(bytes.min(self.pool.limit))
+        self.grow_within(bytes.min(self.pool.limit), self.pool.limit)
     }
 
-    /// Grows the reservation to `bytes`, unless that would exceed the limit of the pool.
+    /// Grows a read's reservation to `bytes`, within what the running write leaves of the pool.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> bool {
+        let limit = rq_sqlite::available_to_reads(self.pool.limit as u64);
+        self.grow_within(bytes, usize::try_from(limit).unwrap_or(usize::MAX))
+    }
+
+    fn grow_within(&mut self, bytes: usize, limit: usize) -> bool {
         // Small steps are postponed, so that rows rarely touch the shared counter.
         let more = bytes.saturating_sub(self.bytes);
         if more <= SMALL_BYTES {
             return true;
         }
-        if self.pool.reserved.fetch_add(more, Ordering::Relaxed) + more > self.pool.limit {
+        if self.pool.reserved.fetch_add(more, Ordering::Relaxed) + more > limit {
             self.pool.reserved.fetch_sub(more, Ordering::Relaxed);
             return false;
         }

@@ -247,7 +247,8 @@ impl Drop for Snapshot {
         else {
             return;
         };
-        if reader.reset() && state.parked.spare.len() < SPARE_MAX {
+        let spare_max = SPARE_MAX.min(self.readers.pool.schema_gauge.affordable_readers() / 2);
+        if reader.reset() && state.parked.spare.len() < spare_max {
             state.parked.spare.push((Instant::now(), reader));
         }
     }

@@ -327,6 +327,20 @@ impl Node {
         self.inner().base.memory.forwarded_bytes_max()
     }
 
+    /// Reserves the memory to decompress an upload with zstd; `None` while other uploads hold it.
+    pub fn admit_zstd_upload(&self) -> Option<tokio::sync::OwnedSemaphorePermit> {
+        std::sync::Arc::clone(&self.inner().base.memory.zstd_permits).try_acquire_owned().ok()
+    }
+
+    /// Reserves the memory for a backup until the result is dropped; `None` while others hold it.
+    pub fn admit_backup(&self) -> Option<impl Send + Sync + use<>> {
+        let inner = self.inner();
+        let bytes =
+            usize::try_from(inner.state.engine.readers.schema_bytes()).unwrap_or(usize::MAX);
+        let mut reservation = inner.base.memory.backups.reservation();
+        reservation.grow_to_at_most_all(bytes).then_some(reservation)
+    }
+
     /// The long-running reads on this node.
     pub fn running_reads(&self) -> Vec<RunningRead> {
         self.inner().serving.reads.running.list()

@@ -151,6 +151,7 @@ fn open_database(
         bytes: options.limits.result_bytes_max,
     };
     rq_sqlite::limit_reads(options.limits.query_memory_max);
+    rq_sqlite::set_large_write_bytes(options.limits.memory_bytes / 4);
     let open = || Database::open(&files, WriterOptions { results, ..WriterOptions::default() });
     let is_own = |mismatch: &_| ownership::is_own(mismatch, options, environment, log);
     let database = match open() {

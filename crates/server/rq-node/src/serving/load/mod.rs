@@ -303,7 +303,9 @@ impl Loads {
 
     async fn adopt(&self, file: ScratchFile) -> Result<AdoptedFile, ReplacementError> {
         let copier = self.state.copier.clone();
+        let write_memory = self.base.options.budget.memory;
         blocking(move || {
+            rq_sqlite::check_schema_memory(file.path(), write_memory)?;
             let adopted = copier.new_file();
             let is_checked = rq_sqlite::adopt(file.path(), adopted.path())?;
             Ok(AdoptedFile { file: adopted, is_checked, is_kept: true })
