@@ -1,9 +1,10 @@
 //! Scripted membership changes and rolling restarts, with `rqctl` and real nodes.
 
-use std::{process::Command, sync::mpsc, thread, time::Duration};
+use std::{fs, process::Command, sync::mpsc, thread, time::Duration};
 
 use rq_tests::{Node, Process, binaries};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::{
     members::{three, wait},
@@ -55,6 +56,7 @@ fn a_removed_node_does_not_speak_for_the_cluster() {
         expect(hosts, "node remove 1 --if-exists", 0, "not a member");
         expect(hosts, "node remove 1 --yes", 9, "no node");
         expect(hosts, "node wait 1 --for gone", 0, "gone");
+        expect(hosts, "node add 1 --dry-run", 0, "Start the new node");
     }
     let url = format!("http://{}", nodes[1].http_addr());
     for name in ["", nodes[1].raft_addr(), nodes[1].http_addr(), &url] {
@@ -107,6 +109,64 @@ fn a_held_node_counts_as_down() {
     );
     expect(&nodes, "node remove 2 --force --confirm 2", 0, "was removed");
     expect(&nodes, "node roll --yes -- /bin/false", 11, "needs three voters");
+}
+
+#[test]
+fn a_cluster_without_a_leader_is_rated_but_not_changed() {
+    let mut nodes = voters(3);
+    nodes[0].kill();
+    nodes[1].kill();
+    let survivor = &nodes[2..];
+    wait("there is still a leader", || rqctl(survivor, &["leader", "show"]).0 == 6);
+    thread::scope(|scope| {
+        for (line, code, text) in [
+            ("node drain 3", 11, "writes would stop"),
+            ("node demote 3", 11, "Writes would stop"),
+            ("node promote 3", 0, "already a voter"),
+            ("node remove 9", 9, "no node"),
+            ("node remove 9 --if-exists", 6, "no leader"),
+            ("node remove 1 --force --confirm 1", 6, "no leader"),
+            ("node drain 3 --hold 1h", 6, "no leader"),
+            ("node resume 3", 6, "no leader"),
+            ("node roll --yes -- /bin/false", 6, "no leader"),
+        ] {
+            scope.spawn(move || expect(survivor, line, code, text));
+        }
+    });
+}
+
+#[test]
+fn restricted_users_change_members_through_a_follower() {
+    let directory = TempDir::new().unwrap();
+    let users = directory.path().join("users.json");
+    let listed = json!([
+        { "username": "*", "perms": ["status", "join"] },
+        { "username": "drainer", "password": "secret", "perms": ["leader-ops"] },
+        { "username": "roller", "password": "secret", "perms": ["leader-ops", "ready"] },
+        { "username": "remover", "password": "secret", "perms": ["remove", "ready"] },
+    ]);
+    fs::write(&users, listed.to_string()).unwrap();
+    let start = |id: &str, join: &[&str]| {
+        let flags = ["-node-id", id, "-auth", users.to_str().unwrap()];
+        Node::builder().flags(flags).flags(join.iter().copied()).errors_expected().start()
+    };
+    let leader = start("1", &[]);
+    let followers = ["2", "3"].map(|id| start(id, &["-join", leader.raft_addr()]));
+    for (user, line, code, text) in [
+        ("roller", "node wait 2 --for voter,caught-up", 0, ""),
+        ("roller", "node wait 3 --for voter,caught-up", 0, ""),
+        ("drainer", "node roll --yes -- /bin/false {id}", 4, "status, ready and leader-ops"),
+        ("roller", "node roll --yes -- /bin/false {id}", 1, "running /bin/false"),
+        ("remover", "node drain 3 --hold 1h --yes", 4, "permission leader-ops"),
+        ("drainer", "node remove 3 --confirm 3", 4, "permission remove"),
+        ("remover", "node drain 3", 0, "can be stopped"),
+        ("remover", "node demote 3 --confirm 3", 0, "now a read replica"),
+        ("remover", "node promote 3 --yes", 0, "now a voter"),
+        ("remover", "node remove 3 --confirm 3", 0, "was removed"),
+    ] {
+        let host = format!("http://{user}:secret@{}", followers[0].http_addr());
+        expect(&[], &format!("--host {host} {line}"), code, text);
+    }
 }
 
 #[test]

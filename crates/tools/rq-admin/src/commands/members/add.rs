@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use super::membership::POLL_INTERVAL;
 use crate::{
     Context,
-    cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    cluster::{Cluster, ClusterRequests as _, MemberRequests as _, list_current},
     command_line,
 };
 
@@ -33,7 +33,7 @@ pub(super) async fn add(
     if name.is_empty() {
         return Err(Failure::new(Exit::Usage, "the node ID is empty"));
     }
-    let cluster = Cluster::list(client).await?;
+    let cluster = list_current(client).await?;
     if cluster.leader().is_none() {
         let message = "the cluster has no leader, so no node can join; see rqctl status";
         return Err(Failure::new(Exit::NotReady, message));

@@ -110,6 +110,7 @@ pub(super) async fn resume(
     name: &str,
 ) -> Result<Attempt, Failure> {
     rated.cluster.member(name)?;
+    rated.require_leader()?;
     let was_drained = rated.cluster.drained_until(name).is_some();
     if was_drained {
         let request = rated.describe(name, MemberAction::Resume);
@@ -209,6 +210,9 @@ async fn admit(
 ) -> Result<Attempt<Admission>, Failure> {
     let (cluster, name) = (&rated.cluster, request.name);
     let member = cluster.member(name)?;
+    if !matches!(request.hold, Hold::None) {
+        rated.require_leader()?;
+    }
     let hold = match request.hold {
         Hold::None => None,
         Hold::Required(_) if !rated.supports_holds() => return Err(holds_unsupported()),

@@ -64,7 +64,8 @@ pub(super) async fn until_current<T>(
 }
 
 impl RatedCluster {
-    /// Surveys the cluster until the list of members agrees with the leader's.
+    /// Surveys the cluster until the list of members agrees with the leader's. A cluster that
+    /// remains without a leader can be rated, but not changed.
     pub(super) async fn survey(client: &Client) -> Result<Self, Failure> {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
@@ -75,6 +76,7 @@ impl RatedCluster {
                 Some(membership) => {
                     agrees(&cluster, membership) && (is_last || is_settled(&cluster))
                 }
+                None if cluster.leader().is_none() => false,
                 None => !must_have_version(client, &cluster).await?,
             };
             if is_usable {
@@ -82,7 +84,7 @@ impl RatedCluster {
             }
             if is_last {
                 let reason = match cluster.leader().map(|leader| &leader.state) {
-                    None => "the cluster has no leader".to_owned(),
+                    None => return Ok(Self { cluster, membership }),
                     Some(Err(error)) => format!("the leader's status is unavailable ({error})"),
                     Some(Ok(_)) => "the host and the leader list different members".to_owned(),
                 };
@@ -93,6 +95,15 @@ impl RatedCluster {
             }
             sleep(RETRY_INTERVAL).await;
         }
+    }
+
+    /// Fails without a leader, because only the leader knows the current membership and its drains.
+    pub(super) fn require_leader(&self) -> Result<(), Failure> {
+        if self.cluster.leader().is_none() {
+            let message = "the cluster has no leader, so nothing was changed; see rqctl status";
+            return Err(Failure::new(Exit::NotReady, message));
+        }
+        Ok(())
     }
 
     /// Whether the cluster can remember a drain.
@@ -128,6 +139,7 @@ impl RatedCluster {
         name: &str,
         action: MemberAction,
     ) -> Result<Attempt, Failure> {
+        self.require_leader()?;
         let loses_vote = matches!(
             action,
             MemberAction::Demote | MemberAction::Remove | MemberAction::ForceRemove

@@ -23,19 +23,11 @@ pub(super) fn report_absent(
     rated: &RatedCluster,
     name: &str,
 ) -> Result<Attempt, Failure> {
-    require_leader(rated)?;
+    rated.require_leader()?;
     reject_address(&rated.cluster, name)?;
     let votes = rated.cluster.votes(None);
     let data = json!({ "removed": null, "voters": votes.voters, "voters_needed": votes.needed() });
     context.done(&format!("node {name} is not a member"), name, data).map(Attempt::Done)
-}
-
-fn require_leader(rated: &RatedCluster) -> Result<(), Failure> {
-    if rated.cluster.leader().is_none() {
-        let message = "the cluster has no leader, so no node can be removed; see rqctl status";
-        return Err(Failure::new(Exit::NotReady, message));
-    }
-    Ok(())
 }
 
 /// Removes a node from the cluster. Unless `force` is set, refuses if that would lose the quorum.
@@ -48,7 +40,7 @@ pub(super) async fn remove(
 ) -> Result<Attempt, Failure> {
     let cluster = &rated.cluster;
     let member = cluster.member(name)?;
-    require_leader(rated)?;
+    rated.require_leader()?;
     let (before, after) = (cluster.undrained_votes(None), cluster.undrained_votes(Some(name)));
     let change = format!(
         "permanently removes node {name} ({}); {}",

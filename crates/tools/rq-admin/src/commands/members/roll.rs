@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_api::{duration::GoDuration, membership::MemberAction};
+use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -58,8 +58,10 @@ pub(super) async fn run(
     args: &Roll,
     within: Duration,
 ) -> Result<(), Failure> {
-    let cluster = RatedCluster::survey(client).await?.cluster.require_members()?;
-    let pending = plan(&cluster, args)?;
+    let rated = RatedCluster::survey(client).await?;
+    rated.require_leader()?;
+    let pending = plan(&rated.cluster, args)?;
+    require_ready_permission(client).await?;
     if pending.windows(2).any(|pair| pair[0].command == pair[1].command) {
         terminal::warn("several nodes get the same command; use {id} or {host} to tell them apart");
     }
@@ -93,6 +95,19 @@ pub(super) async fn run(
         return result.and(context.print_change(&Report { data, names, text: String::new() }));
     }
     result.map(|()| context.say(&format!("{nodes} restarted")))
+}
+
+/// Checks, before the first restart, that the user may ask whether a node has caught up.
+async fn require_ready_permission(client: &Client) -> Result<(), Failure> {
+    if let Err(mut failure) = client.ready(&Params::default()).await.map_err(Failure::from)
+        && failure.exit == Exit::Unauthorized
+    {
+        failure.message.push_str(
+            "\nNothing was restarted. A roll needs the permissions status, ready and leader-ops",
+        );
+        return Err(failure);
+    }
+    Ok(())
 }
 
 fn ids(steps: &[RollStep]) -> Vec<&str> {
