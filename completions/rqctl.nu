@@ -2585,6 +2585,7 @@ module completions {
     --like: string            # Only writes with the same statements as this write, with any values
     --before: string          # Only writes that precede this write
     --row: string             # Show the changes of one row of --table: its primary key, with commas between the parts, or else its row ID
+    --schema                  # List only migrations, with what each changed and lost
     --limit: string           # Maximum number of writes, newest first; 0 means all [default: 50 in a table, otherwise all]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -2738,7 +2739,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Revert wrong writes, and keep all later ones
+  # Revert wrong writes or a bad migration, and keep all later writes
   export extern "rqctl undo" [
     --since: string           # Only writes at or after this time, like 10:00, "1 hour ago" or 2026-11-20T10:00Z. Without a zone, local time
     --until: string           # Only writes at or before this time
@@ -2750,6 +2751,8 @@ module completions {
     --keep-column: string     # Leave this column of updated rows as it is now, like updated_at or orders.updated_at; may be repeated
     --skip-conflicts          # Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
     --skipped-dir: directory  # Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
+    --set-aside               # When rolling a migration back, keep the tables and columns that it added in new tables, if later writes changed them
+    --as: string              # Put the lost rows and values of one --table into a new table with this name, and change nothing else
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -5900,7 +5903,7 @@ module completions {
   ]
 
   def "nu-complete rqctl runbook name" [] {
-    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "roll-back" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "nightly-backup" "upgrade" "app-upgrade" "certificates" "replace-disk" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
+    [ "lost-node" "lost-quorum" "lost-quorum-containers" "lost-cluster" "lost-key" "roll-back" "migration" "full-disk" "split-network" "two-clusters" "app-down" "stuck-mount" "nightly-backup" "upgrade" "app-upgrade" "certificates" "replace-disk" "new-cluster" "from-rqlite" "from-sqlite" "from-litestream" ]
   }
 
   def "nu-complete rqctl runbook tls" [] {
@@ -6763,7 +6766,7 @@ module completions {
   export extern "rqctl help history forget" [
   ]
 
-  # Revert wrong writes, and keep all later ones
+  # Revert wrong writes or a bad migration, and keep all later writes
   export extern "rqctl help undo" [
   ]
 
