@@ -9,7 +9,7 @@ use std::{
 
 use prost::Message as _;
 use rq_sql::{
-    classify::begins_with, export::has_keyword, schema::is_migration_journal, split::has_several,
+    classify::begins_with, export::has_keyword, schema::is_migration_journal, split::statements,
 };
 
 use super::{
@@ -122,12 +122,12 @@ impl Survey {
 
     /// Whether a write seems to fill a new column.
     fn is_backfill(&self, write: &Write) -> bool {
-        let is_backfill = |sql: &String| {
+        let is_backfill = |sql: &str| {
             begins_with(sql, &["update"])
                 && (!has_keyword(sql, "WHERE") || write.row_count() > 1)
                 && !mentioned_names(sql).is_disjoint(&self.added_columns)
         };
-        !self.added_columns.is_empty() && write.statements.iter().any(is_backfill)
+        !self.added_columns.is_empty() && main_statements(write).any(is_backfill)
     }
 
     /// Whether a write copies rows into a table that its sender has just created.
@@ -251,16 +251,21 @@ pub(crate) fn rebuilds(writes: &[&Write]) -> Vec<Rebuild> {
 }
 
 fn is_single_statement(write: &Write) -> bool {
-    let mut statements =
-        write.statements.iter().filter(|sql| !begins_with(sql, &["begin", "commit"]));
-    statements.next().is_some_and(|sql| !has_several(sql)) && statements.next().is_none()
+    main_statements(write).nth(1).is_none()
+}
+
+/// The statements of a write, without those of its transaction and its session's settings.
+fn main_statements(write: &Write) -> impl Iterator<Item = &str> {
+    let spans = write.statements.iter().flat_map(|sql| statements(sql));
+    let texts = spans.filter(|span| !span.is_empty).map(|span| span.text);
+    texts.filter(|sql| !begins_with(sql, &["begin", "commit", "pragma"]))
 }
 
 impl Write {
     /// Whether the write has an `INSERT … SELECT`.
     pub(crate) fn copies_rows(&self) -> bool {
         self.changed_tables().any(|table| table.inserted > 0)
-            && self.statements.iter().any(|sql| {
+            && main_statements(self).any(|sql| {
                 begins_with(sql, &["insert", "replace", "with"])
                     && (has_keyword(sql, "SELECT") || sql.ends_with('…'))
                     && !has_keyword(sql, "VALUES")

@@ -37,6 +37,7 @@ fn new_users(columns: &str, values: &str) -> String {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn every_kind_of_change_is_undone_and_redone() {
     let mut engine = engine();
     engine
@@ -266,7 +267,10 @@ fn the_statements_of_a_rebuild_are_undone_only_together() {
     let before = engine.contents();
     let script = rebuild("users", "id INTEGER PRIMARY KEY, name, zip", "id, name, NULL")
         + "; CREATE INDEX by_name ON users (name); UPDATE alembic_version SET version_num = 'two'";
-    let ids: Vec<_> = script.split("; ").map(|sql| engine.write(sql)).collect();
+    let ids: Vec<_> = script
+        .split("; ")
+        .map(|sql| engine.write(&format!("PRAGMA foreign_keys = ON; {sql}")))
+        .collect();
     for id in &ids[..4] {
         let result = engine.undo(id);
         assert!(result.text.contains("a part of a completed rebuild"), "{result:?}");

@@ -2,6 +2,7 @@
 
 mod full_text;
 mod migrations;
+#[expect(clippy::print_stderr, reason = "a failing search shows its seed and its history")]
 mod oracle;
 mod recorded;
 
