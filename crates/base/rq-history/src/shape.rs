@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rq_sql::{
     classify::begins_with,
+    export::has_keyword,
     split::statements,
     token::{Token, TokenKind, tokens},
 };
@@ -21,6 +22,8 @@ const NAMED_MAX: usize = 20;
 pub struct Shape {
     model: WriteId,
     statements: BTreeSet<String>,
+    /// Whether the record lacks the end of a statement other than `INSERT … VALUES`.
+    has_unknown_end: bool,
     /// The changed tables, each with the number of an operation.
     effects: BTreeSet<(String, usize)>,
     partial_matches: Vec<WriteId>,
@@ -39,8 +42,13 @@ impl Shape {
                 effects.insert((table.name.clone(), operation));
             }
         }
+        let mut shortened =
+            write.statements.iter().filter_map(|sql| statements(sql.strip_suffix('…')?).last());
+        let lists_rows =
+            |sql: &str| begins_with(sql, &["insert", "replace"]) && has_keyword(sql, "VALUES");
         Self {
             model: write.id,
+            has_unknown_end: shortened.any(|span| !span.is_empty && !lists_rows(span.text)),
             statements: shapes.filter(|shape| !shape.is_empty()).collect(),
             effects,
             partial_matches: Vec::new(),
@@ -53,7 +61,11 @@ impl Shape {
         let other = Self::of(write);
         // The changed rows are the only evidence of the statements that a record omits.
         let is_shortened = write.statements.iter().any(|sql| sql.ends_with('…'));
+        // Only the rest of a list of rows is predictable.
+        let is_comparable =
+            write.id == self.model || !(self.has_unknown_end || other.has_unknown_end);
         if other.statements == self.statements
+            && is_comparable
             && (!is_shortened || other.effects.is_subset(&self.effects))
         {
             return true;
@@ -89,7 +101,7 @@ impl Shape {
 /// The number by which a member of version 0.6.0 requests the writes of one shape.
 pub(crate) fn coarse_shape(write: &Write) -> u64 {
     let coarsen = |shape: &String| -> String {
-        let words = shape.split(' ').filter(|word| !["?", "(", ")", ","].contains(word));
+        let words = shape.split(' ').filter(|word| !["?", "?.?", "(", ")", ","].contains(word));
         words.flat_map(|word| [word, " "]).collect()
     };
     let shapes: BTreeSet<_> = Shape::of(write).statements.iter().map(coarsen).collect();
@@ -110,6 +122,12 @@ fn without_values(sql: &str) -> String {
             TokenKind::Semicolon => continue,
             TokenKind::Operator if token.text == "-" && expects_value && precedes_number => {
                 continue;
+            }
+            // The type of a divisor decides whether the quotient is rounded.
+            TokenKind::Number
+                if token.text.contains('.') && words.last().is_some_and(|word| word == "/") =>
+            {
+                "?.?".to_owned()
             }
             TokenKind::Number
             | TokenKind::String
@@ -162,7 +180,9 @@ mod tests {
         for (left, right, is_alike) in [
             ("INSERT INTO t VALUES (-1, NULL), (?, 'a…", "insert into t values(2,x'00');", true),
             ("INSERT INTO t VALUES (f(1)), (f(2))", "INSERT INTO t VALUES (f(3))", true),
-            ("DELETE FROM t WHERE a IN (1, 2, 3,…", "DELETE FROM t WHERE a IN (?)", true),
+            ("DELETE FROM t WHERE a IN (1, 2, 3)", "DELETE FROM t WHERE a IN (?)", true),
+            ("UPDATE t SET a = 'x…", "UPDATE t SET a = 'y…", false),
+            ("UPDATE t SET a = b / 3", "UPDATE t SET a = b / 3.0", false),
             ("UPDATE t SET a = a - 1", "UPDATE t SET a = a + 1", false),
             ("UPDATE t SET a = -b", "UPDATE t SET a = b", false),
             ("UPDATE t SET a = -?", "UPDATE t SET a = ?", false),
@@ -171,7 +191,8 @@ mod tests {
             ("UPDATE t SET a = ifnull(a, 1)", "UPDATE t SET a = ifnull(1, a)", false),
             ("DELETE FROM t", "DELETE FROM t WHERE id = 1", false),
         ] {
-            assert_eq!(Shape::of(&write(&[left])).matches(&write(&[right])), is_alike, "{left}");
+            let other = Write { id: WriteId::of_request(1, 0), ..write(&[right]) };
+            assert_eq!(Shape::of(&write(&[left])).matches(&other), is_alike, "{left}");
         }
     }
 
