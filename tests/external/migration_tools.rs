@@ -32,7 +32,7 @@ pub(crate) fn suites() -> Vec<Suite> {
 
 fn drizzle() {
     undo_and_correct("libsql_js", |directory, arguments| {
-        run_script("drizzle-migration.ts", directory, arguments)
+        run_script("drizzle-migration.ts", directory, arguments);
     });
 }
 

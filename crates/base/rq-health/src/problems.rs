@@ -331,7 +331,7 @@ mod tests {
             (true, ["", "", "the cluster secrets differ"], "node 3", "same -cluster-secret-file"),
             (true, ["", "", "the peer's certificate is invalid"], "node 3", "runbook certificates"),
             (true, ["", "", "cannot resolve the host name"], "node 3", "DNS record"),
-            (true, ["", "", "db3:4002 answers as node 7"], "node 3", "another process"),
+            (true, ["", "", "db3:4002 answers as node 7"], "node 3", "node remove 3"),
             (true, ["", "", "timed out"], "node 3", "runbook split-network"),
             (false, ["", "timed out", "timed out"], "no leader", "network partition"),
             (
