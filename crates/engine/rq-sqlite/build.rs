@@ -2,6 +2,8 @@
 //!
 //! They influence results and pages: a change of them is a change of the rules by which entries are applied.
 
+#[path = "build/arithmetic.rs"]
+mod arithmetic;
 #[path = "build/charges.rs"]
 mod charges;
 #[path = "build/patches.rs"]
@@ -35,6 +37,8 @@ const OPTIONS: &[(&str, Option<&str>)] = &[
     ("SQLITE_SOUNDEX", None),
     ("SQLITE_THREADSAFE", Some("1")),
     ("SQLITE_USE_URI", None),
+    // On macOS, allocations would have other sizes, which count against an entry's memory limit.
+    ("SQLITE_WITHOUT_ZONEMALLOC", None),
 ];
 
 fn main() {
@@ -42,7 +46,7 @@ fn main() {
     assert!(!folder.is_empty(), "libsqlite3-sys was built for build scripts without its source");
     let source = fs::read_to_string(Path::new(folder).join("sqlite3.c")).expect("SQLite's source");
     let out = env::var("OUT_DIR").expect("Cargo sets OUT_DIR");
-    fs::write(Path::new(&out).join("sqlite3.c"), patches::apply(source))
+    fs::write(Path::new(&out).join("sqlite3.c"), arithmetic::apply(patches::apply(source)))
         .expect("a writable OUT_DIR");
     let mut build = cc::Build::new();
     build.file("src/sqlite.c").include(out).include(folder).warnings(false).debug(false);
@@ -56,6 +60,7 @@ fn main() {
     build.compile("rq_sqlite3");
     println!("cargo::rerun-if-changed=src/sqlite.c");
     println!("cargo::rerun-if-changed=src/patches.h");
+    println!("cargo::rerun-if-changed=src/arithmetic.h");
     println!("cargo::rerun-if-changed=src/cost.h");
     println!("cargo::rerun-if-changed=src/cost.c");
     println!("cargo::rerun-if-changed=src/history.c");

@@ -1,6 +1,7 @@
 /* SQLite, and what the engine needs of it that its interface does not offer. */
 
 #include "patches.h"
+#include "arithmetic.h"
 #include "cost.h"
 #include "wal_io.h"
 #include "sqlite3.c"

@@ -15,6 +15,13 @@ use rusqlite::{Connection, ffi};
 use super::{Scalar, define};
 use crate::error::SqliteError;
 
+/// The natural logarithm with which FTS5 computes ranks (`arithmetic.h`).
+// SAFETY: no other symbol has this name.
+#[unsafe(no_mangle)]
+extern "C" fn rq_logarithm(number: f64) -> f64 {
+    libm::log(number)
+}
+
 /// A function and how it is called.
 enum Maths {
     /// A function of one number.
