@@ -278,7 +278,7 @@ impl PartialFile {
     fn sync_and_save(&mut self, saved: Option<SavedProgress>) -> io::Result<()> {
         self.flush()?;
         if saved.is_some() || self.pace == Pace::Gentle {
-            self.file.sync_data()?;
+            rq_blob::sync_file(&self.file)?;
         }
         // A torn write leaves invalid JSON, which is treated as no saved progress.
         saved.map_or(Ok(()), |saved| fs::write(&self.saved, json(&saved)))
@@ -298,9 +298,9 @@ impl PartialFile {
     }
 
     fn commit(&self, to: &Path, rename: Rename, sums: &Sums) -> io::Result<()> {
-        self.file.sync_all()?;
+        rq_blob::sync_file(&self.file)?;
         rq_blob::keep_directory_owner(&self.file, to);
         rename(&self.path, to, sums)?;
-        fs::File::open(to.with_file_name("."))?.sync_all()
+        rq_blob::sync_file(&fs::File::open(to.with_file_name("."))?)
     }
 }

@@ -13,6 +13,8 @@ use std::{
 use rustix::fs::{AtFlags, CWD, linkat};
 use tempfile::{Builder, TempPath};
 
+use crate::durability::sync_file;
+
 /// The prefix of [`TemporaryName::Upload`].
 const UPLOAD_PREFIX: &str = ".upload-";
 
@@ -142,7 +144,7 @@ impl AtomicFile {
         let mut content = File::open(&temporary)?;
         let mut target = File::create(&self.path)?;
         io::copy(&mut content, &mut target)?;
-        target.sync_all()
+        sync_file(&target)
     }
 
     /// Like [`commit`](Self::commit), but never replaces a file.
@@ -161,7 +163,7 @@ impl AtomicFile {
 
     /// Syncs the file and returns its temporary name. An unnamed file gets one, because a link cannot replace a file.
     fn sync_and_name(&mut self) -> io::Result<TempPath> {
-        self.file.sync_all()?;
+        sync_file(&self.file)?;
         if let Some(name) = self.temporary.take() {
             return Ok(name);
         }
@@ -215,5 +217,5 @@ pub(crate) fn directory_of(path: &Path) -> &Path {
 
 /// Makes the directory entry of `path` durable.
 pub(crate) fn sync_directory_of(path: &Path) -> io::Result<()> {
-    File::open(directory_of(path))?.sync_all()
+    sync_file(&File::open(directory_of(path))?)
 }

@@ -26,6 +26,7 @@ mod blocking;
 mod check;
 mod cloud;
 pub mod codec;
+mod durability;
 pub mod encryption;
 mod error;
 mod local;
@@ -41,6 +42,7 @@ pub use cloud::settings::{
     Provider, Secret, StoreSettings, is_mistyped_url, split_query, with_absolute_paths,
     without_foreign_files,
 };
+pub use durability::sync_file;
 pub use error::{Error, OpenError};
 pub use local::create_parents;
 pub use store::BlobStore;

@@ -14,6 +14,7 @@ use rustix::fs::{Mode, OFlags};
 use crate::{
     AtomicFile, BlobInfo, Error, TemporaryName,
     atomic_file::{directory_of, keep_directory_owner, sync_directory_of},
+    durability::sync_file,
 };
 
 /// Files are read and written in chunks of this size.
@@ -100,7 +101,7 @@ pub(crate) fn create_from(path: &Path, source: &File, modified: SystemTime) -> i
     let (file, chunk) = (AtomicFile::create(path, TemporaryName::Upload)?, CHUNK_BYTES as u64);
     // Sync each chunk, so that a Raft log on the same disk never waits behind one large sync.
     while io::copy(&mut source.take(chunk), &mut file.as_file())? == chunk {
-        file.as_file().sync_data()?;
+        sync_file(file.as_file())?;
     }
     file.as_file().set_modified(modified)?;
     match file.commit_new() {
@@ -120,7 +121,7 @@ pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
 pub(crate) fn swap(path: &Path, expected: Option<&[u8]>, content: &[u8]) -> io::Result<bool> {
     let file = AtomicFile::with_content(path, content)?;
     // Sync before locking, so that the lock is held only briefly.
-    file.as_file().sync_all()?;
+    sync_file(file.as_file())?;
     let lock_path = path.with_file_name(".lock");
     let lock = File::create_new(&lock_path)
         .inspect(|lock| keep_directory_owner(lock, path))

@@ -16,6 +16,7 @@ use crate::{
     AtomicFile, Error, TemporaryName,
     blob::Location,
     cloud::Bucket,
+    durability::sync_file,
     local::{self, CHUNK_BYTES},
 };
 
@@ -201,7 +202,7 @@ impl Upload {
             self.send_buffer().await?;
         }
         match &mut self.sink {
-            Sink::Local { path, writer, .. } => with_writer(path, writer, File::sync_all).await,
+            Sink::Local { path, writer, .. } => with_writer(path, writer, sync_file).await,
             Sink::Cloud { upload: None, .. } => Ok(()),
             Sink::Cloud { in_flight, upload: Some(upload), object, .. } => {
                 wait_until_fewer(in_flight, 1).await?;

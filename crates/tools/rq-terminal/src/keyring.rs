@@ -63,6 +63,12 @@ fn call(words: &[&str], host: &Host, user: &str, input: &str) -> Result<Option<S
 }
 
 fn unusable(reason: &str) -> Failure {
-    let advice = "--password-file and --password-command work without it";
+    let advice = if cfg!(target_os = "macos") {
+        "--password-file and --password-command work without it. For the Keychain, run \
+         'security add-generic-password -s rq -a USER -w' once, and pass \
+         --password-command 'security find-generic-password -s rq -a USER -w'"
+    } else {
+        "--password-file and --password-command work without it"
+    };
     Failure::new(Exit::Failed, format!("the keyring cannot be used: {reason}; {advice}"))
 }

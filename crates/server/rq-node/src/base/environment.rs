@@ -80,7 +80,8 @@ impl Environment {
     }
 }
 
-fn boot_id() -> Option<String> {
+/// Identifies the current boot of the machine, if the system has a boot ID.
+pub(crate) fn boot_id() -> Option<String> {
     let id = if cfg!(target_os = "macos") {
         std::process::Command::new("/usr/sbin/sysctl")
             .args(["-n", "kern.bootsessionuuid"])

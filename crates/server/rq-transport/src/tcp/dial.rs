@@ -17,7 +17,6 @@ use futures_util::{
     FutureExt as _, StreamExt as _, TryFutureExt as _, future::BoxFuture, stream::FuturesUnordered,
 };
 use rq_resolver::guess::{self, Occupant};
-use rustix::net::sockopt;
 use thiserror::Error;
 use tokio::{
     net::TcpStream,
@@ -29,8 +28,7 @@ use super::{
     frame::{Frame, FrameLimits, FrameReader, Kind, Outgoing, Side},
     handshake::{self, HandshakeError},
     limits::{
-        ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, TCP_USER_TIMEOUT,
-        URGENT_CONNECT_TIMEOUT,
+        ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, URGENT_CONNECT_TIMEOUT,
     },
     meter::Meter,
     tls::{self, TlsError},
@@ -255,8 +253,9 @@ pub(crate) fn prepare(socket: &TcpStream) {
     drop(socket.set_nodelay(true));
     #[cfg(target_os = "linux")]
     {
-        let milliseconds = u32::try_from(TCP_USER_TIMEOUT.as_millis()).unwrap_or(u32::MAX);
-        let _unsupported = sockopt::set_tcp_user_timeout(socket, milliseconds);
+        let milliseconds =
+            u32::try_from(super::limits::TCP_USER_TIMEOUT.as_millis()).unwrap_or(u32::MAX);
+        let _unsupported = rustix::net::sockopt::set_tcp_user_timeout(socket, milliseconds);
     }
 }
 

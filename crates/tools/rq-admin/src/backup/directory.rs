@@ -53,7 +53,7 @@ fn copy_recursively(
             copy_recursively(&from, &to, excluded, progress)?;
         } else if kind.is_file() {
             progress.add(fs::copy(&from, &to)?);
-            File::open(&to)?.sync_all()?;
+            rq_blob::sync_file(&File::open(&to)?)?;
             own(&from, &to)?;
         }
     }

@@ -13,7 +13,7 @@ mod record;
 mod store;
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     sync::{
         Arc, Condvar, Mutex, PoisonError,
@@ -28,6 +28,7 @@ use rq_storage::{File, Files, read_small, replace_small};
 use rq_sync::lock;
 
 use self::store::{NextRecord, ReadPosition, Store, View};
+use crate::base::environment::boot_id;
 use crate::base::memory::Reservation;
 use crate::base::options::Recording;
 
@@ -349,7 +350,7 @@ impl ChangeListener for Changes {
         }
         if !state.has_marker && !state.is_failure_logged {
             state.has_marker = true;
-            self.set_marker(Some(&format!("open {}\n", boot_id())));
+            self.set_marker(Some(&format!("open {}\n", boot_id().unwrap_or_default())));
         }
         true
     }
@@ -387,16 +388,10 @@ impl ChangeListener for Changes {
 fn are_records_complete(files: &dyn Files, directory: &Path, applied: u64) -> bool {
     let marker =
         read_small(files, &directory.join(MARKER_FILE), 256).ok().flatten().unwrap_or_default();
-    let boot = boot_id();
+    let boot = boot_id().unwrap_or_default();
     let marker = String::from_utf8_lossy(&marker);
     marker == format!("closed {applied}\n")
         || (!boot.is_empty() && marker == format!("open {boot}\n"))
-}
-
-/// Identifies the current boot of the machine; empty if the system has no boot ID.
-fn boot_id() -> String {
-    let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    id.trim().to_owned()
 }
 
 fn warn(error: &io::Error) {
@@ -517,6 +512,8 @@ impl Drop for Subscription {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use rq_sql::{ChangeKind, ChangedTable};
     use rq_storage::RealFiles;
     use tempfile::TempDir;

@@ -269,7 +269,7 @@ async fn save_skipped(directory: &Path, id: &str, mut received: Received) -> io:
     while let Some(chunk) = received.response.chunk().await.map_err(io::Error::other)? {
         file.write_all(&chunk)?;
     }
-    file.as_file().sync_all()?;
+    rq_blob::sync_file(file.as_file())?;
     Ok(file.keep()?.1)
 }
 
