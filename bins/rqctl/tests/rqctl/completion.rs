@@ -4,7 +4,7 @@ use super::*;
 
 /// Returns the candidates at the end of a line, which is given as Bash splits it.
 fn offered(home: &TempDir, line: &[&str]) -> Vec<String> {
-    let script = "source <(\"$0\" completion bash); COMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); COMP_TYPE=9; \
+    let script = "eval \"$(\"$0\" completion bash)\"; COMP_WORDS=(\"$@\"); COMP_CWORD=$(($# - 1)); COMP_TYPE=9; \
                   _clap_complete_rqctl rqctl \"${@: -1}\" 2> /dev/null; printf '%s\\n' \"${COMPREPLY[@]}\"";
     let output = Command::new("bash")
         .args(["-c", script, env!("CARGO_BIN_EXE_rqctl"), "rqctl"])

@@ -5,6 +5,9 @@
 #[path = "../../../../crates/base/rq-client/tests/server/mod.rs"]
 mod server;
 
+#[path = "../../../rqsh/tests/rqsh/pseudo_terminal.rs"]
+mod pseudo_terminal;
+
 mod backups;
 /// Throughput and latency benchmarks.
 mod bench;

@@ -1,60 +1,38 @@
-//! Tests on a real terminal, provided by `script`: prompts and progress output.
+//! Tests on a real terminal: prompts and progress output.
 
 use std::{
-    io::Read as _,
-    process::{Child, ChildStdin},
-    sync::Mutex,
     thread,
     time::{Duration, Instant},
 };
 
-use super::*;
+use portable_pty::CommandBuilder;
 
-/// How long to wait for expected output.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use super::*;
+use crate::pseudo_terminal::{PseudoTerminal, TIMEOUT};
 
 /// The program running on a pseudo-terminal.
 struct Terminal {
-    child: Child,
-    keys: ChildStdin,
-    screen: Arc<Mutex<String>>,
+    program: PseudoTerminal,
 }
 
 impl Terminal {
     fn start(home: &TempDir, words: &[&str]) -> Self {
-        // A test run that was started in the background ignores SIGINT, and the program would inherit that.
-        let command = format!(
-            "stty cols 100; exec env --default-signal=INT '{}' {}",
-            env!("CARGO_BIN_EXE_rqctl"),
-            words.join(" ")
-        );
-        let mut script = Command::new("script");
-        script.args(["-qefc", &command, "/dev/null"]).env_clear().current_dir(home.path());
-        script.env("PATH", std::env::var_os("PATH").unwrap());
-        let script = script.env("HOME", home.path()).env("TERM", "xterm");
-        let mut child = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (keys, mut output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
-        let screen = Arc::new(Mutex::new(String::new()));
-        let shared = Arc::clone(&screen);
-        thread::spawn(move || {
-            let (mut bytes, mut pending) = ([0; 4096], Vec::new());
-            while let Ok(length @ 1..) = output.read(&mut bytes) {
-                pending.extend_from_slice(&bytes[..length]);
-                // A read can end within a character.
-                if !str::from_utf8(&pending).is_err_and(|it| it.error_len().is_none()) {
-                    shared.lock().unwrap().push_str(&String::from_utf8_lossy(&pending));
-                    pending.clear();
-                }
-            }
-        });
-        Self { child, keys, screen }
+        let mut command = CommandBuilder::new("/bin/sh");
+        let program = env!("CARGO_BIN_EXE_rqctl");
+        command.args(["-c", &format!("exec '{program}' {}", words.join(" "))]);
+        command.env_clear();
+        command.env("PATH", std::env::var_os("PATH").unwrap());
+        command.env("HOME", home.path());
+        command.env("TERM", "xterm");
+        command.cwd(home.path());
+        Self { program: PseudoTerminal::start(command) }
     }
 
     /// Waits until `text` appears.
     fn expect(&self, text: &str) {
         let start = Instant::now();
-        while !self.screen.lock().unwrap().contains(text) {
-            let screen = self.screen.lock().unwrap();
+        while !self.program.screen.lock().unwrap().contains(text) {
+            let screen = self.program.screen.lock().unwrap();
             assert!(start.elapsed() < TIMEOUT, "{text:?} does not appear in\n{screen}");
             drop(screen);
             thread::sleep(Duration::from_millis(10));
@@ -63,14 +41,8 @@ impl Terminal {
 
     /// Types `keys`, and returns the exit code.
     fn end(mut self, keys: &str) -> Option<i32> {
-        self.keys.write_all(keys.as_bytes()).unwrap();
-        let start = Instant::now();
-        while self.child.try_wait().unwrap().is_none() && start.elapsed() < TIMEOUT {
-            thread::sleep(Duration::from_millis(10));
-        }
-        // Has no effect if it has exited. Otherwise there is no exit code, and the caller's assertion fails.
-        self.child.kill().unwrap();
-        self.child.wait().unwrap().code()
+        self.program.type_keys(keys);
+        self.program.wait()
     }
 }
 

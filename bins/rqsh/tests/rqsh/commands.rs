@@ -128,17 +128,19 @@ fn queued_statements_can_be_edited_and_saved() {
 #[test]
 fn equal_statements_keep_their_own_values_through_an_editor() {
     let collect = "BEGIN;\n.param set a 1\nDELETE FROM t WHERE :a;\n.param set a 2\nDELETE FROM t WHERE :a;\n.tx edit\nCOMMIT;\n";
-    let edit = |editor: &str| {
+    let edit = |script: &str| {
         let (home, node) = (home(), node());
         fs::write(home.path().join("collect.sql"), collect).unwrap();
-        let (editor, words) =
-            (format!("VISUAL='{editor}'"), format!("{} -f collect.sql", node.address));
+        let (editor, words) = (
+            format!("VISUAL='{}'", crate::prompt::sed_editor(&home, script)),
+            format!("{} -f collect.sql", node.address),
+        );
         (Terminal::start_with(&home, &editor, &words).end(), sent(&node))
     };
     let body = r#"[["DELETE FROM t WHERE :a;",{"a":1}],["DELETE FROM t WHERE :a;",{"a":2}],"DELETE FROM u;"]"#;
     let sent = vec![("POST /db/execute".to_owned(), body.to_owned())];
-    assert_eq!(edit(r#"sed -i "2a DELETE FROM u;""#), (Some(0), sent));
-    for unclear in ["sed -i 1d", "sed -i s/FROM.t/FROM\\ u/"] {
+    assert_eq!(edit("2{p;s/.*/DELETE FROM u;/;}"), (Some(0), sent));
+    for unclear in ["1d", "s/FROM t/FROM u/"] {
         assert_eq!(edit(unclear), (Some(2), vec![]), "{unclear}");
     }
 }

@@ -19,6 +19,7 @@ mod modes;
 
 /// The prompt on a terminal.
 mod prompt;
+mod pseudo_terminal;
 
 /// What the shell reports about the outcome of a write, on rq and on rqlite.
 mod outcomes;

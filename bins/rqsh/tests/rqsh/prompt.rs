@@ -1,34 +1,30 @@
-//! The prompt on a real pseudo-terminal, provided by `script`.
+//! The prompt on a real pseudo-terminal.
 
 use std::{
     fs,
-    io::{Read as _, Write as _},
     os::unix::fs::PermissionsExt as _,
-    process::{Child, ChildStdin, Command, Stdio},
+    process::Command,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     thread,
     time::{Duration, Instant},
 };
 
+use portable_pty::CommandBuilder;
 use serde_json::json;
 use tempfile::TempDir;
 
 use crate::{
     home, play,
+    pseudo_terminal::{PseudoTerminal, TIMEOUT},
     server::{Seen, Server, Step, http_response},
 };
 
-/// How long a test waits for expected output.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
 /// A shell on a pseudo-terminal, with access to its keyboard and screen.
 pub(crate) struct Terminal {
-    child: Child,
-    keys: ChildStdin,
-    screen: Arc<Mutex<String>>,
+    program: PseudoTerminal,
     /// The offset up to which the output has been matched.
     seen: usize,
 }
@@ -41,44 +37,24 @@ impl Terminal {
     /// Like `start`, with an additional environment variable.
     pub(crate) fn start_with(home: &TempDir, variable: &str, words: &str) -> Self {
         let program = env!("CARGO_BIN_EXE_rqsh");
-        let command =
-            format!("tty > tty; stty cols 100 rows 40; exec env {variable} '{program}' {words}");
-        let mut child = Command::new("script")
-            .args(["-qefc", &command, "/dev/null"])
-            .env_remove("XDG_STATE_HOME")
-            .env_remove("XDG_CONFIG_HOME")
-            .env("HOME", home.path())
-            .env("TERM", "xterm")
-            .env("NO_COLOR", "1")
-            .env("PAGER", "")
-            .env("VISUAL", "sed -i s/mistake/fixed/")
-            .current_dir(home.path())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let (keys, mut output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
-        let screen = Arc::new(Mutex::new(String::new()));
-        let shared = Arc::clone(&screen);
-        thread::spawn(move || {
-            let (mut bytes, mut pending) = ([0; 4096], Vec::new());
-            while let Ok(length @ 1..) = output.read(&mut bytes) {
-                pending.extend_from_slice(&bytes[..length]);
-                // A read can end within a character.
-                if !str::from_utf8(&pending).is_err_and(|it| it.error_len().is_none()) {
-                    shared.lock().unwrap().push_str(&String::from_utf8_lossy(&pending));
-                    pending.clear();
-                }
-            }
-        });
-        Self { child, keys, screen, seen: 0 }
+        let mut command = CommandBuilder::new("/bin/sh");
+        command.args(["-c", &format!("tty > tty; exec env {variable} '{program}' {words}")]);
+        command.env_remove("XDG_STATE_HOME");
+        command.env_remove("XDG_CONFIG_HOME");
+        command.env("HOME", home.path());
+        command.env("TERM", "xterm");
+        command.env("NO_COLOR", "1");
+        command.env("PAGER", "");
+        command.env("VISUAL", sed_editor(home, "s/mistake/fixed/"));
+        command.cwd(home.path());
+        Self { program: PseudoTerminal::start(command), seen: 0 }
     }
 
     /// Waits until a text appears in the unmatched output, and returns what precedes it.
     pub(crate) fn expect(&mut self, text: &str) -> String {
         let start = Instant::now();
         loop {
-            let screen = self.screen.lock().unwrap().clone();
+            let screen = self.program.screen.lock().unwrap().clone();
             if let Some(at) = screen[self.seen..].find(text) {
                 let before = screen[self.seen..self.seen + at].to_owned();
                 self.seen += at + text.len();
@@ -98,7 +74,8 @@ impl Terminal {
         let tty = fs::read_to_string(home.path().join("tty")).unwrap();
         let start = Instant::now();
         loop {
-            let output = Command::new("stty").args(["-a", "-F", tty.trim()]).output().unwrap();
+            let output =
+                Command::new("sh").args(["-c", r#"stty -a < "$0""#, tty.trim()]).output().unwrap();
             let settings = String::from_utf8_lossy(&output.stdout);
             if settings.split_whitespace().any(|word| word == setting) {
                 return;
@@ -109,8 +86,7 @@ impl Terminal {
     }
 
     pub(crate) fn type_keys(&mut self, keys: &str) {
-        self.keys.write_all(keys.as_bytes()).unwrap();
-        self.keys.flush().unwrap();
+        self.program.type_keys(keys);
     }
 
     /// Types keys that end in a tab, and pauses after their echo, so that the next keys do not look like a paste.
@@ -121,16 +97,15 @@ impl Terminal {
     }
 
     pub(crate) fn end(mut self) -> Option<i32> {
-        self.child.wait().unwrap().code()
+        self.program.wait()
     }
 }
 
-/// A leftover shell would keep the test's output open forever.
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
+/// The command of an editor that applies a `sed` script. The option `-i` differs between systems.
+pub(crate) fn sed_editor(home: &TempDir, script: &str) -> String {
+    let editor = home.path().join("editor");
+    fs::write(&editor, r#"text=$(sed "$1" "$2") && printf '%s\n' "$text" > "$2""#).unwrap();
+    format!(r#"sh "{}" "{script}""#, editor.display())
 }
 
 /// A mock node that identifies itself, and never responds to `SELECT slow`.
@@ -748,7 +723,7 @@ fn the_prompt_appears_only_if_stdin_and_stdout_are_terminals() {
             }
             terminal.type_keys("\x04");
         }
-        let screen = Arc::clone(&terminal.screen);
+        let screen = Arc::clone(&terminal.program.screen);
         assert_eq!(terminal.end(), Some(0), "{words}");
         let read = |name: &str| fs::read_to_string(home.path().join(name)).unwrap_or_default();
         if streams & 2 != 0 {
