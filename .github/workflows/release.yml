@@ -1,4 +1,4 @@
-# Builds the packages of a version tag and attaches them to a draft release. CONTRIBUTING.md has the checklist.
+# Builds the archives and packages of a version tag and attaches them to a draft release. CONTRIBUTING.md has the checklist.
 name: Release
 
 on:
@@ -12,8 +12,42 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  release:
+  archives:
     needs: ci
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, processor: amd64, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-24.04-arm, processor: arm64, target: aarch64-unknown-linux-musl }
+          - { runner: macos-15-intel, processor: amd64, target: x86_64-apple-darwin }
+          - { runner: macos-15, processor: arm64, target: aarch64-apple-darwin }
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: |
+          rustup toolchain install 1.95 --profile minimal --target ${{ matrix.target }}
+          rustup default 1.95
+      - if: runner.os == 'Linux'
+        run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lowdown musl-dev
+      - if: runner.os == 'macOS'
+        run: brew install lowdown
+      - run: cargo xtask release --form archive --processor ${{ matrix.processor }}
+      - name: Run the demo from the archive
+        shell: bash
+        run: |
+          tar -xzf target/packages/*.tar.gz -C "$RUNNER_TEMP" --strip-components=1
+          echo "SELECT 'rides: ' || count(*) FROM rides;" | "$RUNNER_TEMP/bin/rqctl" demo --port 0 | grep 'rides: [1-9]'
+      - uses: actions/upload-artifact@v6
+        with:
+          name: archive-${{ matrix.target }}
+          path: target/packages/*.tar.gz
+
+  release:
+    needs: archives
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     # The image takes its system files from the Debian packages of the build machine. The packages are linked with its
@@ -35,7 +69,13 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends rpm lowdown gcc-aarch64-linux-gnu libc6-dev-arm64-cross
           rustup target add aarch64-unknown-linux-gnu
-      - run: cargo xtask release
+      # The Homebrew formula and the checksums cover these too.
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: archive-*
+          merge-multiple: true
+          path: target/packages
+      - run: cargo xtask release --form deb,rpm,image --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - uses: actions/upload-artifact@v6
         with:
           name: packages

@@ -42,6 +42,7 @@ pub(crate) fn suites() -> Vec<Suite> {
             run: rpm,
         },
         Suite { name: "packages::image", need: need_image, run: image },
+        Suite { name: "packages::archive", need: || need(&["lowdown"]), run: archive },
     ]
 }
 
@@ -93,6 +94,31 @@ pub(crate) fn release(form: &str, ending: &str) -> (TempDir, PathBuf) {
     assert!(list["components"].as_array().unwrap().iter().any(|part| part["name"] == "openraft"));
     let file = printed.lines().find(|line| line.ends_with(ending)).expect("it names the file");
     (place, PathBuf::from(file))
+}
+
+/// Unpacks the archive as the manual describes, and runs the demo from it.
+fn archive() {
+    let (place, file) = release("archive", ".tar.gz");
+    let page = rq_tests::manual::read("man/install.md");
+    let unpack = page.lines().find(|line| line.contains("tar -xzf")).unwrap();
+    let shell = |script: &str| {
+        let mut command = crate::isolation::in_new_machine();
+        command.args(["sh", "-ec", script]).env("HOME", place.path());
+        output(command.current_dir(file.parent().unwrap()))
+    };
+    shell(&unpack.replace("amd64", ARCHITECTURE));
+    for name in
+        ["man/man1/rqd.1", "man/man7/rq-install.7", "zsh/site-functions/_rqsh", "doc/rq/copyright"]
+    {
+        assert!(place.path().join(".local/share").join(name).is_file(), "{name}");
+    }
+    let printed = shell(
+        r#"printf '%s\n' '.shell rqctl demo kill leader' '.shell until rqctl health -q; do sleep 0.1; done' \
+            "DELETE FROM rides WHERE id > 7; SELECT count(*) || ' rides left' FROM rides;" |
+            PATH=~/.local/bin:/usr/bin:/bin rqctl demo --port 0"#,
+    );
+    assert!(printed.contains("7 rides left"), "{printed}");
+    shell("grep $(sha256sum *.tar.gz | cut -c 1-64) rq.rb");
 }
 
 fn output(command: &mut Command) -> String {

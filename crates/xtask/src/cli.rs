@@ -54,10 +54,9 @@ enum Task {
     Bench(BenchArguments),
     /// Runs a randomized suite for a long time, with optimization, and exits with the suite's exit code.
     Soak(SoakArguments),
-    /// Builds the release artifacts: Debian and RPM packages, container images, an SBOM and checksums.
+    /// Builds archives, a Homebrew formula, Debian and RPM packages, container images, an SBOM and checksums.
     ///
-    /// Needs Debian or Ubuntu with the packages rpm and lowdown. Cross-compiling also needs a C cross compiler and the
-    /// Rust target.
+    /// Needs Debian or Ubuntu, and names any missing tools. On macOS, builds the archives for macOS.
     Release(ReleaseArguments),
     /// Serves a fixed response to every GET and POST until it is killed (used by `bench`).
     ///
@@ -270,9 +269,12 @@ pub(crate) struct ReleaseArguments {
     /// Builds only for this CPU architecture.
     #[arg(long, value_enum)]
     pub(crate) processor: Option<Processor>,
-    /// Builds only this package format.
-    #[arg(long, value_enum)]
-    pub(crate) form: Option<Form>,
+    /// Builds only these package formats, separated by commas.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub(crate) form: Vec<Form>,
+    /// The GitHub repository from whose release Homebrew downloads. Default: the formula refers to the output directory.
+    #[arg(long, value_name = "URL")]
+    pub(crate) repository: Option<String>,
     /// The output directory. Default: target/packages.
     #[arg(long, value_name = "PATH")]
     pub(crate) directory: Option<PathBuf>,
@@ -291,6 +293,8 @@ pub(crate) enum Processor {
 /// A package format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Form {
+    /// A .tar.gz archive for this operating system.
+    Archive,
     /// A package for Debian and Ubuntu.
     Deb,
     /// A package for Fedora, Red Hat and SUSE.

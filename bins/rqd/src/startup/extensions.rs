@@ -34,7 +34,7 @@ pub(super) fn load(config: &Config) -> Result<(), String> {
         // A static binary can load the system's C library only if it matches the linked version.
         let advice = if cfg!(target_feature = "crt-static") {
             ". This rqd is statically linked, so many extensions cannot work: install the .deb or .rpm package, or \
-             build rqd without +crt-static"
+             build rqd for glibc without +crt-static"
         } else {
             ""
         };

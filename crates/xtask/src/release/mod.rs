@@ -1,9 +1,12 @@
-//! Builds the release artifacts: Debian and RPM packages, container images, an SBOM and checksums.
+//! Builds the release artifacts: archives and their Homebrew formula, Debian and RPM packages,
+//! container images, an SBOM and checksums.
 //!
-//! Every format contains the same three programs: linked dynamically in the packages, and statically in the image. The
+//! Every format contains the same three programs, linked as [`programs::Linkage`] describes. The
 //! other files come from `bins/rqd/package/`, `man/` and `completions/`.
 
+mod archive;
 mod contents;
+mod homebrew;
 mod image;
 mod packages;
 mod programs;
@@ -50,10 +53,11 @@ impl Processor {
 pub(crate) fn run(arguments: &ReleaseArguments) -> Result<(), Failure> {
     let processors =
         arguments.processor.map_or(vec![Processor::Amd64, Processor::Arm64], |one| vec![one]);
-    let forms = arguments.form.map_or(vec![Form::Deb, Form::Rpm, Form::Image], |one| vec![one]);
+    let forms = choose_forms(&arguments.form)?;
     // The build takes long, so check its prerequisites first.
     for form in &forms {
         match form {
+            Form::Archive => {}
             Form::Deb => {
                 tool::require("dpkg-deb", "dpkg")?;
                 tool::require("readelf", "binutils")?;
@@ -66,7 +70,11 @@ pub(crate) fn run(arguments: &ReleaseArguments) -> Result<(), Failure> {
         tool::require("lowdown", "lowdown")?;
     }
     if arguments.programs.is_none() {
-        processors.iter().try_for_each(|processor| programs::require_compiler(*processor))?;
+        for processor in &processors {
+            for form in &forms {
+                programs::require_toolchain(*processor, programs::Linkage::of(*form))?;
+            }
+        }
     }
     let directory =
         arguments.directory.clone().unwrap_or_else(|| workspace_root().join("target/packages"));
@@ -84,18 +92,36 @@ pub(crate) fn run(arguments: &ReleaseArguments) -> Result<(), Failure> {
             let work = work.path().join(format!("{}-{form:?}", processor.name()));
             output::note(&format!("{form:?} for {}", processor.name()));
             files.push(match form {
+                Form::Archive => archive::make(processor, &programs, &work, &directory)?,
                 Form::Deb => packages::deb(processor, &programs, &work, &directory)?,
                 Form::Rpm => packages::rpm(processor, &programs, &work, &directory)?,
                 Form::Image => image::make(processor, &programs, &work, &directory)?,
             });
         }
     }
+    files.extend(homebrew::formula(&directory, arguments.repository.as_deref())?);
     files.push(contents::list(&directory)?);
     files.push(checksums(&directory)?);
     for file in files {
         output::line(&file.display().to_string());
     }
     Ok(())
+}
+
+/// The requested formats, or all that this operating system can build.
+fn choose_forms(requested: &[Form]) -> Result<Vec<Form>, Failure> {
+    let mut forms = vec![Form::Archive];
+    if cfg!(target_os = "linux") {
+        forms.extend([Form::Deb, Form::Rpm, Form::Image]);
+    }
+    if !requested.iter().all(|form| forms.contains(form)) {
+        return Err(Failure::program(
+            "release",
+            "packages and images need Linux; use --form archive",
+        ));
+    }
+    forms.retain(|form| requested.is_empty() || requested.contains(form));
+    Ok(forms)
 }
 
 /// Writes `SHA256SUMS` for all artifacts in the directory, including any copied from another machine.

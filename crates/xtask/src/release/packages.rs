@@ -13,8 +13,8 @@ use rq_tests::binaries::workspace_root;
 use super::{PROGRAMS, VERSION, read, tool, write};
 use crate::{cli::Processor, failure::Failure};
 
-/// The source, destination and mode of the installed files, other than programs, man pages and completions.
-const FILES: [(&str, &str, u32); 7] = [
+/// The source, destination and mode of the units and the configuration files.
+const FILES: [(&str, &str, u32); 6] = [
     ("bins/rqd/package/rqd.service", "usr/lib/systemd/system/rqd.service", 0o644),
     ("bins/rqd/package/rq-watch@.service", "usr/lib/systemd/system/rq-watch@.service", 0o644),
     ("bins/rqd/package/rq-mount@.service", "usr/lib/systemd/system/rq-mount@.service", 0o644),
@@ -22,7 +22,6 @@ const FILES: [(&str, &str, u32); 7] = [
     // These two may hold secrets. `after-install.sh` gives the second to the group `rq`.
     ("bins/rqd/package/rqd.env", "etc/default/rqd", 0o600),
     ("bins/rqd/package/rqd.toml", "etc/rq/rqd.toml", 0o640),
-    ("LICENSE", "usr/share/doc/rq/copyright", 0o644),
 ];
 
 /// How the names of glibc's libraries begin.
@@ -30,8 +29,8 @@ const GLIBC: [&str; 6] =
     ["ld-linux", "libc.so", "libdl.so", "libm.so", "libpthread.so", "librt.so"];
 
 /// Where zsh looks for completions on Debian, and elsewhere.
-const DEBIAN_ZSH_DIRECTORY: &str = "usr/share/zsh/vendor-completions";
-const ZSH: &str = "usr/share/zsh/site-functions";
+const DEBIAN_ZSH_DIRECTORY: &str = "share/zsh/vendor-completions";
+pub(crate) const ZSH: &str = "share/zsh/site-functions";
 
 /// Makes a package for Debian and Ubuntu.
 pub(crate) fn deb(
@@ -115,34 +114,36 @@ pub(crate) fn rpm(
 
 /// Stages all installed files under `root`.
 fn stage(programs: &Path, root: &Path, zsh: &str) -> Result<(), Failure> {
-    for program in PROGRAMS {
-        copy(&programs.join(program), &root.join("usr/bin").join(program), 0o755)?;
-        let page = format!("{program}.1");
-        for (source, folder, name) in [
-            (format!("man/{page}"), "usr/share/man/man1", page.as_str()),
-            (
-                format!("completions/{program}.bash"),
-                "usr/share/bash-completion/completions",
-                program,
-            ),
-            (
-                format!("completions/{program}.fish"),
-                "usr/share/fish/vendor_completions.d",
-                &format!("{program}.fish"),
-            ),
-            (format!("completions/_{program}"), zsh, &format!("_{program}")),
-        ] {
-            copy(&workspace_root().join(source), &root.join(folder).join(name), 0o644)?;
-        }
-    }
     for (source, name, mode) in FILES {
         copy(&workspace_root().join(source), &root.join(name), mode)?;
     }
     put(instance_unit()?.as_bytes(), &root.join("usr/lib/systemd/system/rqd@.service"), 0o644)?;
+    stage_prefix(programs, &root.join("usr"), zsh)
+}
+
+/// Stages the programs, the man pages, the completions and the license under `prefix`.
+pub(crate) fn stage_prefix(programs: &Path, prefix: &Path, zsh: &str) -> Result<(), Failure> {
+    copy(&workspace_root().join("LICENSE"), &prefix.join("share/doc/rq/copyright"), 0o644)?;
+    for program in PROGRAMS {
+        copy(&programs.join(program), &prefix.join("bin").join(program), 0o755)?;
+        let page = format!("{program}.1");
+        for (source, folder, name) in [
+            (format!("man/{page}"), "share/man/man1", page.as_str()),
+            (format!("completions/{program}.bash"), "share/bash-completion/completions", program),
+            (
+                format!("completions/{program}.fish"),
+                "share/fish/vendor_completions.d",
+                &format!("{program}.fish"),
+            ),
+            (format!("completions/_{program}"), zsh, &format!("_{program}")),
+        ] {
+            copy(&workspace_root().join(source), &prefix.join(folder).join(name), 0o644)?;
+        }
+    }
     for (topic, text) in manual_pages()? {
         put(
             &man_page(&topic, &text)?,
-            &root.join(format!("usr/share/man/man7/rq-{topic}.7")),
+            &prefix.join(format!("share/man/man7/rq-{topic}.7")),
             0o644,
         )?;
     }

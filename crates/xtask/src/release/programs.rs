@@ -1,6 +1,10 @@
 //! Builds the programs for an architecture, linked as each package format needs them.
 
-use std::{env::consts::ARCH, path::PathBuf, process::Command};
+use std::{
+    env::consts::ARCH,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use rq_tests::binaries::{cargo, workspace_root};
 
@@ -13,8 +17,10 @@ use crate::{
 /// How the programs are linked with the C library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Linkage {
-    Dynamic,
-    Static,
+    DynamicGlibc,
+    StaticGlibc,
+    StaticMusl,
+    Macos,
 }
 
 impl Linkage {
@@ -22,56 +28,80 @@ impl Linkage {
     /// another version. Only the image is known to have none.
     pub(crate) fn of(form: Form) -> Self {
         match form {
-            Form::Deb | Form::Rpm => Self::Dynamic,
-            Form::Image => Self::Static,
+            Form::Archive if cfg!(target_os = "macos") => Self::Macos,
+            Form::Archive => Self::StaticMusl,
+            Form::Deb | Form::Rpm => Self::DynamicGlibc,
+            Form::Image => Self::StaticGlibc,
         }
     }
 }
 
-/// Fails with installation advice if there is no C compiler for an architecture.
-pub(crate) fn require_compiler(processor: Processor) -> Result<(), Failure> {
-    compiler(processor).map_or(Ok(()), |compiler| {
+/// Fails with installation advice if a C compiler or Rust's standard library is missing.
+pub(crate) fn require_toolchain(processor: Processor, linkage: Linkage) -> Result<(), Failure> {
+    const ALTERNATIVE: &str = "or build less with --processor and --form";
+    if let Some(compiler) = cross_compiler(processor) {
         let machine = processor.machine().replace('_', "-");
-        tool::require(
-            &compiler,
-            &format!("gcc-{machine}-linux-gnu; and: rustup target add {}", target(processor)),
-        )
-        .map_err(|failure| {
-            let other = if processor == Processor::Arm64 { "amd64" } else { "arm64" };
-            Failure::program(
-                "release",
-                format!("{failure}; or leave it out with --processor {other}"),
-            )
-        })
-    })
+        tool::require(&compiler, &format!("gcc-{machine}-linux-gnu; {ALTERNATIVE}"))?;
+    }
+    if linkage == Linkage::StaticMusl {
+        let name = processor.name();
+        let foreign = if processor.machine() == ARCH {
+            String::new()
+        } else {
+            format!(":{name}, after dpkg --add-architecture {name} and apt update")
+        };
+        tool::require(&musl_compiler(processor), &format!("musl-dev{foreign}; {ALTERNATIVE}"))?;
+    }
+    let target = target(processor, linkage);
+    let library =
+        tool::run(Command::new("rustc").args(["--print", "target-libdir", "--target", &target]))?;
+    if !Path::new(library.trim()).exists() {
+        let reason = format!("a Rust target is missing: rustup target add {target}; {ALTERNATIVE}");
+        return Err(Failure::program("release", reason));
+    }
+    Ok(())
 }
 
-/// The name of the cross compiler, or `None` for this machine's architecture.
-fn compiler(processor: Processor) -> Option<String> {
+/// The name of the cross compiler, if one is needed. Apple's compiler serves both architectures.
+fn cross_compiler(processor: Processor) -> Option<String> {
     let machine = processor.machine();
-    (machine != ARCH).then(|| format!("{machine}-linux-gnu-gcc"))
+    (cfg!(target_os = "linux") && machine != ARCH).then(|| format!("{machine}-linux-gnu-gcc"))
 }
 
-fn target(processor: Processor) -> String {
-    format!("{}-unknown-linux-gnu", processor.machine())
+fn musl_compiler(processor: Processor) -> String {
+    format!("{}-linux-musl-gcc", processor.machine())
+}
+
+fn target(processor: Processor, linkage: Linkage) -> String {
+    let system = match linkage {
+        Linkage::DynamicGlibc | Linkage::StaticGlibc => "unknown-linux-gnu",
+        Linkage::StaticMusl => "unknown-linux-musl",
+        Linkage::Macos => "apple-darwin",
+    };
+    format!("{}-{system}", processor.machine())
 }
 
 /// Builds all programs, and returns the directory they are in.
 pub(crate) fn build(processor: Processor, linkage: Linkage) -> Result<PathBuf, Failure> {
     // Each linkage has its own directory, so that neither build replaces the other.
     let (directory, flags) = match linkage {
-        Linkage::Dynamic => ("target", "-C target-feature=-crt-static"),
-        Linkage::Static => ("target/static", "-C target-feature=+crt-static"),
+        Linkage::DynamicGlibc | Linkage::Macos => ("target", "-C target-feature=-crt-static"),
+        Linkage::StaticGlibc | Linkage::StaticMusl => {
+            ("target/static", "-C target-feature=+crt-static")
+        }
     };
     let directory = workspace_root().join(directory);
-    let target = target(processor);
+    let target = target(processor, linkage);
     let commit =
         tool::run(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(workspace_root()))?;
     let mut cargo = cargo();
     cargo.args(["build", "--locked", "--profile", "dist", "--target", &target]);
     cargo.env("CARGO_TARGET_DIR", &directory);
     cargo.env("RQ_COMMIT", commit.trim()).env("RUSTFLAGS", flags);
-    if let Some(compiler) = compiler(processor) {
+    if linkage == Linkage::StaticMusl {
+        cargo.env(format!("CC_{}", target.replace('-', "_")), musl_compiler(processor));
+    }
+    if let Some(compiler) = cross_compiler(processor) {
         let name = target.to_uppercase().replace('-', "_");
         cargo.env(format!("CARGO_TARGET_{name}_LINKER"), compiler);
     }

@@ -13,7 +13,8 @@ pub(crate) fn require(program: &str, package: &str) -> Result<(), Failure> {
     let found = command.arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     match found {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            let reason = format!("is missing; on Debian: apt install {package}");
+            let installer = if cfg!(target_os = "macos") { "brew" } else { "on Debian: apt" };
+            let reason = format!("is missing; {installer} install {package}");
             Err(Failure::program(program, reason))
         }
         _ => Ok(()),
