@@ -1,12 +1,16 @@
 //! Finds out how much memory this process may use: that of the machine, or its container's limit.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 /// Limits from this value up mean "unlimited", which cgroups v1 reports as a number near the maximum.
 const UNLIMITED: u64 = 1 << 60;
 
 /// Returns the memory available to this process, in bytes; `None` if the system does not report it.
 pub(crate) fn available() -> Option<u64> {
+    if cfg!(target_os = "macos") {
+        let output = Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output().ok()?;
+        return String::from_utf8_lossy(&output.stdout).trim().parse().ok();
+    }
     let read = |path: &Path| fs::read_to_string(path).ok();
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| total(&text));
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
@@ -74,6 +78,6 @@ mod tests {
 
     #[test]
     fn the_available_memory_is_detected() {
-        assert!(!cfg!(target_os = "linux") || available().is_some_and(|bytes| bytes > 1 << 24));
+        assert!(available().is_some_and(|bytes| bytes > 1 << 24));
     }
 }

@@ -32,10 +32,16 @@ impl FileBudget {
     }
 }
 
-/// Raises the soft limit to the hard limit, then lowers the limits in `config` that do not fit, with a warning.
+/// The limit to request. macOS reports no hard limit, yet can refuse more than its `OPEN_MAX`.
+fn raised(limit: Rlimit) -> Rlimit {
+    const OPEN_MAX: u64 = 10_240;
+    let current = limit.maximum.unwrap_or(limit.current.unwrap_or(0).max(OPEN_MAX));
+    Rlimit { current: Some(current), ..limit }
+}
+
+/// Raises the soft limit, then lowers the limits in `config` that do not fit, with a warning.
 pub(super) fn fit(config: &mut Config) {
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    if let Err(error) = setrlimit(Resource::Nofile, raised(getrlimit(Resource::Nofile))) {
         tracing::debug!("cannot raise the open-file limit: {error}");
     }
     let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
@@ -68,6 +74,18 @@ pub(super) fn fit(config: &mut Config) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_requested_limit_is_always_a_number() {
+        for (current, maximum, expected) in [
+            (Some(1024), Some(524_288), 524_288),
+            (Some(256), None, 10_240),
+            (Some(65_536), None, 65_536),
+            (None, None, 10_240),
+        ] {
+            assert_eq!(raised(Rlimit { current, maximum }).current, Some(expected));
+        }
+    }
 
     #[test]
     fn the_budget_leaves_a_reserve_at_every_limit() {

@@ -6,6 +6,7 @@
 use std::{fs, path::Path, thread::available_parallelism, time::Duration};
 
 use if_addrs::{IfAddr, Interface, get_if_addrs};
+use rustix::time::{ClockId, clock_gettime};
 use serde_json::{Map, Value, json};
 
 /// The `os` section of `/status`.
@@ -105,23 +106,13 @@ pub(crate) struct Usage {
 
 /// What this process uses at the moment.
 pub(crate) fn usage() -> Usage {
-    let status = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let descriptors = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
     Usage {
         resident_bytes: number_in_status("VmRSS:").saturating_mul(1024),
-        open_files: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count),
+        open_files: fs::read_dir(descriptors).map_or(0, Iterator::count),
         open_files_max: rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
-        cpu: Duration::from_secs(cpu_ticks(&status)) / ticks_per_second(),
+        cpu: clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default(),
     }
-}
-
-fn ticks_per_second() -> u32 {
-    u32::try_from(rustix::param::clock_ticks_per_second()).unwrap_or(100).max(1)
-}
-
-/// The ticks in user and in kernel mode. The name of the program, in parentheses, may hold anything.
-fn cpu_ticks(status: &str) -> u64 {
-    let after = status.rsplit_once(')').map_or("", |(_, after)| after);
-    after.split_whitespace().skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
 /// The `network` section of `/status`.
@@ -202,9 +193,8 @@ mod tests {
     }
 
     #[test]
-    fn cpu_time_is_parsed_after_any_program_name() {
-        let status = "7 (a ) b) S 1 7 7 0 -1 4194560 107 0 0 0 31 12 0 0 20 0 1 0 71";
-        assert_eq!((cpu_ticks(status), cpu_ticks("")), (43, 0));
+    fn cpu_time_and_open_files_are_counted() {
+        assert!(usage().cpu > Duration::ZERO);
         assert!(usage().open_files > 0);
     }
 
