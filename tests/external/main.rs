@@ -125,7 +125,7 @@ pub struct Suite {
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::from_args();
+    let mut arguments = Arguments::from_args();
     let suites = [
         clients::suites(),
         libsql::suites(),
@@ -159,26 +159,29 @@ fn main() -> ExitCode {
         mount::host_suites(),
         upgrade::suites(),
     ];
-    let suites = scheduling::interleave(suites.into_iter().flatten());
+    let mut suites = suites.concat();
+    scheduling::arrange(&mut suites, &mut arguments);
     let trials = suites.into_iter().map(trial).collect();
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
 /// Prerequisites are checked when the test runs, so listing or filtering tests installs nothing.
 fn trial(suite: Suite) -> Trial {
-    Trial::ignorable_test(suite.name, move || match (suite.need)() {
-        Ok(()) => {
-            let _turn = scheduling::wait_for_turn(&suite);
-            let start = Instant::now();
-            (suite.run)();
-            // `.ci/run` collects these lines. With one thread, the test's name is already on the current line.
-            println!("\ntime {} <{:.3}s>", suite.name, start.elapsed().as_secs_f64());
-            Ok(Completion::Completed)
+    Trial::ignorable_test(suite.name, move || {
+        let _turn = scheduling::wait_for_turn(&suite);
+        match (suite.need)() {
+            Ok(()) => {
+                let start = Instant::now();
+                (suite.run)();
+                // `.ci/run` collects these lines. With one thread, the test's name is already on the current line.
+                println!("\ntime {} <{:.3}s>", suite.name, start.elapsed().as_secs_f64());
+                Ok(Completion::Completed)
+            }
+            Err(reason) if skipping::is_intended(&reason) => Ok(Completion::ignored_with(reason)),
+            Err(reason) if env::var_os("RQ_TEST_REQUIRE_ALL").is_some() => {
+                Err(Failed::from(format!("RQ_TEST_REQUIRE_ALL is set, but: {reason}")))
+            }
+            Err(reason) => Ok(Completion::ignored_with(reason)),
         }
-        Err(reason) if skipping::is_intended(&reason) => Ok(Completion::ignored_with(reason)),
-        Err(reason) if env::var_os("RQ_TEST_REQUIRE_ALL").is_some() => {
-            Err(Failed::from(format!("RQ_TEST_REQUIRE_ALL is set, but: {reason}")))
-        }
-        Err(reason) => Ok(Completion::ignored_with(reason)),
     })
 }

@@ -1,8 +1,8 @@
 //! The data and binaries of earlier releases.
 //!
-//! The data is in `tests/data/format-N`. A binary is built from the release's commit, which takes minutes and needs the
-//! Git history, unless `../shared/data/format-N/PROGRAM.xz` exists next to the checkout and runs on this machine. Either way
-//! it is cached in the target directory.
+//! The data is in `tests/data/format-N`. A binary is built from the release's commit, which takes
+//! minutes and needs the Git history, unless `$RQ_TEST_RELEASES/format-N/PROGRAM.xz` exists and runs
+//! on this machine. Either way the binary is cached in the target directory.
 
 use std::{
     env,
@@ -114,7 +114,8 @@ impl Release {
     }
 
     fn decompress(&self, name: &str, target: &Path) -> Result<(), String> {
-        let stored = format!("../shared/data/format-{}/{name}.xz", self.format);
+        let directory = env::var_os("RQ_TEST_RELEASES").ok_or("RQ_TEST_RELEASES is not set")?;
+        let stored = Path::new(&directory).join(format!("format-{}/{name}.xz", self.format));
         let script = r#"xz -dc "$1" > "$2" && chmod +x "$2" && "$2" --version"#;
         let mut shell = Command::new("sh");
         tool(shell.args(["-c", script, "sh"]).arg(workspace_root().join(stored)).arg(target))

@@ -35,6 +35,12 @@ pub(crate) fn need_all_applications() -> Result<(), String> {
     skip_if(!is_requested, "runs nightly, and with RQ_TEST_APPS=all")
 }
 
+/// Skips a test on the second version of Docker, unless `RQ_TEST_DOCKER=all` requests such tests.
+pub(crate) fn need_current_docker() -> Result<(), String> {
+    let is_requested = env::var("RQ_TEST_DOCKER").is_ok_and(|value| value == "all");
+    skip_if(!is_requested, "runs nightly, and with RQ_TEST_DOCKER=all")
+}
+
 /// Skips the test unless `RQ_TEST_KUBERNETES` names the directory with the programs of Kubernetes.
 pub(crate) fn need_kubernetes() -> Result<(), String> {
     skip_if(env::var_os("RQ_TEST_KUBERNETES").is_none(), "runs only with RQ_TEST_KUBERNETES=DIR")

@@ -32,6 +32,7 @@ pub(super) fn need() -> Result<(), String> {
 }
 
 fn need_current() -> Result<(), String> {
+    crate::skipping::need_current_docker()?;
     need()?;
     [DockerRelease::current_prefix().join("sbin/dockerd"), old_compose()].iter().try_for_each(
         |program| crate::clients::tool(std::process::Command::new(program).arg("--version")),
