@@ -36,7 +36,7 @@ jobs:
           cache: false
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
+          rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt --target aarch64-apple-darwin
           rustup default 1.95
       - name: Cache the binaries of earlier releases
         uses: actions/cache@v5
@@ -63,6 +63,39 @@ jobs:
         with:
           name: logs-${{ matrix.shard }}
           path: target/ci
+
+  # README's two commands, on the other platforms.
+  readme:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - name: Run a node
+        run: |
+          command=$(sed -n 's/^\$ \(cargo run .*\)/\1/p' README.md)
+          bash -c "exec $command" &
+          node=$!
+          until curl --silent --fail localhost:4001/readyz; do
+            kill -0 "$node"
+            sleep 2
+          done
+          sed -n 's/^\$ \(curl .*\)/\1/p' README.md | bash -e | grep Ada
+          kill "$node"
+          wait "$node"
+      - name: Run the tests
+        run: |
+          command=$(grep '^cargo test' README.md)
+          bash -c "${command/cargo test/cargo test --no-fail-fast}"
 
   dependencies:
     runs-on: ubuntu-24.04

@@ -1,4 +1,5 @@
-# Runs the randomized suites with new seeds. Each job prints its seed, which `cargo xtask soak --seed` repeats.
+# Runs the suites that take too long for each change. A randomized suite gets a new seed, and prints it
+# for `cargo xtask soak --seed`.
 name: Nightly
 
 on:
@@ -37,6 +38,40 @@ jobs:
           rustup default 1.95
       - name: Run the suite
         run: cargo xtask soak ${{ matrix.suite }}
+
+  address-sanitizer:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Rust
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - run: .ci/sanitize
+
+  current-docker:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+      - name: Install Rust
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - name: Run the Compose scenarios on Debian unstable's Docker
+        run: |
+          git config --global --add safe.directory '*'
+          sudo env "PATH=$RUNNER_TEMP/bin:$PATH:$PWD/target/programs/bin" "HOME=$HOME" RQ_TEST_REQUIRE_ALL=1 RQ_TEST_DOCKER=all \
+            sh -c '.ci/prerequisites all && cargo xtask external app::compose::current_docker'
 
   file-systems:
     runs-on: ubuntu-24.04
