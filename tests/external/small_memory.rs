@@ -26,6 +26,8 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::a_cluster", need, run: a_cluster },
         Suite { name: "small_memory::large_undos", need, run: large_undos },
         Suite { name: "small_memory::large_schemas", need, run: large_schemas },
+        Suite { name: "small_memory::indirect_schema_changes", need, run: indirect_schema_changes },
+        Suite { name: "small_memory::relayed_requests", need, run: relayed_requests },
         Suite { name: "small_memory::compressed_uploads", need, run: compressed_uploads },
         Suite { name: "small_memory::reads_yield_to_writes", need, run: reads_yield_to_writes },
     ]
@@ -224,6 +226,67 @@ fn large_schemas() {
     let response = node.post("/boot", fs::read(file).unwrap()).text();
     assert!(response.contains("schema too large"), "{response}");
     assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 1);
+}
+
+/// Direct edits, temporary objects, loaded scripts and undos are subject to the schema's limit too.
+fn indirect_schema_changes() {
+    let container = Container::create().unwrap();
+    let node = container.node().start();
+    let write = |sql: &str| node.post("/db/execute", json!([sql]).to_string());
+    let assert_refused = |response: String| {
+        assert!(response.contains("schema too large"), "{response:.500}");
+        assert_eq!(node.value("SELECT count(*) FROM sqlite_schema"), 0);
+    };
+    let edit = |number| {
+        format!(
+            "PRAGMA writable_schema = ON;
+             INSERT INTO sqlite_schema VALUES ('view', 'v{number}', 'v{number}', 0,
+                 'CREATE VIEW v{number} AS SELECT 1 IN (' || replace(hex(zeroblob(4e5)), '00', '1,') || '1)');
+             PRAGMA writable_schema = OFF;"
+        )
+    };
+    for number in 0..10 {
+        assert_refused(write(&edit(number)).text());
+    }
+    let edits: String = (0..20).map(edit).collect();
+    assert_refused(node.post("/db/load", format!("VACUUM; {edits}")).text());
+
+    let condition = format!("1 IN ({}1)", "1,".repeat(200_000));
+    let view = |number| format!("CREATE TEMP VIEW v{number} AS SELECT {condition};");
+    assert_refused(write(&(0..30).map(view).collect::<String>()).text());
+
+    let drops = ["a", "b"].map(|name| {
+        write(&format!("CREATE TABLE {name} (x CHECK ({condition}))"));
+        write(&format!("DROP TABLE {name}")).header("x-rq-write").unwrap().to_owned()
+    });
+    let undo =
+        |ids: &[String]| node.post("/db/undo", json!({ "writes": { "ids": ids } }).to_string());
+    assert_refused(undo(&drops).text());
+    assert_eq!(undo(&drops[1..]).status, 200);
+}
+
+fn relayed_requests() {
+    let containers = [(); 2].map(|()| Container::create().unwrap());
+    let leader = containers[0].node().flags(["-node-id=leader"]).errors_expected().start();
+    let flags = ["-node-id=replica", "-join", leader.raft_addr(), "-raft-non-voter"];
+    let replica = containers[1].node().flags(flags).errors_expected().start();
+    leader.execute(r#"["CREATE TABLE t(a)"]"#);
+    let (mut random, seed) = Random::from_environment(1);
+    println!("RQ_SEED={seed}");
+    let mut served = 0;
+    for megabytes in [63, 39, 15] {
+        let body = format!(r#"["INSERT INTO t VALUES('{}')"]"#, random.text(megabytes << 20));
+        for (sender, recipient) in [(&replica, "leader"), (&leader, "replica")] {
+            let request = Request::post(&format!("/relay/{recipient}/db/execute"), body.clone());
+            served += send_at_once(&[sender], &request);
+            send_at_once(&[&leader, &replica, sender, sender], &request);
+        }
+    }
+    assert!(served > 0);
+    let read = Request::post("/relay/leader/db/query", r#"["SELECT zeroblob(11e6)"]"#);
+    assert!(send_at_once(&[&replica; 40], &read) > 0);
+    println!("PEAK {} {}", leader.peak_resident_bytes() >> 20, replica.peak_resident_bytes() >> 20);
+    assert_eq!(leader.get("/status").status, 200);
 }
 
 /// Uploads of a few kilobytes, each of which fills a window of 128 MiB, as `zstd --long` uses it.

@@ -8,7 +8,8 @@ use rusqlite::{Connection, ffi};
 
 use crate::{
     error::{LocalKind, SqliteError},
-    memory::{self, DEFAULT_MEMORY},
+    file::{layout, raw::RawPages},
+    memory::{self, Account, Charge, DEFAULT_MEMORY},
 };
 
 /// The memory of a parsed word or operator, in the densest SQL.
@@ -50,17 +51,55 @@ pub(crate) fn limit(write_memory: u64) -> Option<u64> {
 
 /// Estimates the memory of the parsed schema from its text, so that all nodes agree.
 pub(crate) fn estimate(connection: &Connection) -> Result<u64, SqliteError> {
-    let sum = || -> rusqlite::Result<u64> {
-        let mut definitions = connection.prepare("SELECT sql FROM main.sqlite_schema")?;
+    estimate_from(connection, "main", i64::MIN)
+}
+
+/// Like [`estimate`], for the definitions of a database from this row of its schema table on.
+pub(crate) fn estimate_from(
+    connection: &Connection,
+    database: &str,
+    first_row: i64,
+) -> Result<u64, SqliteError> {
+    let query = format!("SELECT sql FROM {database}.sqlite_schema WHERE rowid >= ?");
+    zero_if_damaged(connection.prepare(&query).and_then(|mut definitions| {
         definitions
-            .query_map([], |row| Ok(row.get_ref(0)?.as_bytes().map_or(0, estimate_definition)))?
+            .query_map([first_row], |row| {
+                Ok(row.get_ref(0)?.as_bytes().map_or(0, estimate_definition))
+            })?
             .sum()
-    };
-    match sum().map_err(SqliteError::from) {
-        // A damaged schema is reported to the client that uses it.
-        Err(error) if error.local_kind().is_none_or(|kind| kind == LocalKind::Corrupt) => Ok(0),
+    }))
+}
+
+/// The largest row ID in the schema table of a database.
+pub(crate) fn last_row(connection: &Connection, database: &str) -> Result<i64, SqliteError> {
+    let query = format!("SELECT ifnull(max(rowid), 0) FROM {database}.sqlite_schema");
+    zero_if_damaged(connection.query_row(&query, [], |row| row.get(0)))
+}
+
+/// A damaged schema is reported to the client that uses it.
+fn zero_if_damaged<T: Default>(result: rusqlite::Result<T>) -> Result<T, SqliteError> {
+    match result.map_err(SqliteError::from) {
+        Err(error) if error.local_kind().is_none_or(|kind| kind == LocalKind::Corrupt) => {
+            Ok(T::default())
+        }
         result => result,
     }
+}
+
+/// Approximates [`estimate`] without parsing the schema. Names and deleted text count too.
+pub(crate) fn estimate_pages(pages: RawPages<'_>) -> Result<u64, SqliteError> {
+    let mut bytes = 0;
+    for number in layout::schema_pages(pages.count(), |number| pages.read(number))? {
+        let page = pages.read(number)?;
+        bytes += page.split(u8::is_ascii_control).map(estimate_definition).sum::<u64>();
+    }
+    Ok(bytes)
+}
+
+/// Refuses the memory to parse a schema far beyond `limit`, until the account is dropped.
+pub(crate) fn parsing_account(limit: u64) -> Account {
+    // A definition is held twice while it is parsed.
+    Account::open(Charge::Values { large: 1, max_bytes: 2 * limit, overhead: 0 })
 }
 
 /// Counts words and operators without the tokenizer, whose changes must not change the apply rules.

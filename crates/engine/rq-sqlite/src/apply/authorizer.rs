@@ -413,6 +413,9 @@ fn describe_drop(context: &AuthContext<'_>, facts: &mut StatementFacts) {
 /// Records changes to the schema, or to the statistics that a connection caches with it.
 fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
     facts.alters |= matches!(action, AuthAction::AlterTable { .. });
+    if let AuthAction::Insert { table_name } | AuthAction::Update { table_name, .. } = action {
+        facts.writes_schema_table |= is_among(&["sqlite_master", "sqlite_temp_master"], table_name);
+    }
     if let AuthAction::AlterTable { table_name, .. }
     | AuthAction::DropTable { table_name }
     | AuthAction::DropVtable { table_name, .. } = action

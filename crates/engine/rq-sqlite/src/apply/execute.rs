@@ -11,6 +11,7 @@
 mod failure;
 pub(crate) mod interactive;
 mod migration;
+mod schema_limit;
 
 use std::time::{Duration, Instant};
 
@@ -34,8 +35,7 @@ use crate::{
     large_writes::{self, LargeWrite},
     memory,
     meter::Meter,
-    rules::{PLAIN_SQL, RULES_8},
-    schema_memory,
+    rules::PLAIN_SQL,
     statement::bind::Arguments,
     statement::complexity::{copied_bytes, values_memory_limit},
     statement::pragma::{self, Setting},
@@ -187,7 +187,7 @@ impl<'a> Execution<'a> {
         if self.writes_schema {
             self.session.check_schema()?;
         }
-        Ok(())
+        Ok(self.session.publish_schema_size()?)
     }
 
     /// How many rows the connection has changed since it was opened.
@@ -496,7 +496,7 @@ impl<'a> Execution<'a> {
         let table = statement.facts.table_from_select().map(str::to_owned);
         let defines =
             statement.facts.schema == Schema::Definition && self.session.rules() >= PLAIN_SQL;
-        if table.is_none() && !defines {
+        if table.is_none() && !defines && !self.is_limited_schema_edit(&statement.facts) {
             return self.step(statement, ordinal);
         }
         self.session.open_unit()?;
@@ -512,28 +512,6 @@ impl<'a> Execution<'a> {
             self.session.keep_unit()?;
         } else {
             self.session.undo_unit()?;
-        }
-        Ok(ran)
-    }
-
-    /// Steps a schema change, which fails if it grows the schema beyond the entry's limit.
-    fn step_within_schema_limit(
-        &mut self,
-        statement: &mut ClientStatement,
-        ordinal: usize,
-    ) -> Result<StatementResult, Stop> {
-        let limit = schema_memory::limit(self.settings.budget.memory);
-        let Some(limit) = limit.filter(|_| self.session.rules() >= RULES_8) else {
-            return self.step(statement, ordinal);
-        };
-        let before = schema_memory::estimate(self.session.connection())?;
-        let ran = self.step(statement, ordinal)?;
-        if ran.is_ok() {
-            let after = schema_memory::estimate(self.session.connection())?;
-            if after > limit.max(before) {
-                return Ok(Err(schema_memory::too_large().into_sql_error(Origin::Write)));
-            }
-            self.session.schema_gauge.set(after);
         }
         Ok(ran)
     }

@@ -25,6 +25,8 @@ pub(crate) struct StatementFacts {
     /// How the statement changes the schema or the planner's statistics, both of which a connection caches. Changes to
     /// statistics made by triggers are included.
     pub(crate) schema: Schema,
+    /// Whether the statement, or a trigger that it fires, inserts or updates rows of a schema table.
+    pub(crate) writes_schema_table: bool,
     /// The table that the statement creates, unless it is temporary.
     pub(crate) creates_table: Option<String>,
     /// Whether the statement alters a table.

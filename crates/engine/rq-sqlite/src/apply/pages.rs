@@ -7,6 +7,7 @@ use rusqlite::ffi;
 use thiserror::Error;
 
 use crate::{
+    apply::history::catalog::{Catalog, HeaderField},
     apply::writer::{ApplyError, Writer},
     entry::{Applied, Entry, RequestOutcome},
     error::{LocalError, LocalKind, SqliteError},
@@ -18,6 +19,7 @@ use crate::{
         sums::{lock_page, page_sum},
     },
     page_commit::{PageCommit, PageRecord},
+    schema_memory,
 };
 
 /// Why subscribers to row changes get a gap for a page entry.
@@ -83,8 +85,19 @@ impl Writer {
         if !changes_schema {
             return Ok(false);
         }
+        let limit = match self.session.proposed_schema_limit {
+            Some(limit) => Some(limit.max(schema_memory::estimate(self.connection())?)),
+            None => None,
+        };
         self.write_pages(commit)?;
-        match self.session.check_schema() {
+        let result = match limit {
+            Some(limit) => self.session.check_schema_within(limit),
+            None => self.session.check_schema(),
+        };
+        match result {
+            Err(error) if error.code == ffi::SQLITE_TOOBIG => {
+                Err(PageRejection::Invalid(error.message))
+            }
             Err(error) if matches!(error.local_kind(), None | Some(LocalKind::Corrupt)) => {
                 Err(PageRejection::Invalid(format!(
                     "the cluster's SQLite {} cannot read the new schema: {}; use only syntax that this version \
@@ -114,13 +127,28 @@ impl Writer {
                 if let Some(number) = first_mismatch(commit, pages)? {
                     return Err(corrupt(format!("page {number} differs from the leader's")));
                 }
+                let version = writer.schema_version();
                 writer.write_pages(commit)?;
+                if writer.schema_version() != version {
+                    writer.publish_size_of_schema_pages();
+                }
                 writer.report_gap(entry, NO_ROWS);
             }
             writer.finish(entry.id)
         })?;
         let error = (!follows_base).then(|| "another entry came first".to_owned());
         Ok(Applied { requests: vec![RequestOutcome { error, ..RequestOutcome::default() }] })
+    }
+
+    fn schema_version(&self) -> u32 {
+        Catalog::of(self.connection()).header(HeaderField::SchemaVersion)
+    }
+
+    /// Limits the number of readers before they load a new schema. Damage is reported by them.
+    fn publish_size_of_schema_pages(&self) {
+        if let Ok(bytes) = schema_memory::estimate_pages(RawPages::of(self.connection())) {
+            self.session.schema_gauge.set(bytes);
+        }
     }
 
     fn write_pages(&mut self, commit: &PageCommit) -> Result<(), SqliteError> {

@@ -6,6 +6,7 @@
 mod client_statement;
 mod savepoints;
 mod schema;
+mod schema_size;
 mod settings;
 mod size;
 
@@ -13,8 +14,8 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, config::DbConfig};
 
-use self::schema::connect_virtual_tables;
 pub(crate) use self::{client_statement::InsertProbe, schema::OPTIMIZE_ANALYSIS_LIMIT};
+use self::{schema::connect_virtual_tables, schema_size::SchemaSize};
 use crate::{
     apply::authorizer::Authorizer,
     apply::budget::{PageLimit, StepBudget},
@@ -54,6 +55,12 @@ pub(crate) struct WriterConnection {
     pub(crate) entry_context: Arc<EntryContext>,
     /// Tells the readers how much memory the schema takes.
     pub(crate) schema_gauge: Arc<SchemaGauge>,
+    schema_size: SchemaSize,
+    /// This node's limit for the schema that a mount's commit or an undo leaves. Only the leader
+    /// checks these, before it proposes them.
+    pub(crate) proposed_schema_limit: Option<u64>,
+    /// Whether the open transaction is the trial of an undo.
+    pub(crate) is_undo_trial: bool,
     /// The page size in bytes; it never changes.
     page_size: u32,
     foreign_keys: ForeignKeys,
@@ -155,6 +162,9 @@ impl WriterConnection {
             request_page_limit: None,
             entry_context,
             schema_gauge,
+            schema_size: SchemaSize::default(),
+            proposed_schema_limit: None,
+            is_undo_trial: false,
             page_size,
             foreign_keys: ForeignKeys { enforced, deferred: false },
             changes,
@@ -202,6 +212,7 @@ impl WriterConnection {
         self.transaction_touched_schema = false;
         self.changes.clear();
         self.entry_cost = 0;
+        self.schema_size = SchemaSize::default();
         self.refused_writes = disk_full::refused_writes();
     }
 
@@ -252,6 +263,7 @@ impl WriterConnection {
         settings: Settings,
     ) -> Result<(), SqliteError> {
         self.request_page_limit = None;
+        self.schema_size.invalidate();
         self.changes.history().begin_request(usize::try_from(number).unwrap_or_default());
         self.patterns = ChargedPatterns::default();
         if self.schema_is_stale {

@@ -55,11 +55,14 @@ pub struct WriterOptions {
     pub results: ResultLimits,
     /// How many compiled client statements are cached; the least recently used are evicted.
     pub cached_statements: usize,
+    /// This node's memory limit for a write, by which it checks page commits and undos before they
+    /// are proposed; 0 means the default.
+    pub write_memory: u64,
 }
 
 impl Default for WriterOptions {
     fn default() -> Self {
-        Self { results: ResultLimits::default(), cached_statements: 256 }
+        Self { results: ResultLimits::default(), cached_statements: 256, write_memory: 0 }
     }
 }
 
@@ -151,6 +154,7 @@ impl Writer {
             options.cached_statements,
             readers.schema_gauge(),
         )?;
+        session.proposed_schema_limit = crate::schema_memory::limit(options.write_memory);
         session.set_rules(stored.rules)?;
         readers
             .listeners()

@@ -33,8 +33,7 @@ use crate::{
     file::raw::SCHEMA_COOKIE,
     file::state::table,
     library::prepare_library,
-    memory::{self, Account, Charge},
-    schema_memory,
+    memory, schema_memory,
     vfs::write_back,
 };
 
@@ -127,8 +126,7 @@ pub fn check_schema_memory(path: &Path, write_memory: u64) -> Result<(), AdoptEr
     let Some(limit) = schema_memory::limit(write_memory) else { return Ok(()) };
     prepare_library()?;
     let Ok(connection) = open_copy(path, Access::Immutable) else { return Ok(()) };
-    // A definition is held twice while it is parsed.
-    let account = Account::open(Charge::Values { large: 1, max_bytes: 2 * limit, overhead: 0 });
+    let account = schema_memory::parsing_account(limit);
     drop(connection.prepare("SELECT 1 FROM sqlite_schema"));
     let is_too_large = memory::has_refused();
     drop((account, connection));

@@ -128,6 +128,7 @@ impl Run {
         let small = WriterOptions {
             results: ResultLimits { rows: 100_000, bytes: 100_000_000 },
             cached_statements: 2,
+            ..WriterOptions::default()
         };
         let mut faulty = Engine::with(small);
         let disk = Arc::new(UnreliableDisk {

@@ -20,5 +20,6 @@ mod memory;
 mod neighbours;
 mod pages;
 mod regexp;
+mod schema_limit;
 mod scripts;
 mod undo;

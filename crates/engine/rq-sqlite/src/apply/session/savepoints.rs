@@ -24,6 +24,7 @@ impl WriterConnection {
     /// Ends a transaction unit and undoes its effect.
     pub(crate) fn undo_unit(&mut self) -> Result<(), SqliteError> {
         self.run_savepoint(|internal| &mut internal.rollback_to_unit)?;
+        self.schema_size.invalidate();
         self.changes.roll_back_to(Savepoint::Unit);
         self.keep_unit()
     }
@@ -53,6 +54,7 @@ impl WriterConnection {
     /// Undoes what happened since the savepoint at `depth`, which stays open.
     pub(crate) fn roll_back_to_savepoint(&mut self, depth: usize) -> Result<(), SqliteError> {
         self.connection.execute_batch(&format!("ROLLBACK TO rq_client_{depth}"))?;
+        self.schema_size.invalidate();
         self.changes.roll_back_to(Savepoint::Client(depth));
         Ok(())
     }

@@ -29,6 +29,7 @@ impl WriterConnection {
 
     /// Refreshes the planner's statistics with a bounded amount of work.
     pub(crate) fn optimize(&mut self) -> Result<(), SqliteError> {
+        self.schema_size.invalidate();
         if self.rules >= PLAIN_SQL {
             self.schema_changed();
             return Ok(self.connection.execute_batch(OPTIMIZE)?);

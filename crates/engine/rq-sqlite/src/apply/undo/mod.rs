@@ -26,6 +26,7 @@ use crate::{
     apply::session::WriterConnection,
     entry::{Budget, RequestOutcome, Settings},
     error::SqliteError,
+    schema_memory,
     statement::{prepared::PreparedStatement, text::SqlText},
 };
 
@@ -41,6 +42,7 @@ pub(super) fn run_entry(
 ) -> Result<Vec<RequestOutcome>, Stop> {
     let reason = match run(session, undo, 1) {
         Ok(result) if result.is_clean() => {
+            session.schema_gauge.set(schema_memory::estimate(session.connection())?);
             return Ok(vec![RequestOutcome::default()]);
         }
         Ok(_) => "the rows are not as the undo expects them".to_owned(),
@@ -164,7 +166,17 @@ fn watch(
     action: impl FnOnce(&mut WriterConnection) -> Result<(), SqliteError>,
 ) -> Result<Vec<Note>, SqliteError> {
     let watch = SchemaWatch::begin(session.connection(), facts, &mut session.changes.history());
-    action(session)?;
+    if let Some(limit) = session.proposed_schema_limit
+        && session.is_undo_trial
+    {
+        let change = session.begin_schema_change(facts)?;
+        action(session)?;
+        if !session.schema_change_fits(&change, limit)? {
+            return Err(schema_memory::too_large());
+        }
+    } else {
+        action(session)?;
+    }
     let history = &mut *session.changes.history();
     history.forget_schema();
     Ok(watch.map(|watch| watch.finish(session.connection(), history)).unwrap_or_default())

@@ -163,7 +163,9 @@ fn rolled_back<T>(
     session.lift_page_limit()?;
     session.schema_changed();
     set_early_spill(session.connection(), true)?;
+    session.is_undo_trial = true;
     let result = session.begin_for_sql().and_then(|()| action(session));
+    session.is_undo_trial = false;
     session.schema_changed();
     let abandoned = session.abandon();
     set_early_spill(session.connection(), false)?;

@@ -152,7 +152,9 @@ fn open_database(
     };
     rq_sqlite::limit_reads(options.limits.query_memory_max);
     rq_sqlite::set_large_write_bytes(options.limits.memory_bytes / 4);
-    let open = || Database::open(&files, WriterOptions { results, ..WriterOptions::default() });
+    let writer_options =
+        WriterOptions { results, write_memory: options.budget.memory, ..WriterOptions::default() };
+    let open = || Database::open(&files, writer_options);
     let is_own = |mismatch: &_| ownership::is_own(mismatch, options, environment, log);
     let database = match open() {
         Err(rq_sqlite::OpenError::Foreign { .. })

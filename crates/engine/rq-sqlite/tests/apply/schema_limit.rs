@@ -1,0 +1,98 @@
+//! No way of changing the schema grows it beyond what a small node can parse.
+
+use rq_sql::Outcome;
+use rq_sqlite::{RULES_6, RULES_8, WriterOptions};
+
+use crate::harness::{Engine, Item, Work, execute};
+
+/// Allows a schema with one [`view`], but not with two.
+const MEMORY: u64 = 8 << 20;
+
+fn view(name: &str) -> String {
+    format!("CREATE VIEW {name} AS SELECT 1 IN ({}1)", "1,".repeat(4500))
+}
+
+fn insertion(table: &str, name: &str) -> String {
+    format!("INSERT INTO {table} VALUES ('view', '{name}', '{name}', 0, '{}')", view(name))
+}
+
+/// Runs a script, and returns whether it stayed within the limit.
+fn fits(engine: &mut Engine, rules: u32, sql: &str) -> bool {
+    let mut item = Item { rules, ..Item::requests(vec![execute(&[sql])]) };
+    item.settings.budget.memory = MEMORY;
+    let applied = engine.apply(&item);
+    let Outcome::Error(error) = &applied.requests[0].results[0].outcome else { return true };
+    assert!(error.message.starts_with("schema too large"), "{error:?}");
+    false
+}
+
+#[test]
+fn statements_cannot_exceed_the_limit() {
+    let (second, insert) = (view("second"), insertion("sqlite_schema", "second"));
+    let writable = "PRAGMA writable_schema = ON";
+    for sql in [
+        second.clone(),
+        view("temp.second"),
+        format!("ALTER TABLE t ADD b CHECK (b IN ({}1))", "1,".repeat(4500)),
+        format!("BEGIN; DROP VIEW first; {second}; ROLLBACK; {second}"),
+        format!("BEGIN; DROP VIEW first; ALTER TABLE t ADD b; ROLLBACK; {second}"),
+        format!("{writable}; {insert}"),
+        format!("{writable}; BEGIN; {insert}; COMMIT"),
+        format!("{writable}; {}", insertion("sqlite_temp_schema", "second")),
+        format!("{writable}; UPDATE sqlite_schema SET sql = replace(sql, '1,', '1,1,')"),
+        format!(
+            "{writable}; CREATE TRIGGER edit INSERT ON t BEGIN {}; END; INSERT INTO t VALUES (1)",
+            "UPDATE sqlite_schema SET sql = replace(sql, '1,', '1,1,')"
+        ),
+        format!(
+            "{writable}; UPDATE sqlite_schema SET rowid = {} WHERE name = 't'; {second}",
+            i64::MAX
+        ),
+    ] {
+        let mut engine = Engine::new();
+        engine.execute(&["CREATE TABLE t (a)", &view("first")]);
+        assert!(!fits(&mut engine, RULES_8, &sql), "{sql:.150}");
+        assert!(fits(&mut engine, RULES_8, "CREATE TABLE small (a)"), "{sql:.150}");
+        assert!(fits(&mut engine, RULES_8, &format!("DROP VIEW first; {second}")), "{sql:.150}");
+    }
+}
+
+#[test]
+fn the_statements_of_a_script_add_up() {
+    let script = ["first", "second"].map(view).join("; CREATE TABLE t (a); ");
+    assert!(!fits(&mut Engine::new(), RULES_8, &script));
+}
+
+#[test]
+fn a_larger_schema_from_older_rules_can_shrink() {
+    let mut engine = Engine::new();
+    let insertions = ["a", "b", "c"].map(|name| insertion("sqlite_schema", name)).join(";");
+    assert!(fits(&mut engine, RULES_6, &format!("PRAGMA writable_schema = ON; {insertions}")));
+    let shorten =
+        "PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, '(1,', '(')";
+    assert!(fits(&mut engine, RULES_8, shorten));
+    assert!(fits(&mut engine, RULES_8, "DROP VIEW a"));
+    assert!(!fits(&mut engine, RULES_8, "CREATE TABLE t (a)"));
+}
+
+#[test]
+fn the_commit_of_a_mount_cannot_exceed_the_limit() {
+    let mut engine =
+        Engine::with(WriterOptions { write_memory: MEMORY, ..WriterOptions::default() });
+    engine.execute(&["CREATE TABLE t (a)"]);
+    let commit = engine.commit_of(&view("first")).unwrap();
+    assert!(engine.parts().writer.check_pages(&commit).unwrap());
+    engine.apply(&Item::new(Work::Pages(commit)));
+    assert!(engine.parts().readers.schema_bytes() > MEMORY / 16);
+    for sql in [
+        view("second"),
+        ["a", "b", "c", "d", "e", "f"].map(view).join(";"),
+        format!("PRAGMA writable_schema = ON; {}", insertion("sqlite_schema", "second")),
+    ] {
+        let (commit, before) = (engine.commit_of(&sql).unwrap(), engine.image());
+        let rejection = engine.parts().writer.check_pages(&commit).unwrap_err().to_string();
+        assert!(rejection.starts_with("schema too large"), "{rejection}");
+        assert_eq!(engine.image(), before);
+        engine.execute(&["INSERT INTO t SELECT * FROM first"]);
+    }
+}
