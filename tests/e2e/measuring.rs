@@ -94,6 +94,26 @@ fn transactions_over_hrana_commit_what_they_count() {
 }
 
 #[test]
+fn pausing_transactions_use_the_ids_that_they_were_given() {
+    let (nodes, directory) = ([Node::start()], TempDir::new().unwrap());
+    nodes[0]
+        .execute(r#"["CREATE TABLE orders (id INTEGER PRIMARY KEY)", "CREATE TABLE lines (id)"]"#);
+    let script = directory.path().join("order.sql");
+    let line = "\\set id returned()\nINSERT INTO lines VALUES (:id);";
+    fs::write(&script, format!("INSERT INTO orders VALUES (NULL) RETURNING id;\n{line}")).unwrap();
+    let flags = ["--pause=5ms", "-c4", "--timeout=1m", "-f", script.to_str().unwrap()];
+    let result = bench(&nodes, &flags);
+    // A slow machine cannot shorten the two pauses.
+    assert!(result["latency_ms"]["p50"].as_f64().unwrap() >= 10.0, "{result}");
+    let matched = nodes[0].value("SELECT count(DISTINCT id) FROM orders JOIN lines USING (id)");
+    assert_eq!(matched, result["done"]);
+
+    fs::write(&script, line).unwrap();
+    let (code, _, stderr) = rqctl(&nodes, &[&["bench", "--warmup=0"], &flags[..]].concat());
+    assert!(code == 3 && stderr.contains("returned() has no value"), "{code}: {stderr}");
+}
+
+#[test]
 fn a_benchmark_can_use_tls_and_credentials() {
     let authority = Authority::create();
     authority.issue("server", "localhost");

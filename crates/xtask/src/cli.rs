@@ -131,6 +131,65 @@ pub(crate) struct BenchArguments {
     /// Puts the data below this directory instead of Cargo's target directory; it must be on a disk.
     #[arg(long, value_name = "PATH")]
     pub(crate) directory: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) transactions: TransactionRows,
+}
+
+/// Selects what the benchmark `transactions` measures. Each list is separated by commas.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "For `transactions`")]
+pub(crate) struct TransactionRows {
+    /// The parts to run.
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "pausing,neighbor,tpcb,protocols,long,sessions"
+    )]
+    pub(crate) parts: Vec<TransactionPart>,
+    /// The sizes of the clusters for `pausing` and `neighbor`.
+    #[arg(long, value_delimiter = ',', default_value = "1,3", value_parser = clap::value_parser!(u8).range(1..=3))]
+    pub(crate) nodes: Vec<u8>,
+    /// The workloads for `pausing` and `neighbor`.
+    #[arg(long, value_delimiter = ',', default_value = "tpcb,order")]
+    pub(crate) workloads: Vec<PausingWorkload>,
+    /// The numbers of clients for `pausing`.
+    #[arg(long, value_delimiter = ',', default_value = "16,64", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) clients: Vec<u32>,
+    /// The columns of `pausing` and `neighbor`.
+    #[arg(long, value_delimiter = ',', default_value = "locking,concurrent,postgres")]
+    pub(crate) kinds: Vec<TransactionKind>,
+}
+
+/// A part of the benchmark `transactions`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum TransactionPart {
+    /// Clients that pause after each statement, beside Postgres.
+    Pausing,
+    /// The latency of a plain write beside 16 such clients.
+    Neighbor,
+    /// TPC-B-like transactions without pauses, beside Postgres.
+    Tpcb,
+    /// Hrana compared with /db/*, and /db/* with the peer.
+    Protocols,
+    /// Transactions of 1,000 and 10,000 statements.
+    Long,
+    /// The memory of idle sessions.
+    Sessions,
+}
+
+/// What pausing clients do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PausingWorkload {
+    Tpcb,
+    Order,
+}
+
+/// A kind of transaction in rq, or those of Postgres.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum TransactionKind {
+    Locking,
+    Concurrent,
+    Postgres,
 }
 
 /// A benchmark.
@@ -146,7 +205,7 @@ pub(crate) enum Benchmark {
     Writes,
     /// Inserts beside a Postgres server, and their CPU time.
     Postgres,
-    /// Hrana compared with /db/*, TPC-B compared with Postgres if it is installed, long transactions, idle sessions.
+    /// Hrana compared with /db/*, transactions with and without pauses beside Postgres if it is installed, long transactions, idle sessions.
     Transactions,
     /// A mount beside a plain file, an HTTP client and Postgres if it is installed; needs FUSE and sqlite3.
     Mount,

@@ -64,7 +64,8 @@ pub struct BenchLoad {
     ///
     /// Each request contains all statements of a script. The line `\set NAME random(1, 100)` binds :NAME to a new
     /// random integer in each request, and `\set NAME text(20)` to 20 random letters. The line `\level LEVEL` sets the
-    /// read consistency level.
+    /// read consistency level. With --interactive, `\set NAME returned()` binds :NAME to the first value, an integer,
+    /// of the latest statement that returned rows.
     #[arg(short, long = "file", value_name = "FILE[@WEIGHT]", value_hint = ValueHint::FilePath, help_heading = "Requests")]
     pub files: Vec<String>,
     /// Read consistency level for scripts that do not set one
@@ -87,6 +88,12 @@ pub struct BenchLoad {
     /// Implies --hrana. Throughput and latency are those of whole transactions.
     #[arg(long, conflicts_with = "queue", help_heading = "Requests")]
     pub interactive: bool,
+    /// Begin each transaction with BEGIN CONCURRENT; a conflict counts as refused. Implies --interactive
+    #[arg(long, conflicts_with_all = ["queue", "transaction"], help_heading = "Requests")]
+    pub concurrent: bool,
+    /// Wait this long after each statement of a script, as an application does. Implies --interactive
+    #[arg(long, value_name = "TIME", value_parser = duration_or_none, conflicts_with_all = ["queue", "transaction"], help_heading = "Requests")]
+    pub pause: Option<Duration>,
     /// Baseline to compare with: an earlier result from -o json
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Comparison")]
     pub compare: Option<PathBuf>,

@@ -41,6 +41,8 @@ pub(crate) enum Figure {
 
     /// The duration of an interactive transaction, by number of statements.
     LongTransaction(u32),
+    /// The time of a concurrent transaction with this many statements.
+    LongConcurrent(u32),
     /// The resident memory that 10,000 idle sessions add.
     SessionMemory,
     /// Resident memory some seconds after the start.
@@ -220,6 +222,10 @@ const LINES: &[Line] = &[
     line(Figure::LongTransaction(1000), "transaction of 1,000 statements", Unit::Microseconds),
     line(Figure::LongTransaction(10_000), "transaction of 10,000 statements", Unit::Microseconds)
         .to(Figure::LongTransaction(1000), "1,000")
+        .threshold(Threshold::AtMostTimes(12.0)),
+    line(Figure::LongConcurrent(1000), "concurrent, 1,000 statements", Unit::Microseconds),
+    line(Figure::LongConcurrent(10_000), "concurrent, 10,000 statements", Unit::Microseconds)
+        .to(Figure::LongConcurrent(1000), "1,000")
         .threshold(Threshold::AtMostTimes(12.0)),
     line(Figure::SessionMemory, "memory of 10,000 idle sessions", Unit::Bytes)
         .threshold(Threshold::AtMost(50e6)),

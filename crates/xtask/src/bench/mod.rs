@@ -139,10 +139,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Cluster => cluster::measure(&mut bench)?,
         Benchmark::Writes => writes::measure(&mut bench, arguments.update_page)?,
         Benchmark::Postgres => writes::measure_beside_postgres(&mut bench, arguments.update_page)?,
-        Benchmark::Transactions => {
-            writes::measure_tpcb(&mut bench, arguments.update_page)?;
-            transactions::measure(&mut bench, arguments.quick)?;
-        }
+        Benchmark::Transactions => transactions::measure(&mut bench, arguments)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
         Benchmark::App => app::measure(&bench, arguments)?,
         Benchmark::Compose => compose::measure(&bench)?,

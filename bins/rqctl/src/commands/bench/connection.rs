@@ -6,6 +6,7 @@
 //! two-core node handles 1.7 times as many. Hosts with TLS or behind a proxy use `rq-client`.
 
 use std::{
+    borrow::Cow,
     io,
     sync::Arc,
     time::{Duration, Instant},
@@ -22,7 +23,8 @@ use tokio::{
 use super::{
     hrana,
     outcome::{RequestFailure, check_body},
-    script::{Delivery, Script},
+    pace::PreciseTimer,
+    script::{Delivery, RETURNED_MARK, Script},
 };
 
 /// The maximum number of response headers.
@@ -52,12 +54,13 @@ impl Connection {
         index: usize,
         script: &Script,
         statements: &[String],
+        timer: &mut PreciseTimer,
     ) -> Result<(), RequestFailure> {
         let body = match script.delivery {
             Delivery::Native => format!("[{}]", statements.join(",")),
             Delivery::Separate => hrana::separately(statements),
             Delivery::Atomic => hrana::atomically(statements),
-            Delivery::Interactive => return self.interact(index, script, statements).await,
+            Delivery::Interactive => return self.interact(index, script, statements, timer).await,
         };
         let response = self.send(index, script, &body).await?;
         if script.delivery == Delivery::Native {
@@ -72,18 +75,28 @@ impl Connection {
         index: usize,
         script: &Script,
         statements: &[String],
+        timer: &mut PreciseTimer,
     ) -> Result<(), RequestFailure> {
         let mut body = hrana::step(None, script.begin);
-        for next in statements.iter().map(String::as_str).chain([hrana::COMMIT]) {
+        let mut returned = None;
+        let following = statements.iter().map(String::as_str).chain([hrana::COMMIT]);
+        for (position, next) in following.enumerate() {
             let response = self.send(index, script, &body).await?;
             let response = String::from_utf8_lossy(&response);
-            let (baton, checked) = (hrana::baton(&response), hrana::check(&response));
-            if checked.is_err() && baton.is_some() {
+            let baton = hrana::baton(&response);
+            if let Some(value) = hrana::first_value(&response) {
+                returned = hrana::integer(value);
+            }
+            let next = hrana::check(&response).and_then(|()| bind_returned(next, returned));
+            if next.is_err() && baton.is_some() {
                 drop(self.send(index, script, &hrana::step(baton, hrana::ROLLBACK)).await);
             }
-            checked?;
+            let next = next?;
             // Without a baton, the next statement would be committed on its own.
-            body = hrana::step(Some(baton.ok_or_else(hrana::session_ended)?), next);
+            body = hrana::step(Some(baton.ok_or_else(hrana::session_ended)?), &next);
+            if position > 0 {
+                timer.wait_until(Instant::now() + script.pause).await;
+            }
         }
         hrana::check(&String::from_utf8_lossy(&self.send(index, script, &body).await?))
     }
@@ -107,6 +120,15 @@ impl Connection {
             plain.stream = None;
         }
     }
+}
+
+/// Completes a statement that uses the integer which an earlier one has returned.
+fn bind_returned(statement: &str, returned: Option<i64>) -> Result<Cow<'_, str>, RequestFailure> {
+    if !statement.contains(RETURNED_MARK) {
+        return Ok(statement.into());
+    }
+    let integer = returned.ok_or_else(hrana::nothing_returned)?;
+    Ok(statement.replace(RETURNED_MARK, &integer.to_string()).into())
 }
 
 async fn send(client: &Client, script: &Script, body: &str) -> Result<Vec<u8>, RequestFailure> {

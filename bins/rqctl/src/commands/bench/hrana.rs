@@ -13,6 +13,7 @@ pub(super) const PIPELINE: &str = "/v3/pipeline";
 /// Encoded statements.
 pub(super) const BEGIN: &str = r#"{"sql":"BEGIN"}"#;
 pub(super) const BEGIN_IMMEDIATE: &str = r#"{"sql":"BEGIN IMMEDIATE"}"#;
+pub(super) const BEGIN_CONCURRENT: &str = r#"{"sql":"BEGIN CONCURRENT"}"#;
 pub(super) const COMMIT: &str = r#"{"sql":"COMMIT"}"#;
 pub(super) const ROLLBACK: &str = r#"{"sql":"ROLLBACK"}"#;
 
@@ -52,6 +53,22 @@ fn execute(stmt: &str) -> String {
 /// The baton of a response, still escaped as JSON.
 pub(super) fn baton(body: &str) -> Option<&str> {
     Some(body.split_once(r#""baton":""#)?.1.split_once('"')?.0)
+}
+
+/// The first value in a response, as a JSON object without its braces; `None` if there are no rows.
+pub(super) fn first_value(body: &str) -> Option<&str> {
+    Some(body.split_once(r#""rows":[[{"#)?.1.split_once('}')?.0)
+}
+
+/// The integer in a result of [`first_value`].
+pub(super) fn integer(value: &str) -> Option<i64> {
+    value.strip_prefix(r#""type":"integer","value":""#)?.strip_suffix('"')?.parse().ok()
+}
+
+/// The failure for a statement that needs a returned integer, if there is none.
+pub(super) fn nothing_returned() -> RequestFailure {
+    let message = "returned() has no value: an earlier statement must return an integer, as with RETURNING id";
+    RequestFailure { outcome: Outcome::SqlError, failure: Failure::new(Exit::Sql, message) }
 }
 
 /// The failure for a session that the server ended in the middle of its transaction.

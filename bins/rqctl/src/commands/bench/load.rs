@@ -183,7 +183,7 @@ impl Load {
             let deadline = start + self.extent.response_timeout;
             let ended = if Instant::now() < deadline {
                 let statements = script.generate(&mut random);
-                let sent = connection.run(index, script, &statements);
+                let sent = connection.run(index, script, &statements, &mut timer);
                 timeout_at(deadline.into(), sent).await.ok()
             } else {
                 // Many overdue requests may follow, so let the other connections read their responses.

@@ -104,14 +104,13 @@ impl PreciseTimer {
         };
         let it_value = Timespec::try_from(pause).map_err(io::Error::other)?;
         let once = Itimerspec { it_interval: Timespec { tv_sec: 0, tv_nsec: 0 }, it_value };
+        let end = Instant::now() + pause;
         timerfd_settime(timer.get_ref(), TimerfdTimerFlags::empty(), &once)?;
-        loop {
-            let mut ready = timer.readable().await?;
-            let rung = ready.try_io(|timer| Ok(rustix::io::read(timer.get_ref(), &mut [0_u8; 8])?));
-            if let Ok(rung) = rung {
-                return rung.map(|_| ());
-            }
+        // Each expiration is an event of its own, so the timer need not be read.
+        while Instant::now() < end {
+            timer.readable().await?.clear_ready();
         }
+        Ok(())
     }
 
     #[cfg(not(target_os = "linux"))]

@@ -57,6 +57,8 @@ pub(super) fn settings(args: &BenchLoad, scripts: &[Script]) -> Value {
         "batch": args.batch,
         // Null where it does not apply, as in the results of earlier versions.
         "hrana": Delivery::of(args).hrana_name(),
+        "concurrent": args.concurrent.then_some(true),
+        "pause_s": args.pause.map(|pause| pause.as_secs_f64()),
         "scale": (args.workload == Workload::Tpcb).then(|| args.scale.unwrap_or(1)),
     })
 }

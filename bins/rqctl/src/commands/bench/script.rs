@@ -4,7 +4,7 @@
 //! level. Everything else is SQL, all of which is sent in each request. A variable is bound as a named parameter, with
 //! a new value for each request.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use clap::ValueEnum as _;
 use fastrand::Rng;
@@ -26,6 +26,9 @@ use crate::cli::{BenchLoad, Workload};
 /// The maximum length of a random string.
 const TEXT_MAX: i64 = 1 << 20;
 
+/// Marks the place of a returned integer in a generated statement. JSON escapes this character.
+pub(super) const RETURNED_MARK: char = '\0';
+
 /// A script, ready to be sent.
 #[derive(Clone, Debug)]
 pub(super) struct Script {
@@ -45,6 +48,8 @@ pub(super) struct Script {
     pub(super) level: Option<&'static str>,
     /// The encoded statement that begins it as an interactive transaction.
     pub(super) begin: &'static str,
+    /// How long an interactive transaction waits after each statement.
+    pub(super) pause: Duration,
     variables: Vec<Variable>,
     /// One copy of the statements, each encoded for a request body.
     statements: Vec<Vec<Part>>,
@@ -68,7 +73,7 @@ impl Delivery {
     /// The delivery that the flags choose.
     pub(super) fn of(load: &BenchLoad) -> Self {
         match (load.hrana, load.transaction) {
-            _ if load.interactive => Self::Interactive,
+            _ if load.interactive || load.concurrent || load.pause.is_some() => Self::Interactive,
             (_, false) if load.workload == Workload::Tpcb => Self::Interactive,
             (false, _) => Self::Native,
             (true, false) => Self::Separate,
@@ -100,6 +105,8 @@ enum Generator {
     Numbers(RangeInclusive<i64>),
     /// Random strings of this many letters.
     Letters(usize),
+    /// The integer that an earlier statement of the transaction has returned.
+    Returned,
 }
 
 /// A fragment of a request body.
@@ -150,6 +157,11 @@ impl Script {
             let line = sql[..part.start + start].matches('\n').count() + 1;
             let used = variables_of(statement, &variables);
             let used = used.map_err(|reason| format!("{line}: {reason}"))?;
+            if delivery != Delivery::Interactive
+                && used.iter().any(|(_, variable)| variable.source == Generator::Returned)
+            {
+                return Err(format!("{line}: returned() requires --interactive"));
+            }
             let encode = if delivery == Delivery::Native { encode } else { encode_for_hrana };
             encoded.push(encode(statement, &used));
             ways.push(access(statement));
@@ -171,6 +183,13 @@ impl Script {
         let is_queued = load.queue && path == paths::EXECUTE;
         // A transaction that reads before it writes takes the lock at BEGIN, or concurrent ones would abort each other.
         let locks_early = effect == Effect::Write && ways[0] != Access::Writes;
+        let begin = if load.concurrent {
+            hrana::BEGIN_CONCURRENT
+        } else if locks_early {
+            hrana::BEGIN_IMMEDIATE
+        } else {
+            hrana::BEGIN
+        };
         Ok(Self {
             name: name.to_owned(),
             weight,
@@ -179,7 +198,8 @@ impl Script {
             is_queued,
             delivery,
             level: (!is_native).then(|| level.name()),
-            begin: if locks_early { hrana::BEGIN_IMMEDIATE } else { hrana::BEGIN },
+            begin,
+            pause: load.pause.unwrap_or_default(),
             variables,
             statements: encoded,
             batch: load.batch,
@@ -220,6 +240,7 @@ impl Generator {
     fn next(&self, random: &mut Rng) -> String {
         match self {
             Self::Numbers(range) => random.i64(range.clone()).to_string(),
+            Self::Returned => RETURNED_MARK.to_string(),
             Self::Letters(length) => {
                 let mut text = String::with_capacity(length + 2);
                 text.push('"');
@@ -268,6 +289,9 @@ fn variable(text: &str) -> Result<Variable, String> {
     }
     let (function, arguments) =
         value.trim().strip_suffix(')').and_then(|value| value.split_once('(')).ok_or_else(wrong)?;
+    if (function.trim(), arguments.trim()) == ("returned", "") {
+        return Ok(Variable { name: name.to_owned(), source: Generator::Returned });
+    }
     let numbers = arguments.split(',').map(|number| {
         number.trim().parse().map_err(|_| format!("{:?} is not an integer", number.trim()))
     });
@@ -339,7 +363,7 @@ fn encode_for_hrana(statement: &str, used: &[(usize, &Variable)]) -> Vec<Part> {
         let separator = if position == 0 { "" } else { "," };
         // Integers are sent as strings.
         let (kind, quote) = match source {
-            Generator::Numbers(_) => ("integer", "\""),
+            Generator::Numbers(_) | Generator::Returned => ("integer", "\""),
             Generator::Letters(_) => ("text", ""),
         };
         let before =
@@ -431,6 +455,7 @@ mod tests {
                 "1: \"week\" is not a read consistency level; the levels are: none, weak",
             ),
             ("SELECT 1;\n\nSELECT\n :id", r"3: :id has no value: there is no \set id"),
+            ("\\set id returned()\nSELECT :id", "2: returned() requires --interactive"),
             ("SELECT ?", "1: ? is not a script variable"),
             ("BEGIN;\nSELECT 1;\nEND;", "1: BEGIN is not allowed here"),
         ] {

@@ -5,6 +5,8 @@
 
 mod costs;
 mod failovers;
+pub(super) mod pausing;
+mod pausing_workloads;
 mod plot;
 mod report;
 mod tpcb;

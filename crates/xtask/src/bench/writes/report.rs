@@ -161,12 +161,13 @@ pub(super) fn update_section(benchmark: &str, text: &str) -> Result<(), Failure>
     fs::write(&path, page).map_err(Failure::system(PAGE))
 }
 
-fn replace_section(page: &str, benchmark: &str, text: &str) -> Option<String> {
-    let begin = format!("<!-- {benchmark}: written by cargo xtask bench {benchmark} -->\n");
-    let end = format!("<!-- end of {benchmark} -->\n");
+fn replace_section(page: &str, section: &str, text: &str) -> Option<String> {
+    let begin = format!("<!-- {section}: written by ");
+    let end = format!("<!-- end of {section} -->\n");
     let (before, rest) = page.split_once(&begin)?;
+    let (command, rest) = rest.split_once('\n')?;
     let (_, after) = rest.split_once(&end)?;
-    Some(format!("{before}{begin}\n{text}\n\n{end}{after}"))
+    Some(format!("{before}{begin}{command}\n\n{text}\n\n{end}{after}"))
 }
 
 fn describe(setup: Setup) -> String {
