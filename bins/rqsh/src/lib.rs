@@ -165,7 +165,7 @@ fn start(cli: &Cli, mut sources: Vec<ScriptSource>, is_rqlite: bool) -> Result<u
 fn run_sources(shell: &mut Shell, sources: &[ScriptSource], is_whole: bool) -> Result<(), Failure> {
     if is_whole {
         shell.session.is_one_transaction = true;
-        shell.begin()?;
+        shell.begin(false)?;
     }
     let mut first = None;
     for source in sources {

@@ -41,17 +41,28 @@ impl Shell {
     ///
     /// # Errors
     /// The user pressed Ctrl-C.
-    pub(crate) fn begin_live(&mut self) -> Result<Option<Live>, Failure> {
+    pub(crate) fn begin_live(&mut self, is_concurrent: bool) -> Result<Option<Live>, Failure> {
         if self.connection.server == Some(Server::Rqlite) {
             return Ok(None);
         }
-        match self.begin_on_server(TransactionMode::Deferred, true)? {
+        match self.begin_for_prompt(is_concurrent)? {
             Ok(open) => return Ok(Some(Live::new(open))),
             Err(TransactionError::Unsupported(_)) => {}
             // Failing here would let the following statements of pasted input commit on their own.
             Err(error) => warn(&format!("the server did not begin the transaction: {error}")),
         }
         Ok(None)
+    }
+
+    fn begin_for_prompt(
+        &self,
+        is_concurrent: bool,
+    ) -> Result<Result<ServerTransaction, TransactionError>, Failure> {
+        if is_concurrent {
+            self.begin_on_server(TransactionMode::Concurrent, false)
+        } else {
+            self.begin_on_server(TransactionMode::Deferred, true)
+        }
     }
 
     fn begin_on_server(
@@ -146,7 +157,8 @@ impl Shell {
     /// That failed, and the transaction is aborted.
     pub(crate) fn restart_live(&mut self) -> Result<(), Failure> {
         self.abort_live();
-        let begun = self.begin_on_server(TransactionMode::Deferred, true);
+        let is_concurrent = self.open_transaction().is_concurrent;
+        let begun = self.begin_for_prompt(is_concurrent);
         let begun =
             begun.and_then(|begun| begun.map_err(|error| self.live_failure("BEGIN", error)));
         let open = begun.map_err(|failure| self.with_abort_advice(failure))?;

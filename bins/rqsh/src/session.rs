@@ -32,6 +32,8 @@ pub(crate) struct Transaction {
     pub(crate) refused: u64,
     /// Whether its first statement, a SAVEPOINT, began it. Releasing that savepoint then commits.
     pub(crate) is_savepoint: bool,
+    /// Whether `BEGIN CONCURRENT` began it.
+    pub(crate) is_concurrent: bool,
     /// `None` if the statements are queued until COMMIT.
     pub(crate) live: Option<Live>,
 }

@@ -219,6 +219,12 @@ pub(crate) fn outer(sql: &str) -> impl Iterator<Item = Token<'_>> {
     })
 }
 
+/// Whether a `BEGIN` statement is `BEGIN CONCURRENT`.
+pub(crate) fn begins_concurrently(begin: &str) -> bool {
+    let mode = tokens(begin).filter(Token::is_significant).nth(1);
+    mode.is_some_and(|mode| mode.is_word("concurrent"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

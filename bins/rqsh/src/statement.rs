@@ -28,13 +28,13 @@ impl Shell {
                                BEGIN, COMMIT or ROLLBACK; nothing was executed";
                 return Err(Failure::new(Exit::Sql, message));
             }
-            Kind::Begin => return self.begin(),
+            Kind::Begin => return self.begin(sql::begins_concurrently(text)),
             Kind::Commit => return self.commit(),
             Kind::Rollback => return self.roll_back(),
             Kind::Release { name } if self.is_outermost(&name) => return self.commit(),
             Kind::Savepoint { .. } if self.session.transaction.is_none() => {
                 self.expect_savepoints()?;
-                self.begin()?;
+                self.begin(false)?;
                 self.session.transaction.get_or_insert_default().is_savepoint = true;
             }
             _ => {}

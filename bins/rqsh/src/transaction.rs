@@ -36,7 +36,7 @@ impl Shell {
     ///
     /// # Errors
     /// A transaction is open, or the user pressed Ctrl-C.
-    pub(crate) fn begin(&mut self) -> Result<(), Failure> {
+    pub(crate) fn begin(&mut self, is_concurrent: bool) -> Result<(), Failure> {
         if self.options.is_read_only && self.invocation.is_interactive {
             return Err(transaction_error(
                 "the shell is read-only (--read-only) and cannot run transactions",
@@ -47,9 +47,10 @@ impl Shell {
                 "a transaction is already open; COMMIT or ROLLBACK ends it",
             ));
         }
-        let live = if self.is_typed() { self.begin_live()? } else { None };
+        let live = if self.is_typed() { self.begin_live(is_concurrent)? } else { None };
         let is_queued = live.is_none();
-        self.session.transaction = Some(Transaction { live, ..Transaction::default() });
+        self.session.transaction =
+            Some(Transaction { live, is_concurrent, ..Transaction::default() });
         if self.invocation.is_interactive && is_queued {
             self.say(
                 "statements are now queued; COMMIT runs them atomically, ROLLBACK discards them",

@@ -122,6 +122,7 @@ describe("the editor", () => {
     const failing = "UPDATE users SET rate = 7; INSERT INTO users (id, name) VALUES (1, ''); DELETE FROM notes";
     for (const script of [
       `BEGIN; ${failing}; COMMIT; DELETE FROM users`,
+      `BEGIN CONCURRENT; ${failing}; COMMIT`,
       `/* first */ begin immediate transaction; ${failing}; END`,
       `SAVEPOINT a; ${failing}; RELEASE a`,
       `SELECT 1; PRAGMA foreign_keys = OFF; BEGIN; ${failing} -- last\n; COMMIT`,

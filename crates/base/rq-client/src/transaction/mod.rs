@@ -80,6 +80,9 @@ pub enum TransactionMode {
     Deferred,
     /// Never: its writes fail.
     ReadOnly,
+    /// Only to commit, so that other transactions run meanwhile. Any call then fails with
+    /// [`TransactionError::Conflict`] if one of its earlier results has changed. Needs rq 0.7.0.
+    Concurrent,
 }
 
 /// How a transaction begins.
@@ -120,6 +123,7 @@ impl Client {
         let mut statements = options.settings;
         statements.push(Statement::new(match options.mode {
             TransactionMode::Immediate => "BEGIN IMMEDIATE",
+            TransactionMode::Concurrent => "BEGIN CONCURRENT",
             TransactionMode::Deferred => "BEGIN",
             TransactionMode::ReadOnly => "BEGIN TRANSACTION READONLY",
         }));

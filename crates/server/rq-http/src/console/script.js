@@ -168,7 +168,7 @@ function plan(statements, isAtomic) {
     } else {
       const batch = /** @type {Batch} */ ({ first, statements: [statement], kind: "single" });
       batches.push(batch);
-      if (/^begin( deferred| immediate| exclusive)?( transaction( \S+)?)?$/.test(words)) open = batch;
+      if (/^begin( deferred| immediate| exclusive| concurrent)?( transaction( \S+)?)?$/.test(words)) open = batch;
     }
   }
   if (open !== undefined || savepoint !== undefined) return undefined;
