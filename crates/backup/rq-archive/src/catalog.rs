@@ -259,7 +259,11 @@ impl Catalog {
             let mut causes =
                 self.damaged.iter().map(|(name, why)| format!("{name} is damaged ({why})"));
             let cause = causes.next().unwrap_or_else(|| "a file is missing".to_owned());
-            return Err(Error::Lost(format!("{cause}, so {}", self.loss(found)?)));
+            let loss = self.loss(found)?;
+            return Err(Error::Lost {
+                reason: format!("{cause}, so {loss}"),
+                has_other_points: loss.after.is_some() || loss.before.is_some(),
+            });
         }
         match (point, self.steps.keys().next()) {
             (Some(point), _) if matches!(at, At::Txid(_)) && !is_exact => Err(Error::NoPoint(

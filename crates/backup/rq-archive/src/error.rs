@@ -15,6 +15,9 @@ pub enum Error {
     /// The database cannot be read or written, or is corrupt.
     #[error("{0}")]
     Database(String),
+    /// A plain file has a rollback journal.
+    #[error("{0}")]
+    NotInWalMode(String),
     /// A file in the archive is corrupt, truncated or missing.
     #[error("{name} is damaged: {reason}")]
     Damaged {
@@ -41,8 +44,13 @@ pub enum Error {
     #[error("{0}")]
     NoPoint(String),
     /// The requested restore point was lost to missing or damaged files.
-    #[error("{0}")]
-    Lost(String),
+    #[error("{reason}")]
+    Lost {
+        /// The cause, and the extent of the loss.
+        reason: String,
+        /// Whether another restore point remains.
+        has_other_points: bool,
+    },
     /// The archive belongs to another cluster, file or program.
     #[error(
         "it is the archive of {0}. Use a different location, or continue it with rqctl archive release once this database has its data; for a cluster, rqctl status compares the two"
@@ -86,7 +94,12 @@ impl Error {
 
 impl From<PageReadError> for Error {
     fn from(error: PageReadError) -> Self {
-        Self::Database(error.to_string())
+        match error {
+            PageReadError::NotInWalMode(_) => Self::NotInWalMode(error.to_string()),
+            PageReadError::Interrupted | PageReadError::Local(_) => {
+                Self::Database(error.to_string())
+            }
+        }
     }
 }
 

@@ -73,6 +73,16 @@ pub struct WriteList {
     pub warnings: Vec<String>,
 }
 
+impl WriteList {
+    /// The warning of a node without a history. Version 0.6.0 reports that state in no other way.
+    pub const DISABLED: &str = "this node records no history, because -history-keep is 0";
+
+    /// Whether the node that has responded records no history.
+    pub fn is_history_disabled(&self) -> bool {
+        self.warnings.iter().any(|warning| warning == Self::DISABLED)
+    }
+}
+
 /// Log entries that are not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
@@ -282,6 +292,21 @@ pub struct Refusal {
     pub restore_tables: Vec<String>,
     /// The tables whose rows can be undone on their own.
     pub undoable_tables: Vec<String>,
+}
+
+impl Refusal {
+    /// Separates the subject of a message from its cause, also in the responses of version 0.6.0.
+    const BEFORE_CAUSE: &str = " cannot be undone, because ";
+
+    /// The message for a write or a migration that has an obstacle.
+    pub(crate) fn describe(subject: &str, obstacle: &str) -> String {
+        format!("{subject}{}it {obstacle}", Self::BEFORE_CAUSE)
+    }
+
+    /// The message without the name of the refused write.
+    pub fn cause(&self) -> &str {
+        self.message.split_once(Self::BEFORE_CAUSE).map_or(&self.message, |(_, cause)| cause)
+    }
 }
 
 /// What an undo does to one table.

@@ -195,7 +195,7 @@ fn survey(
         Ok(tip)
     });
     let tip = match tip {
-        Err(Error::Empty | Error::Lost(_) | Error::Key(_)) => {
+        Err(Error::Empty | Error::Lost { .. } | Error::Key(_)) => {
             NewestPoint { txid: catalog.highest(), ..NewestPoint::default() }
         }
         tip => tip?,

@@ -111,7 +111,7 @@ fn check_and_prune(
     }
     let is_wrong =
         trusts_proof && proof.wrong_txid >= Some(catalog.snapshot().map_or(0, |file| file.max));
-    if is_wrong || matches!(catalog.plan(At::Latest), Err(Error::Lost(_) | Error::Empty)) {
+    if is_wrong || matches!(catalog.plan(At::Latest), Err(Error::Lost { .. } | Error::Empty)) {
         shared.needs_snapshot.store(true, Ordering::Relaxed);
         return Ok(None);
     }

@@ -77,7 +77,7 @@ fn a_lost_file_beyond_the_head_is_reported() {
     let assert_lost_without = |position: usize| {
         let path = fixture.path("archive").join(&files[position].name);
         fs::rename(&path, fixture.path("aside")).unwrap();
-        assert!(matches!(fixture.restored(At::Latest), Err(Error::Lost(_))), "{position}");
+        assert!(matches!(fixture.restored(At::Latest), Err(Error::Lost { .. })), "{position}");
         fs::rename(fixture.path("aside"), path).unwrap();
     };
     assert!(fixture.catalog().head.unwrap().txid < files[4].min);

@@ -109,7 +109,7 @@ fn the_restore_test_finds_damage_and_a_snapshot_repairs_it() {
         let healed = Some(Timestamp::now());
         wait(|| service.status().proof.time > healed);
         assert_eq!(fixture.restored(At::Latest).unwrap(), expected);
-        assert!(matches!(fixture.restored(At::Txid(txid)), Err(Error::Lost(_))));
+        assert!(matches!(fixture.restored(At::Txid(txid)), Err(Error::Lost { .. })));
     }
     wait(|| service.status().lost.len() == 2);
     let mut catalog = fixture.catalog();
@@ -154,7 +154,7 @@ fn pruning_keeps_what_recent_points_and_holds_need() {
     fs::remove_file(path(&fixture, &files[5])).unwrap();
     assert!(matches!(
         fixture.catalog().expired("1h,1h,1h".parse().unwrap(), now),
-        Err(Error::Lost(_))
+        Err(Error::Lost { .. })
     ));
 }
 

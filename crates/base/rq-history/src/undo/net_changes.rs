@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     WriteId, counted,
+    document::Refusal,
     landmarks::renumbered,
     migration::{
         MigratedTable, Storage,
@@ -107,9 +108,7 @@ impl Planner {
                 if !self.selection.wants_table(table.name()) {
                     self.leave_renumbered_parents(&target, &rows);
                 } else if let Some(obstacle) = self.obstacle(&target, &rows) {
-                    self.selection.refuse(
-                        format!("the migration cannot be undone, because it {obstacle}").into(),
-                    );
+                    self.selection.refuse(Refusal::describe("the migration", &obstacle).into());
                 } else {
                     self.choose_rows(&target, &mut rows);
                     self.warn_of_lasting_losses(&target, &rows);

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{conflicts::LaterWrite, goal::Goal, mapping::Mapping, planner::Planner};
 use crate::{
-    Damaged, TableChanges, Write, has_name,
+    Damaged, TableChanges, Write,
+    document::Refusal,
+    has_name,
     migration::Placement,
     row::{self, Change, Operation, Table},
 };
@@ -71,7 +73,7 @@ impl Planner {
             if matches!(route.fate, Fate::Reverted)
                 && let Err(obstacle) = self.check(write.id, recorded, &change, mapping)
             {
-                let message = format!("write {} cannot be undone, because it {obstacle}", write.id);
+                let message = Refusal::describe(&format!("write {}", write.id), &obstacle);
                 self.selection.refuse(self.selection.refusal_with_restore(message));
                 break;
             }

@@ -223,7 +223,7 @@ impl Selection {
         let has_losses =
             !restore_tables.is_empty() || write.notes.iter().any(crate::Note::hides_all_rows);
         Refusal {
-            message: format!("write {} cannot be undone, because it {obstacle}", write.id),
+            message: Refusal::describe(&format!("write {}", write.id), obstacle),
             restore_index: has_losses.then(|| write.id.index - 1),
             restore_tables,
             undoable_tables,

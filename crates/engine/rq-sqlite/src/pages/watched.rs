@@ -49,6 +49,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(1);
 const USAGE_INTERVAL: Duration = Duration::from_millis(900);
 
 const OPERATION: &str = "watching the database";
+const NOT_IN_WAL_MODE: &str =
+    "it is not in WAL mode: run PRAGMA journal_mode = WAL on it once, or use --enable-wal";
 const REPLACED: &str = "the file has been replaced or overwritten";
 const MIXED: &str = "the file has been replaced or overwritten, but its WAL has changes to the former file, and SQLite \
     would mix the two. Nothing is archived until you stop the application, delete the -wal and -shm files, and put the \
@@ -95,9 +97,6 @@ struct OpenDatabase {
 impl WatchedDatabase {
     /// Part of the text of every error about the state of the file.
     pub const OPERATION: &str = OPERATION;
-    /// Part of the text of the error for a database with a rollback journal.
-    pub const NOT_IN_WAL_MODE: &str =
-        "it is not in WAL mode: run PRAGMA journal_mode = WAL on it once, or use --enable-wal";
 
     /// Opens the database.
     ///
@@ -331,7 +330,7 @@ impl OpenDatabase {
         };
         let (locker, checkpointer, mode) = connect().map_err(local)?;
         if mode != "wal" {
-            return Err(refusal(WatchedDatabase::NOT_IN_WAL_MODE));
+            return Err(PageReadError::NotInWalMode(unusable_file(NOT_IN_WAL_MODE)));
         }
         let mut guard = readers.page_reader()?;
         guard.begin()?;
@@ -520,6 +519,10 @@ fn local(error: SqliteError) -> PageReadError {
 }
 
 fn refusal(message: &str) -> PageReadError {
+    unusable_file(message).into()
+}
+
+fn unusable_file(message: &str) -> LocalError {
     let (doing, message) = (OPERATION.to_owned(), message.to_owned());
-    LocalError { kind: LocalKind::Io, doing, message, code: ffi::SQLITE_CANTOPEN }.into()
+    LocalError { kind: LocalKind::Io, doing, message, code: ffi::SQLITE_CANTOPEN }
 }

@@ -59,6 +59,9 @@ pub enum PageReadError {
     /// The file is being replaced, or the database closed.
     #[error("the database is being replaced or closed")]
     Interrupted,
+    /// A watched database has a rollback journal.
+    #[error(transparent)]
+    NotInWalMode(LocalError),
     /// A local failure.
     #[error(transparent)]
     Local(#[from] LocalError),

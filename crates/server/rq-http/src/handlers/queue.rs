@@ -477,6 +477,9 @@ impl Worker {
             | Error::Loading
             | Error::ShuttingDown
             | Error::Request(_)
+            | Error::UnknownCall(_)
+            | Error::DatabaseChanged
+            | Error::ReadTransactionExpired
             | Error::Unauthorized(_)
             | Error::Unreachable(_)
             | Error::Membership(_)

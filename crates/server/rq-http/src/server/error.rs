@@ -44,16 +44,14 @@ pub(crate) fn code(error: &Error) -> Code {
         Error::NotLeader { .. } => Code::NotLeader,
         Error::StaleRead => Code::StaleRead,
         Error::DeadlineExceeded | Error::EnqueueTimeout => Code::TimeoutBeforeProposal,
-        Error::WaitTimeout { .. } => Code::QueryTimeout,
+        Error::WaitTimeout { .. } | Error::ReadTransactionExpired => Code::QueryTimeout,
         Error::DiskFull { .. } => Code::DiskFull,
         Error::TooLarge { .. } => Code::BodyTooLarge,
         Error::Overloaded | Error::Loading => Code::Overloaded,
         Error::ShuttingDown => Code::ShuttingDown,
-        // rqlite's message for a read transaction that has timed out.
-        Error::Request(reason) if reason.starts_with("sql: transaction has already") => {
-            Code::QueryTimeout
+        Error::Request(_) | Error::UnknownCall(_) | Error::DatabaseChanged => {
+            Code::TransactionMisuse
         }
-        Error::Request(_) => Code::TransactionMisuse,
         Error::OutcomeUnknown(_) => Code::OutcomeUnknown,
         Error::Unauthorized(_) => Code::Unauthorized,
         Error::Unreachable(_) => Code::ForwardFailed,
@@ -84,6 +82,9 @@ fn common_status(error: &Error) -> Option<StatusCode> {
         | Error::DeadlineExceeded
         | Error::WaitTimeout { .. }
         | Error::Request(_)
+        | Error::UnknownCall(_)
+        | Error::DatabaseChanged
+        | Error::ReadTransactionExpired
         | Error::Unreachable(_)
         | Error::Membership(_)
         | Error::OutcomeUnknown(_) => None,

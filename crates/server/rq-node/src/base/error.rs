@@ -93,6 +93,15 @@ pub enum Error {
     /// The request as a whole failed when run, and had no effect: a transaction could not begin or end.
     #[error("{0}")]
     Request(String),
+    /// Another node runs an older version, which does not know the call. Holds that node's message.
+    #[error("{0}")]
+    UnknownCall(String),
+    /// The database was written to after a load had copied it.
+    #[error("the database was changed while the text was run on a copy of it: load it again")]
+    DatabaseChanged,
+    /// The deadline passed during a read transaction. The message is rqlite's.
+    #[error("sql: transaction has already been committed or rolled back")]
+    ReadTransactionExpired,
     /// The write was proposed, and its result was not received: it may or may not have taken effect.
     #[error("outcome unknown: {0}")]
     OutcomeUnknown(String),
@@ -141,6 +150,9 @@ impl Error {
             | Self::Loading
             | Self::ShuttingDown
             | Self::Request(_)
+            | Self::UnknownCall(_)
+            | Self::DatabaseChanged
+            | Self::ReadTransactionExpired
             | Self::Unauthorized(_)
             | Self::Unreachable(_)
             | Self::Membership(_)
@@ -156,6 +168,9 @@ impl Error {
                 self,
                 Self::Refused(_)
                     | Self::Request(_)
+                    | Self::UnknownCall(_)
+                    | Self::DatabaseChanged
+                    | Self::ReadTransactionExpired
                     | Self::ReadOnly
                     | Self::TooLarge { .. }
                     | Self::Unauthorized(_)

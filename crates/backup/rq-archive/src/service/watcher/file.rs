@@ -334,7 +334,7 @@ impl WatchedFile {
             return;
         };
         let progress = match &error {
-            Error::Database(_) => FileProgress::DatabaseFails,
+            Error::Database(_) | Error::NotInWalMode(_) => FileProgress::DatabaseFails,
             Error::Displaced => FileProgress::Displaced,
             _ if error.needs_operator() => FileProgress::Refused,
             _ => FileProgress::StoreFails,
@@ -344,7 +344,7 @@ impl WatchedFile {
             if session.map(Arc::as_ptr) != schedule.session.as_ref().map(Arc::as_ptr) {
                 return;
             }
-            if !matches!(error, Error::Store(_) | Error::Database(_)) {
+            if !matches!(error, Error::Store(_) | Error::Database(_) | Error::NotInWalMode(_)) {
                 self.end_session(&mut schedule);
                 if matches!(error, Error::Fenced) {
                     // The next decision shows whether anything is wrong.

@@ -158,9 +158,7 @@ impl WatchedFile {
             recorder.begin_gap();
             source.recorded = None;
             source.close(self.has_other_connections());
-            if self.resources.options.enables_wal
-                && error.to_string().contains(WatchedDatabase::NOT_IN_WAL_MODE)
-            {
+            if self.resources.options.enables_wal && matches!(error, Error::NotInWalMode(_)) {
                 WatchedDatabase::enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
             }
             // The application may have emptied its directory.

@@ -18,9 +18,6 @@ use crate::{
 /// Returns this node's status document, or `None` once its server has stopped.
 pub(super) type StatusSource = Box<dyn Fn() -> Option<Bytes> + Send + Sync>;
 
-/// The suffixes of the errors with which older versions reject an unknown request.
-pub(super) const UNKNOWN_REQUEST: [&str; 2] = ["a request without content", "empty request"];
-
 impl Node {
     /// Sets the function that serves [`Self::member_status`] here. Only the first call has an effect.
     pub fn share_status(&self, source: impl Fn() -> Option<Bytes> + Send + Sync + 'static) {
@@ -42,9 +39,7 @@ impl Node {
         match client.call(&member.raft_addr, request, credentials, timeout).await {
             Ok(RpcResponse::Status(document)) => Ok(document),
             Ok(other) => Err(unexpected(&member.raft_addr, &other)),
-            Err(Error::Request(reason))
-                if UNKNOWN_REQUEST.iter().any(|end| reason.ends_with(*end)) =>
-            {
+            Err(Error::UnknownCall(_)) => {
                 let reason = "it runs an older version, which reports its status only to clients";
                 Err(Error::Request(reason.to_owned()))
             }

@@ -49,8 +49,7 @@ impl Node {
         let request = RpcRequest::SetVote(SetVote { name: name.to_owned(), votes });
         let here = inner.control.membership.set_vote_here(name, votes);
         inner.replication.router.change_on_leader(route, request, here).await.map_err(|error| match error {
-            // The first release gives this response to a call that it does not know.
-            Error::Request(reason) if reason.ends_with("a request without content") => Error::Request(
+            Error::UnknownCall(_) => Error::Request(
                 "the leader runs an older version that cannot do this: transfer leadership to an upgraded node".to_owned(),
             ),
             other => other,

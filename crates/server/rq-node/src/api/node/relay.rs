@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use super::member_status::UNKNOWN_REQUEST;
 use crate::{
     Error, Node,
     api::node::Inner,
@@ -48,9 +47,7 @@ impl Node {
         match client.call(&member.raft_addr, request, None, STEP_TIMEOUT).await {
             Ok(RpcResponse::Relay(chunk)) => Ok(chunk),
             Ok(other) => Err(unexpected(&member.raft_addr, &other)),
-            Err(Error::Request(reason))
-                if UNKNOWN_REQUEST.iter().any(|end| reason.ends_with(*end)) =>
-            {
+            Err(Error::UnknownCall(_)) => {
                 let reason =
                     "the node runs a version before 0.5.0; upgrade it, or connect to it directly";
                 Err(Error::Unreachable(reason.to_owned()))

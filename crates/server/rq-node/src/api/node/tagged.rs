@@ -36,8 +36,6 @@ use crate::{
 
 /// The pause between two requests to revoke an attempt, and between two checks whether waiting is still useful.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// How an older version rejects a request that it does not know.
-const UNKNOWN_REQUEST: &str = "malformed request: empty request";
 
 impl Inner {
     /// Whether a request may write, fits into one entry, and goes to a leader that knows tags.
@@ -88,7 +86,7 @@ impl Inner {
                 return Err(Error::Unreachable(format!("{address}: the leader is shutting down")));
             }
             // The leader was downgraded, and the membership does not show that yet.
-            (Err(Error::Request(reason)), Some(_)) if reason == UNKNOWN_REQUEST => {
+            (Err(Error::UnknownCall(_)), Some(_)) => {
                 return Box::pin(self.send(request, None, leader, route, attempt)).await;
             }
             (sent, _) => return sent,

@@ -4,9 +4,6 @@ use bytes::Bytes;
 
 /// The leader's error for a step of an unknown load.
 pub(crate) const NO_SUCH_LOAD: &str = "what was being loaded was given up: begin it again";
-/// The leader's error if the database was written to after the copy was made.
-pub(crate) const CHANGED: &str =
-    "the database was changed while the text was run on a copy of it: load it again";
 /// The error if the mark that a client has sent is no longer current.
 pub(crate) const STALE_MARK: &str = "nothing was loaded, because the hold on writes was interrupted, for example by a \
     failover, and the kept data may be incomplete; run the command again";

@@ -64,7 +64,10 @@ impl From<Error> for ErrorMessage {
             // Older versions decode this as `Overloaded`, which also means that nothing was done.
             Error::Loading => Self { first: 1, ..plain(13) },
             Error::ShuttingDown => plain(14),
-            Error::Request(reason) => with_text(15, reason),
+            Error::Request(reason) | Error::UnknownCall(reason) => with_text(15, reason),
+            Error::DatabaseChanged | Error::ReadTransactionExpired => {
+                with_text(15, error.to_string())
+            }
             Error::OutcomeUnknown(reason) => with_text(16, reason),
             Error::Stopped(reason) => with_text(17, reason),
             Error::Unauthorized(what) => with_text(18, what.to_owned()),
@@ -100,13 +103,48 @@ impl From<ErrorMessage> for Error {
             13 if first == 1 => Self::Loading,
             13 => Self::Overloaded,
             14 => Self::ShuttingDown,
-            15 => Self::Request(text),
+            15 => request_error(text),
             17 => Self::Stopped(text),
             18 => Self::Unauthorized(text),
             19 => Self::Unreachable(text),
             20 => Self::Membership(text),
             // Number 16, and any number that a newer version has added.
             _ => Self::OutcomeUnknown(text),
+        }
+    }
+}
+
+/// Tells apart the errors that share a number. Released versions send and expect only their text.
+fn request_error(text: String) -> Error {
+    if text.ends_with("a request without content") || text.ends_with("empty request") {
+        return Error::UnknownCall(text);
+    }
+    let mut known = [Error::DatabaseChanged, Error::ReadTransactionExpired].into_iter();
+    known.find(|error| error.to_string() == text).unwrap_or(Error::Request(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typed_errors_keep_the_encoding_of_released_versions() {
+        let unknown = |text: &'static str| (Error::UnknownCall(text.to_owned()), text);
+        for (error, text) in [
+            (
+                Error::DatabaseChanged,
+                "the database was changed while the text was run on a copy of it: load it again",
+            ),
+            (
+                Error::ReadTransactionExpired,
+                "sql: transaction has already been committed or rolled back",
+            ),
+            unknown("malformed request: empty request"),
+            unknown("a request without content"),
+        ] {
+            let released = ErrorMessage::from(Error::Request(text.to_owned()));
+            assert_eq!(ErrorMessage::from(error.clone()), released);
+            assert_eq!(Error::from(released), error);
         }
     }
 }

@@ -93,8 +93,7 @@ impl<'a> Search<'a> {
             );
         }
         if !self.reads.state.history.is_enabled() {
-            list.warnings
-                .push("this node records no history, because -history-keep is 0".to_owned());
+            list.warnings.push(WriteList::DISABLED.to_owned());
         }
         Ok(list)
     }

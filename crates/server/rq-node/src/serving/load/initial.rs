@@ -11,7 +11,7 @@ use std::{
 use super::{AdoptedFile, LoadCondition, LoadProgress, ReplacementError, STEP_TIMEOUT};
 use crate::{
     Error, Route,
-    base::command::step::{CHANGED, Part, ReplacementStep},
+    base::command::step::{Part, ReplacementStep},
     serving::load::Loads,
     state_machine::backup::{CopyError, ScratchFile},
 };
@@ -70,7 +70,7 @@ impl Loads {
                 match self.begin_here(&adopted).await {
                     Ok(is_done) => return Ok(is_done),
                     // Another node is the leader now, or has written to the database.
-                    Err(ReplacementError::Node(Error::Request(reason))) if reason == CHANGED => {}
+                    Err(ReplacementError::Node(Error::DatabaseChanged)) => {}
                     Err(ReplacementError::Node(error))
                         if error.is_retryable() || !self.replication.consensus.leads() => {}
                     Err(error) => return Err(error),

@@ -54,7 +54,7 @@ use crate::{
         BaseLayer,
         command::{
             checksum,
-            step::{CHANGED, Part, ReplacementStep, STALE_MARK},
+            step::{Part, ReplacementStep, STALE_MARK},
         },
     },
     replication::{ReplicationLayer, rpc::client::CONTACT_TIMEOUT},
@@ -246,7 +246,7 @@ impl Loads {
                 let adopted = self.adopt(file).await?;
                 let condition = kept.map(|mark| LoadCondition { mark, is_restore: true });
                 return match self.send(&adopted, condition, route, progress).await {
-                    Err(ReplacementError::Node(Error::Request(reason))) if reason == CHANGED => {
+                    Err(ReplacementError::Node(Error::DatabaseChanged)) => {
                         Err(Error::Request(STALE_MARK.to_owned()).into())
                     }
                     sent => sent,
@@ -291,8 +291,8 @@ impl Loads {
             let adopted = self.adopt(run.copy.into_file()).await?;
             let condition = LoadCondition { mark, is_restore: false };
             match self.send(&adopted, Some(condition), route, progress).await {
-                Err(ReplacementError::Node(Error::Request(reason)))
-                    if reason == CHANGED && attempt < SCRIPT_ATTEMPTS =>
+                Err(ReplacementError::Node(Error::DatabaseChanged))
+                    if attempt < SCRIPT_ATTEMPTS =>
                 {
                     attempt += 1;
                 }

@@ -70,7 +70,7 @@ impl Loads {
                 self.writes.leases.wait_until_visible(index, None).await;
                 Ok(index)
             }
-            Some(LoadOutcome::Aborted) if matches!(error, Error::Request(_)) => Err(error),
+            Some(LoadOutcome::Aborted) if matches!(error, Error::Request(_) | Error::DatabaseChanged) => Err(error),
             Some(LoadOutcome::Aborted) => Err(Error::Request(NO_SUCH_LOAD.to_owned())),
             None => Err(Error::OutcomeUnknown(
                 "no response to the last step of the load: check whether the database has the new data".to_owned(),

@@ -445,8 +445,8 @@ fn read_error(error: QueryError) -> Error {
     match error {
         QueryError::NoConnectionInTime => Error::DeadlineExceeded,
         QueryError::Closed => Error::NotOpen,
+        QueryError::TransactionOver => Error::ReadTransactionExpired,
         error @ (QueryError::Cancelled
-        | QueryError::TransactionOver
         | QueryError::SnapshotClosed
         | QueryError::Transaction(_)
         | QueryError::Local(_)) => Error::Request(error.to_string()),

@@ -52,7 +52,7 @@ use crate::{
     base::{
         command::{
             Stamper, Work, estimate,
-            step::{CHANGED, Part, ReplacementStep, STALE_MARK},
+            step::{Part, ReplacementStep, STALE_MARK},
             tag::Tag,
         },
         observe::metrics::Metrics,
@@ -554,7 +554,7 @@ impl BatchLoop {
                     work = Some(Work::Maintenance(maintenance));
                 }
                 WriteItem::Step(_, Some(mark)) if mark != self.write_count.mark() => {
-                    waiter.respond(Err(Error::Request(CHANGED.to_owned())));
+                    waiter.respond(Err(Error::DatabaseChanged));
                     continue;
                 }
                 WriteItem::ForgetHistory(until_ms) => work = Some(Work::ForgetHistory(until_ms)),

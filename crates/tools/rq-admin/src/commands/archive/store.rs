@@ -135,10 +135,11 @@ fn failure(archive: &Archive, error: &Error) -> Failure {
             );
         }
         Error::Key(error) => return key_failure(archive, error),
-        Error::Database(_) => Exit::Failed,
-        Error::Damaged { .. } | Error::Differs(_) => Exit::Invalid,
-        Error::Lost(_) if !error.to_string().contains("tx") => Exit::Invalid,
-        Error::Lost(_) => {
+        Error::Database(_) | Error::NotInWalMode(_) => Exit::Failed,
+        Error::Damaged { .. } | Error::Differs(_) | Error::Lost { has_other_points: false, .. } => {
+            Exit::Invalid
+        }
+        Error::Lost { .. } => {
             return Failure::new(
                 Exit::Invalid,
                 format!("{archive}: {error}; choose a restore point with --at, like --at tx5012"),

@@ -207,6 +207,8 @@ type Spool = (ScratchFile, rq_sqlite::PacedFile);
 fn read_error(error: PageReadError) -> Error {
     match error {
         PageReadError::Interrupted => Error::NotReady,
-        PageReadError::Local(fault) => Error::Request(fault.to_string()),
+        PageReadError::Local(fault) | PageReadError::NotInWalMode(fault) => {
+            Error::Request(fault.to_string())
+        }
     }
 }

@@ -90,7 +90,10 @@ async fn examine(
     let examine = move |name: &str, archive: &Archive| {
         match FileOrigin::examine(archive, &options.path_of(name), &options.settings.scratch) {
             // The watcher reports the failure, and compares the file once that is possible.
-            Err(error) if action == StaleAction::Warn || matches!(error, Error::Database(_)) => {
+            Err(error)
+                if action == StaleAction::Warn
+                    || matches!(error, Error::Database(_) | Error::NotInWalMode(_)) =>
+            {
                 Ok(None)
             }
             examined => Ok(Some((name.to_owned(), examined?))),

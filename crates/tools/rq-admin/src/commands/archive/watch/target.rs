@@ -94,14 +94,10 @@ async fn find_archive_below(file: &Path, root: &Archive) -> Option<Archive> {
 }
 
 fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Failure> {
-    match PlainFile::open(path, scratch).map_err(|error| error.to_string()) {
-        Err(reason)
-            if !(args.enable_wal
-                && reason.contains(rq_sqlite::WatchedDatabase::NOT_IN_WAL_MODE)) =>
-        {
-            Err(Failure::new(Exit::Invalid, format!("{}: {reason}", args.path.display())))
-        }
-        _ => Ok(()),
+    match PlainFile::open(path, scratch) {
+        Ok(_) => Ok(()),
+        Err(rq_archive::Error::NotInWalMode(_)) if args.enable_wal => Ok(()),
+        Err(error) => Err(Failure::new(Exit::Invalid, format!("{}: {error}", args.path.display()))),
     }
 }
 

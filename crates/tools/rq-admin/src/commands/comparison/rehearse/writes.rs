@@ -39,7 +39,7 @@ impl HistoryMark {
                 .await?;
         Ok(Self {
             newest: list.writes.first().map(|write| write.id),
-            is_disabled: list.warnings.iter().any(|warning| warning.contains("-history-keep is 0")),
+            is_disabled: list.is_history_disabled(),
         })
     }
 
@@ -83,16 +83,14 @@ impl HistoryMark {
         if report.outcome == UndoOutcome::Planned {
             return Ok(None);
         }
-        let mut reasons = Vec::from_iter(report.refusal.map(|refusal| refusal.message));
+        let mut reasons = Vec::from_iter(report.refusal.map(|refusal| refusal.cause().to_owned()));
         reasons.extend(report.schema_conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.conflicts.into_iter().map(|conflict| conflict.reason));
         reasons.extend(report.hidden.into_iter().chain(report.warnings));
         // The ID before the cause, and the advice on further lines, apply only to the copy.
         let reason = reasons.first().and_then(|reason| reason.lines().next());
         let reason = reason.unwrap_or("the history has nothing to revert");
-        let cause =
-            reason.split_once("cannot be undone, because ").map_or(reason, |(_, cause)| cause);
-        Ok(Some(cause.to_owned()))
+        Ok(Some(reason.to_owned()))
     }
 }
 
