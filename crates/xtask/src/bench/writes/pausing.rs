@@ -49,7 +49,7 @@ pub(in crate::bench) fn measure(bench: &Bench, arguments: &BenchArguments) -> Re
         "Ratio",
     ]);
     for &nodes in &rows.nodes {
-        let servers = Servers::start(bench, arguments, nodes.into())?;
+        let mut servers = Servers::start(bench, arguments, nodes.into())?;
         for &workload in &rows.workloads {
             servers.prepare(workload, if arguments.quick { 1 } else { SCALE })?;
             let labels = vec![workload.label().to_owned(), nodes.to_string()];
@@ -116,7 +116,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Fills the tables, and writes the scripts of the following measurements.
-    fn prepare(&self, workload: PausingWorkload, scale: u32) -> Result<(), Failure> {
+    fn prepare(&mut self, workload: PausingWorkload, scale: u32) -> Result<(), Failure> {
         for sql in workload.setup(scale, "INTEGER") {
             self.leader().execute(&json!([sql]).to_string());
         }
