@@ -136,6 +136,9 @@ mod setup;
 /// Cluster operations with `rqctl`.
 mod operator;
 
+/// The OpenAPI description, compared with real responses.
+mod openapi;
+
 /// `rqctl bench` with real nodes.
 mod measuring;
 

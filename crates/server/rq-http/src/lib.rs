@@ -13,8 +13,9 @@
 //!
 //! `handlers/hrana` passes the bodies of libSQL's remote protocol to `rq-hrana`.
 //! `observe/` serves `/status`, `/metrics` and `/debug/vars`; `console/` holds the web console. To add an endpoint: a
-//! row in `routes`, an arm in `service::dispatch` and in `exchange::timed_out`, and a file in `handlers/`. To add a
-//! limit: a documented field in `limits`, and a test in `tests/http/limits.rs`.
+//! row in `routes`, an arm in `service::dispatch` and in `exchange::timed_out`, a file in `handlers/`, and an
+//! operation in `handlers/openapi.json`. To add a limit: a documented field in `limits`, and a test in
+//! `tests/http/limits.rs`.
 //!
 //! There is no global state, one task enforces the timeouts of all HTTP/1 requests, and nothing here interprets SQL.
 

@@ -198,6 +198,7 @@ fn timed_out(service: &Service, reading: bool, stopping: bool, path: &str) -> Re
         | Endpoint::Nodes
         | Endpoint::Ready
         | Endpoint::Licenses
+        | Endpoint::OpenApi
         | Endpoint::Metrics
         | Endpoint::DebugVars
         | Endpoint::HranaDump

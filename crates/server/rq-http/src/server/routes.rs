@@ -82,6 +82,8 @@ pub(crate) enum Endpoint {
     Ready,
     /// The licence.
     Licenses,
+    /// The description of the API.
+    OpenApi,
     /// Metrics for monitoring.
     Metrics,
     /// Counters.
@@ -176,7 +178,7 @@ const fn row(
 }
 
 /// The routes of the HTTP API, except those of libSQL's remote protocol.
-static ROUTES: [Route; 39] = {
+static ROUTES: [Route; 40] = {
     use Endpoint as E;
     use Methods as M;
     use Permission as P;
@@ -232,6 +234,7 @@ static ROUTES: [Route; 39] = {
         row(paths::LEADER, Exact, E::Leader, &[P::LeaderOps], M::GetPost, Some(JSON)),
         row(paths::READYZ, Prefix, E::Ready, &[P::Ready], M::Get, None),
         row(paths::LICENSES, Exact, E::Licenses, &[P::Status], M::Get, Some(TEXT)),
+        row("/openapi.json", Exact, E::OpenApi, &[], M::Get, Some(JSON)),
         row(paths::METRICS, Exact, E::Metrics, &[P::Status], M::GetHead, Some(TEXT)),
         row(paths::DEBUG_VARS, Exact, E::DebugVars, &[P::Status], M::Any, Some(JSON)),
         row(paths::DEBUG_PPROF, Prefix, E::Pprof, &[P::Status], M::Any, None),
@@ -382,6 +385,42 @@ mod tests {
         ];
         for (path, expected) in cases {
             assert_eq!(find(path).map(|route| route.endpoint), *expected, "{path:?}");
+        }
+    }
+
+    #[test]
+    fn openapi_describes_every_public_route_with_its_methods_and_permissions() {
+        use Endpoint as E;
+        let for_browsers = [E::Root, E::ConsoleRoot, E::Console];
+        let internal = [E::MountCall, E::MountPages, E::Directory, E::Pprof];
+        let text = include_str!("../handlers/openapi.json");
+        let document: serde_json::Value = serde_json::from_str(text).unwrap();
+        for Route { path, endpoint, methods, permissions, .. } in ROUTES.iter().chain(&HRANA_ROUTES)
+        {
+            if for_browsers.contains(endpoint) || internal.contains(endpoint) {
+                continue;
+            }
+            let methods: &[&str] = match methods {
+                Methods::Any | Methods::Get | Methods::GetHead => &["get"],
+                Methods::Post => &["post"],
+                Methods::GetPost => &["get", "post"],
+                Methods::Delete => &["delete"],
+                Methods::GetDelete => &["get", "delete"],
+            };
+            for method in methods {
+                let with_id = document["paths"][format!("{path}/{{id}}")].get(method);
+                let Some(operation) = document["paths"][path].get(method).or(with_id) else {
+                    panic!("openapi.json lacks {method} {path}");
+                };
+                let description = operation["description"].as_str().unwrap_or_default();
+                for permission in *permissions {
+                    let name = format!("`{}`", permission.name());
+                    assert!(description.contains(&name), "{method} {path} needs {name}");
+                }
+            }
+        }
+        for option in OPTIONS {
+            assert!(text.contains(&format!("`/{option}/")), "openapi.json lacks {option}");
         }
     }
 

@@ -37,8 +37,8 @@ use crate::{
     console,
     handlers::{
         archived, backup, changes, enqueue, forget, history, hold, hrana, leader, licenses, load,
-        membership, mount, nodes, queue::Queue, quorum::QuorumProbe, ready, recover, remove,
-        request, running, snapshot, sql, transactions, vote,
+        membership, mount, nodes, openapi, queue::Queue, quorum::QuorumProbe, ready, recover,
+        remove, request, running, snapshot, sql, transactions, vote,
     },
     limits::{CONTROL_BODY_BYTES, Limits},
     observe::{debug, metrics::Metrics, scrape, status, traffic::Traffic},
@@ -360,6 +360,7 @@ async fn dispatch(endpoint: Endpoint, mut call: HttpCall<'_>) -> Reply {
         Endpoint::Leader => Box::pin(leader::leader(&mut call)).await,
         Endpoint::Ready => Box::pin(ready::ready(&call)).await,
         Endpoint::Licenses => licenses::licenses(),
+        Endpoint::OpenApi => openapi::description(&call),
         Endpoint::Metrics => scrape::metrics(&call),
         Endpoint::DebugVars => debug::vars(&call),
         Endpoint::Pprof => debug::pprof(),
