@@ -83,6 +83,17 @@ fn concurrent_removals_are_rated_again() {
 }
 
 #[test]
+fn the_advice_to_resume_a_node_quotes_its_id() {
+    let mut nodes = voters(3);
+    let flags = ["-node-id", "a;b", "-join", nodes[0].raft_addr()];
+    nodes.push(Node::builder().flags(flags).errors_expected().start());
+    expect(&nodes, "node wait a;b --for voter,caught-up", 0, "");
+    expect(&nodes, "node drain a;b --hold 1h --yes", 0, "can be stopped");
+    expect(&nodes, "status", 0, "rqctl node resume 'a;b'");
+    expect(&nodes, "node drain 2 --confirm 2", 11, "rqctl node resume 'a;b'");
+}
+
+#[test]
 fn a_held_node_counts_as_down() {
     let nodes = voters(3);
     for line in ["node drain 2", "node drain 3 --hold 1h --dry-run"] {

@@ -37,10 +37,11 @@ impl Cluster {
 pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let id = &member.node.id;
     let until = cluster.drained_until(id)?;
+    let resume = rq_text::command_line(&["rqctl", "node", "resume", id]);
     Some(Problem::new(
         format!("node {id} is drained until {until:.0}, and may be stopped at any moment"),
         format!(
-            "the drain ends when the node has restarted and caught up; to end it now: rqctl node resume {id}"
+            "the drain ends when the node has restarted and caught up; to end it now: {resume}"
         ),
     ))
 }

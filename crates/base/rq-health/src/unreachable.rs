@@ -70,12 +70,13 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
         ));
     };
     let has_quorum = cluster.votes(None).spare().is_some();
+    let remove = rq_text::command_line(&["rqctl", "node", "remove", id]);
     let advice = if member.is_in_other_cluster() {
         // Without a quorum, `second_cluster` reports the member.
         (has_quorum || cluster.leader().is_some()).then(|| other_cluster_advice(cluster, error))?
     } else if has_quorum && error.contains(" answers as node ") {
         format!(
-            "another node has its address. If that node replaces it, run rqctl node remove {id}, and then start \
+            "another node has its address. If that node replaces it, run {remove}, and then start \
              the new node with -join. Otherwise start node {id} at a free address, which it announces to the others"
         )
     } else if let Some((_, advice)) =
@@ -88,8 +89,7 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
         } else {
             "check its machine and the network (rqctl runbook split-network)"
         };
-        let removal =
-            has_quorum.then(|| format!("; if it is lost permanently: rqctl node remove {id}"));
+        let removal = has_quorum.then(|| format!("; if it is lost permanently: {remove}"));
         format!("{advice}{}", removal.unwrap_or_default())
     };
     Some(Problem::new(format!("node {id} is unreachable: {error}"), advice))

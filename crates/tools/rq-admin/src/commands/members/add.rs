@@ -59,7 +59,8 @@ pub(super) async fn add(
     follow(context, client, name, replica, within).await?;
     if replica && Cluster::list(client).await?.member(name)?.node.is_voter {
         let message = format!(
-            "node {name} is a voter, not a read replica; to change that, run rqctl node demote {name}"
+            "node {name} is a voter, not a read replica; to change that, run {}",
+            command_line(&["rqctl", "node", "demote", name])
         );
         return Err(Failure::new(Exit::Refused, message));
     }
@@ -134,7 +135,8 @@ async fn follow(
         if Instant::now() >= end {
             let seconds = within.as_secs_f64();
             let message = format!(
-                "timed out after {seconds} s: {stage}{detail}. See the node's log; to keep waiting, run rqctl node add {name}"
+                "timed out after {seconds} s: {stage}{detail}. See the node's log; to keep waiting, run {}",
+                command_line(&["rqctl", "node", "add", name])
             );
             return Err(Failure::new(Exit::TimedOut, message));
         }

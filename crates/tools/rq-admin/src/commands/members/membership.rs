@@ -45,7 +45,8 @@ pub(super) fn quorum_advice(cluster: &Cluster, name: &str) -> String {
     match drained {
         Some((id, until)) => format!(
             "node {id} is drained until {until:.0}, and counts as down. Wait for its restart, or if none is \
-             planned, run rqctl node resume {id}"
+             planned, run {}",
+            rq_text::command_line(&["rqctl", "node", "resume", id])
         ),
         None => "fix the other voters first (rqctl status)".to_owned(),
     }
