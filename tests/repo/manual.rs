@@ -88,7 +88,6 @@ fn released_names_and_paths_keep_working() {
         ("clients", "connecting"),
         ("durability", "architecture"),
         ("measuring", "performance"),
-        ("migration", "runbooks/from-sqlite"),
         ("orms", "connecting"),
         ("reading", "consistency"),
         ("runbooks", "recovery"),
@@ -96,6 +95,7 @@ fn released_names_and_paths_keep_working() {
     ] {
         assert_eq!(run(&["manual", former]), (0, read(&format!("man/{path}.md"))));
     }
+    assert_eq!(run(&["manual", "migration", "-o", "name"]).1, "from-sqlite\n");
     let runbooks = "lost-node lost-quorum lost-cluster new-cluster roll-back replace-disk certificates \
                     upgrade full-disk split-network from-rqlite from-sqlite nightly-backup";
     for name in runbooks.split(' ') {
@@ -112,6 +112,8 @@ fn rqctl_lists_and_searches_the_manual() {
     assert_eq!(run(&["help", "manual", "sql"]), run(&["manual", "sql"]));
     for (words, first_line) in [
         (&["manual", "restore"][..], "rqctl manual backups: Backup and restore"),
+        (&["manual", "migration"], "rqctl runbook migration: "),
+        (&["manual", "rolling restart"], "rqctl manual automation: Rolling restart"),
         (&["manual", "PITR"], "rqctl manual archive: Point-in-time recovery"),
         (&["manual", "certificate", "rotation"], "rqctl manual security: Certificate rotation"),
     ] {

@@ -9,8 +9,7 @@ use clap::Command;
 const EXAMPLES: &str = include_str!("examples.txt");
 
 /// Replaces the list of global options in the help of a command.
-const GLOBAL_OPTIONS: &str =
-    "Global options (--host, --profile, --output, --dry-run, --yes and more): see rqctl --help";
+const GLOBAL_OPTIONS: &str = "Global options (--host, --output, --yes and more): see rqctl help connection, rqctl help options";
 
 /// The headings in the help of `rqctl` itself, each with its commands.
 const TASKS: [(&str, &[&str]); 10] = [
@@ -48,6 +47,7 @@ pub(super) fn for_overview(root: Command) -> Command {
         sections.join("\n")
     );
     root.mut_subcommands(|command| command.hide(true))
+        .mut_args(|arg| arg.hide(true))
         .override_usage("rqctl [OPTIONS] [COMMAND]")
         .help_template(template)
 }

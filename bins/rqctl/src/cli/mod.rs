@@ -5,12 +5,13 @@ mod help;
 mod recover;
 mod setup;
 mod suggest;
+mod topics;
 
 use std::ffi::OsString;
 
 use clap::{
-    Args, CommandFactory as _, Parser, Subcommand, ValueEnum, builder::PossibleValuesParser,
-    error::ErrorKind,
+    Arg, ArgAction, Args, CommandFactory as _, Parser, Subcommand, ValueEnum,
+    builder::PossibleValuesParser, error::ErrorKind,
 };
 use rq_admin::cli::{
     Archive, Backup, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node, Query,
@@ -34,46 +35,17 @@ const DESCRIPTION: &str = "Monitor a cluster, manage its members, and back up an
      Data goes to standard output, messages to standard error. Works with rq and rqlite v10.";
 
 /// The end of `rqctl --help`.
-const AFTER_HELP: &str = "\
+const FIRST_EXAMPLES: &str = "\
 Examples:
   rqctl demo
   rqctl status
   rqctl --host db1:4001,db2:4001 health
   rqctl backup create /backups/today.sqlite
-  rqctl status -o json | jq '.nodes[].behind'
-
-In a systemd unit for mount or app run:
-  ExecStopPost=rqctl --finish-stop CACHE_DIR
-  runs the --stop-command, or stops the containers, if rqctl was killed
-
-Environment variables (flags take precedence):
-  RQ_HOST RQ_USER RQ_PASSWORD RQ_PASSWORD_FILE RQ_CA RQ_CERT RQ_KEY
-  RQ_SERVER_NAME RQ_IDENTITY NO_COLOR FORCE_COLOR
-  RQ_PROFILE  (ignored for a --host that is not in this profile)
-  HTTP_PROXY HTTPS_PROXY NO_PROXY  (ignored for loopback hosts)
-
-Exit codes (treat any other as a failure):
-    0  success, or nothing to do
-    1  other failure
-    2  invalid command line or profile
-    3  SQL error, or the command succeeded only in part
-    4  credentials or a key are missing or wrong, or lack the permission
-    5  no node is reachable, or TLS failed
-    6  the cluster is not ready
-    7  outcome unknown: check before you retry
-    8  a file is damaged, a drill, a rehearsal or doctor found a problem, or a certificate expires
-    9  not found
-   10  another run holds the lock
-   11  refused for safety, or not confirmed
-   12  not supported by the server
-   13  with --exit-code: --dry-run would change something, or diff found a difference
-  124  timed out
-  130  Ctrl-C
-  143  SIGTERM";
+  rqctl status -o json | jq '.nodes[].behind'";
 
 /// Administer an rq cluster
 #[derive(Clone, Debug, Parser)]
-#[command(name = "rqctl", version, color = colours(), long_about = DESCRIPTION, after_long_help = AFTER_HELP, arg_required_else_help = false)]
+#[command(name = "rqctl", version, color = colours(), long_about = DESCRIPTION, after_long_help = [FIRST_EXAMPLES, &topics::notes()].join("\n\n"), arg_required_else_help = false)]
 pub struct Cli {
     /// The global options.
     #[command(flatten)]
@@ -325,7 +297,8 @@ pub fn command() -> clap::Command {
 
 /// Returns the definition with which the help of `rqctl` itself is printed.
 pub(crate) fn overview() -> clap::Command {
-    help::for_overview(command())
+    let end = [topics::LIST, FIRST_EXAMPLES].join("\n\n");
+    help::for_overview(command()).after_help(&end).after_long_help(end)
 }
 
 /// Parses a command line.
@@ -359,7 +332,8 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
         },
     };
     Err(match (error.kind(), words.iter().find(|word| asks_for_help(word))) {
-        (ErrorKind::InvalidSubcommand, _) => suggest::with_suggestions(error, &command(), &words),
+        (ErrorKind::InvalidSubcommand, _) => topic_for(&words)
+            .unwrap_or_else(|| suggest::with_suggestions(error, &command(), &words)),
         (ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand, _) => {
             help_for(&words).unwrap_or(error)
         }
@@ -369,6 +343,14 @@ pub fn parse(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Err
         }
         _ => error,
     })
+}
+
+/// Returns the help topic that a command line requests, which clap delivers as an error.
+fn topic_for(words: &[OsString]) -> Option<clap::Error> {
+    let name = words.iter().skip_while(|word| *word != "help").nth(1)?;
+    let flag = Arg::new("help").long("help").action(ArgAction::HelpLong).hide(true);
+    let topic = topics::find(&command(), name.to_str()?)?.arg(flag);
+    topic.try_get_matches_from(["rqctl", "--help"]).err()
 }
 
 /// Returns the help that a command line requests, which clap delivers as an error.

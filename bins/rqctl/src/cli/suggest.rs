@@ -50,7 +50,13 @@ pub(super) fn with_suggestions(
     if found.is_empty() {
         found.extend(synonym.map(|(_, command)| (*command).to_owned()));
     }
-    let tips = if found.is_empty() {
+    let is_sql = is_sql(unknown) && group.is_none_or(|group| group.get_name() == "query");
+    let shell = rq_text::command_line(&[
+        "rqsh",
+        "-c",
+        if unknown.contains(char::is_whitespace) { unknown } else { "SQL" },
+    ]);
+    let mut tips = if found.is_empty() {
         let names: Vec<_> =
             group.unwrap_or(root).get_subcommands().map(Command::get_name).collect();
         let parent = group.map_or("rqctl", Command::get_name);
@@ -59,8 +65,19 @@ pub(super) fn with_suggestions(
         error.remove(ContextKind::SuggestedSubcommand);
         found.iter().map(|command| format!("did you mean 'rqctl {command}'?").into()).collect()
     };
+    if is_sql {
+        tips.insert(0, format!("to run SQL, use the shell: {shell}").into());
+    }
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
     error
+}
+
+/// Whether an unknown command looks like a statement, or like a command that would run one.
+fn is_sql(unknown: &str) -> bool {
+    const WORDS: &str = "sql shell execute select insert update delete replace create alter drop \
+                         with pragma explain begin values vacuum analyze";
+    let first = unknown.split_whitespace().next().unwrap_or_default();
+    WORDS.split(' ').any(|word| word.eq_ignore_ascii_case(first))
 }
 
 /// The paths of all commands whose last word is `name`, like `node remove`.

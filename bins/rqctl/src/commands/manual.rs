@@ -18,6 +18,10 @@ const RESULTS_SHOWN: usize = 8;
 pub(super) fn manual(context: &Context, words: &[String]) -> Result<(), Failure> {
     let query = words.join(" ");
     let report = match page(&PAGES, &query).or_else(|| former_page(&query)) {
+        // A former name that a runbook now has is ambiguous. Scripts still get the former page.
+        Some(former) if page(&RUNBOOKS, &query).is_some() => {
+            Report { text: search_results(&query)?.text, ..former }
+        }
         Some(page) => page,
         None if words.is_empty() => list(&PAGES),
         None => search_results(&query)?,

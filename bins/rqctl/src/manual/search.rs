@@ -37,6 +37,8 @@ impl SectionMatch {
 /// How well a section matches. Earlier fields take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Relevance {
+    /// The words are the document's name.
+    is_name: bool,
     /// All words are in the document's title or name.
     in_title: bool,
     /// All words are in the section's heading.
@@ -65,13 +67,20 @@ pub(crate) fn search(query: &str) -> Vec<SectionMatch> {
         .filter_map(|(subcommand, &(name, text))| {
             let (section, relevance) = best_section(name, text, &terms)?;
             // If the title matches, the opening sentence says more than a passing mention would.
-            let excerpt = excerpt(&section.body, if relevance.in_title { &[] } else { &terms[..] });
+            let excerpt =
+                if relevance.in_title { opening(text) } else { excerpt(&section.body, &terms) };
             let heading = section.heading;
             Some(SectionMatch { subcommand, name, heading, excerpt, relevance })
         })
         .collect();
     matches.sort_by_key(|found| Reverse(found.relevance));
     matches
+}
+
+/// The first line of prose in a document, which may follow several headings.
+fn opening(text: &'static str) -> String {
+    let first = sections(text).into_iter().find(|section| !section.body.trim().is_empty());
+    first.map(|section| excerpt(&section.body, &[])).unwrap_or_default()
 }
 
 fn best_section(name: &str, text: &'static str, terms: &[String]) -> Option<(Section, Relevance)> {
@@ -83,7 +92,12 @@ fn best_section(name: &str, text: &'static str, terms: &[String]) -> Option<(Sec
         let in_title = index == 0 && has_all_terms(&(normalize(name) + &heading));
         let counted = if in_title { &normalize(text) } else { &content };
         let phrases = counted.matches(&phrase).count();
-        let relevance = Relevance { in_title, in_heading: has_all_terms(&heading), phrases };
+        let relevance = Relevance {
+            is_name: normalize(name) == phrase,
+            in_title,
+            in_heading: has_all_terms(&heading),
+            phrases,
+        };
         (in_title || has_all_terms(&content)).then_some((section, relevance))
     });
     // Unlike `max_by_key`, this keeps the first of several equal sections.
@@ -182,6 +196,10 @@ mod tests {
             ("MinIO", "stores"),
             ("python", "connecting"),
             ("helm", "kubernetes"),
+            ("migration", "from-sqlite"),
+            ("migrations", "migration"),
+            ("OpenAPI", "http-api"),
+            ("patched", "sql"),
             ("CSV", "rows"),
             ("export", "rows"),
             ("slow query", "operation"),
@@ -217,6 +235,7 @@ mod tests {
         let line = excerpt(&body, &[normalize("needle")]);
         assert!(line.starts_with("… größe größe größe größe the Needle, größe"), "{line}");
         assert!(line.ends_with(" …") && line.chars().count() <= EXCERPT_CHARS + 2, "{line}");
+        assert_eq!(opening("# Title\n\n## First\n\nText."), "Text.");
         assert_eq!(excerpt("", &[normalize("needle")]), "");
     }
 }

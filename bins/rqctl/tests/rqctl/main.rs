@@ -227,6 +227,9 @@ fn exit_codes_tell_failures_apart() {
         (vec!["remove", "3"], 2, "did you mean 'rqctl node remove'?"),
         (vec!["cluster", "status"], 2, "did you mean 'rqctl status'?"),
         (vec!["node", "decommission", "3"], 2, "did you mean 'rqctl node remove'?"),
+        (vec!["query", "SELECT 1"], 2, "use the shell: rqsh -c 'SELECT 1'"),
+        (vec!["select * from t"], 2, "rqsh -c 'select * from t'"),
+        (vec!["sql", "SELECT 1"], 2, "rqsh -c SQL"),
         (vec!["members"], 2, "did you mean 'rqctl node list'?"),
         (vec!["xyzzy", "--help"], 2, "rqctl is followed by one of: status, health,"),
         (vec!["node", "lst", "-h"], 2, "node is followed by one of: list,"),
@@ -483,8 +486,8 @@ fn help_and_requests_go_to_standard_output() {
     let ended = run(&home, &[]);
     assert_eq!((ended.code, ended.stderr.as_str()), (Some(0), ""));
     assert!(ended.stdout.contains("status"));
-    let ended = run(&home, &["--help"]);
-    assert!(ended.stdout.contains("Exit codes") && ended.stdout.contains("RQ_HOST"), "{ended:?}");
+    let ended = run(&home, &["help", "exit-codes"]);
+    assert!(ended.code == Some(0) && ended.stdout.starts_with("Exit codes"), "{ended:?}");
     let ended = run(&home, &["--host", "db1", "backup", "prune", "--keep", "x", "--help"]);
     assert!(ended.code == Some(0) && ended.stdout.contains("--keep-last"), "{ended:?}");
     let names = run(&home, &["runbook", "-o", "name"]).stdout;
