@@ -119,7 +119,7 @@ pub(crate) struct BenchArguments {
     /// The size of the database for `data`, `pauses`, `mount`, `app` and `archive`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
-    /// For `writes`, `postgres` and `transactions`, puts the results into man/performance.md.
+    /// For `writes` and `transactions`, puts the results into man/performance.md.
     #[arg(long)]
     pub(crate) update_page: bool,
     /// Skips the startup measurement with a large database.
@@ -201,10 +201,8 @@ pub(crate) enum Benchmark {
     Cluster,
     /// Writes at several round-trip times, with fast and slow syncs, and during failovers; needs strace and taskset.
     ///
-    /// Takes about three minutes, and twice as long with a peer.
+    /// Compares with Postgres if it is installed. Takes about four minutes, or seven with a peer.
     Writes,
-    /// Inserts beside a Postgres server, and their CPU time.
-    Postgres,
     /// Hrana compared with /db/*, transactions with and without pauses beside Postgres if it is installed, long transactions, idle sessions.
     Transactions,
     /// A mount beside a plain file, an HTTP client and Postgres if it is installed; needs FUSE and sqlite3.

@@ -138,7 +138,6 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         }
         Benchmark::Cluster => cluster::measure(&mut bench)?,
         Benchmark::Writes => writes::measure(&mut bench, arguments.update_page)?,
-        Benchmark::Postgres => writes::measure_beside_postgres(&mut bench, arguments.update_page)?,
         Benchmark::Transactions => transactions::measure(&mut bench, arguments)?,
         Benchmark::Mount => mount::measure(&bench, arguments)?,
         Benchmark::App => app::measure(&bench, arguments)?,
@@ -203,7 +202,6 @@ impl Bench {
             Benchmark::Node
             | Benchmark::Cluster
             | Benchmark::Writes
-            | Benchmark::Postgres
             | Benchmark::Growth
             | Benchmark::History
             | Benchmark::Transactions => {

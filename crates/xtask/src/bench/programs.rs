@@ -80,8 +80,7 @@ impl Programs {
         // wrk exits with code 1 after printing its version, so check only that it starts.
         let wrk = Command::new("wrk").arg("-v").output().is_ok();
         let needs_null_server = matches!(arguments.benchmark, Benchmark::Node | Benchmark::Cluster);
-        let needs_generator =
-            matches!(arguments.benchmark, Benchmark::Writes | Benchmark::Postgres) && !wrk;
+        let needs_generator = matches!(arguments.benchmark, Benchmark::Writes) && !wrk;
         let runner = if arguments.unoptimized || !(needs_null_server || needs_generator) {
             env::current_exe().map_err(Failure::system("finding this program"))?
         } else {

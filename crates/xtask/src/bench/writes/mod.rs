@@ -3,6 +3,7 @@
 //! A proxy in front of each internode port adds the round-trip time. strace delays the syncs, which works for any
 //! program. No durable write can be faster than one round trip plus one sync, so that sum is shown as the limit.
 
+mod baseline;
 mod costs;
 mod failovers;
 pub(super) mod pausing;
@@ -22,12 +23,15 @@ use std::{
 
 use rq_tests::{Request, cluster::Cluster};
 
-use self::report::{Rate, Results, Row};
+use self::{
+    baseline::Baseline,
+    report::{Rate, Results, Row},
+};
 use super::{
     Bench,
     cluster::directories,
     disk::Disk,
-    programs::{Traffic, run},
+    programs::run,
     samples::{Samples, median},
     throughput::{EXECUTE, INSERT, create_table},
 };
@@ -57,6 +61,10 @@ impl Setup {
             ROUND_TRIPS_MS.map(|round_trip_ms| Self { nodes: 3, round_trip_ms, slow_syncs })
         });
         [Self::ONE_NODE].into_iter().chain(clusters.into_iter().flatten())
+    }
+
+    fn has_delays(self) -> bool {
+        self.round_trip_ms > 0 || self.slow_syncs
     }
 
     fn connections(self) -> &'static [u32] {
@@ -112,17 +120,6 @@ pub(super) fn measure(bench: &mut Bench, updates_page: bool) -> Result<(), Failu
     if updates_page { results.update_page() } else { Ok(()) }
 }
 
-/// Compares inserts with those of Postgres, and prints the table. With `updates_page`, also writes it into the manual.
-pub(super) fn measure_beside_postgres(
-    bench: &mut Bench,
-    updates_page: bool,
-) -> Result<(), Failure> {
-    let programs = servers(bench);
-    let table = costs::measure(bench, &programs)?;
-    output::line(&table);
-    if updates_page { report::update_section("postgres", &table) } else { Ok(()) }
-}
-
 /// Compares interactive transactions with those of Postgres, and prints the table. With `updates_page`, also writes it
 /// into the manual.
 pub(super) fn measure_tpcb(bench: &mut Bench, updates_page: bool) -> Result<(), Failure> {
@@ -161,7 +158,7 @@ fn wrap(
     scripts.collect::<Result<_, _>>().map_err(Failure::system("writing a script"))
 }
 
-/// Sends inserts to the leader of each program's cluster in turn.
+/// Sends inserts to the leader of each program's cluster and to Postgres, in alternating rounds.
 fn measure_rates(
     bench: &mut Bench,
     setup: Setup,
@@ -170,23 +167,28 @@ fn measure_rates(
     let start = |(number, program): (usize, &PathBuf)| {
         setup.start(bench, program.clone(), &format!("rates{number}"))
     };
-    let clusters: Vec<Cluster> = programs.iter().enumerate().map(start).collect();
-    let (seconds, mut rows) = (bench.scale.seconds, Vec::new());
+    let mut clusters: Vec<Cluster> = programs.iter().enumerate().map(start).collect();
+    let baseline = Baseline::start(bench, setup)?;
+    let mut rows = Vec::new();
     for &connections in setup.connections() {
-        let mut reports = vec![Vec::new(); clusters.len()];
+        let mut rounds = vec![Vec::new(); clusters.len()];
+        let mut baseline_rounds = Vec::new();
         for _ in 0..bench.scale.rounds {
-            for (cluster, reports) in clusters.iter().zip(&mut reports) {
-                let address = cluster.http_addr(cluster.wait_leader());
-                let traffic =
-                    Traffic { address, target: EXECUTE, body: Some(INSERT), connections, seconds };
-                reports.push(bench.send(&format!("{setup:?}"), traffic)?);
+            for (cluster, rounds) in clusters.iter_mut().zip(&mut rounds) {
+                rounds.push(costs::insert(bench, cluster, setup, connections)?);
+            }
+            if let Some(baseline) = &baseline {
+                baseline_rounds.push(baseline.insert(connections, bench.scale.seconds)?);
             }
         }
-        let rates = reports.iter().map(|reports| Rate {
-            per_second: median(reports.iter().map(|report| report.rate)),
-            median_ms: median(reports.iter().map(|report| report.median_us)) / 1000.0,
+        let rates = rounds.iter().map(|rounds| Rate {
+            per_second: median(rounds.iter().map(|round| round.per_second)),
+            median_ms: median(rounds.iter().map(|round| round.median_ms)),
+            cpu_us: median(rounds.iter().map(|round| round.cpu_us)),
+            wake_ups: median(rounds.iter().map(|round| round.wake_ups)),
         });
-        rows.push(Row { setup, connections, rates: rates.collect() });
+        let postgres = baseline.is_some().then(|| median(baseline_rounds));
+        rows.push(Row { setup, connections, rates: rates.collect(), postgres });
     }
     Ok(rows)
 }

@@ -35,12 +35,17 @@ pub(super) struct Row {
     pub(super) setup: Setup,
     pub(super) connections: u32,
     pub(super) rates: Vec<Rate>,
+    /// The inserts per second of Postgres, if it was measured.
+    pub(super) postgres: Option<f64>,
 }
 
-/// Throughput and median latency.
+/// Throughput, median latency, and the cost of an insert on all nodes together.
+#[derive(Clone)]
 pub(super) struct Rate {
     pub(super) per_second: f64,
     pub(super) median_ms: f64,
+    pub(super) cpu_us: f64,
+    pub(super) wake_ups: f64,
 }
 
 impl Results {
@@ -82,9 +87,10 @@ impl Results {
             .flat_map(|name| [format!("{name}, inserts/s"), "p50, ms".to_owned()])
             .collect();
         let mut heading = vec!["Cluster", "Connections"];
-        heading.extend(columns.iter().map(String::as_str).chain(["Limit, ms"]));
+        heading.extend(columns.iter().map(String::as_str));
+        heading.extend(["Limit, ms", "PostgreSQL, inserts/s", "CPU, µs", "Wake-ups"]);
         let mut table = Table::new(&heading);
-        for Row { setup, connections, rates } in &self.rows {
+        for Row { setup, connections, rates, postgres } in &self.rows {
             let mut cells = vec![describe(*setup), connections.to_string()];
             cells.extend(
                 rates
@@ -92,6 +98,11 @@ impl Results {
                     .flat_map(|rate| [thousands(rate.per_second), milliseconds(rate.median_ms)]),
             );
             cells.push(milliseconds(self.limit_ms(*setup)));
+            cells.push(postgres.map(thousands).unwrap_or_default());
+            // Added delays would distort the costs.
+            if !setup.has_delays() {
+                cells.extend([thousands(rates[0].cpu_us), format!("{:.1}", rates[0].wake_ups)]);
+            }
             table.push(cells);
         }
         table.render()
@@ -190,12 +201,17 @@ mod tests {
         let row = |round_trip_ms, median_ms| Row {
             setup: Setup { round_trip_ms, slow_syncs: true, ..Setup::THREE_NODES },
             connections: PLOTTED_CONNECTIONS,
-            rates: vec![Rate { per_second: 1234.4, median_ms }],
+            rates: vec![Rate { per_second: 1234.4, median_ms, cpu_us: 207.0, wake_ups: 1.0 }],
+            postgres: None,
         };
         Results {
             peer: None,
             sync_ms: 0.5,
-            rows: vec![row(0, 0.456), row(160, 170.2)],
+            rows: vec![
+                row(0, 0.456),
+                row(160, 170.2),
+                Row { setup: Setup::ONE_NODE, postgres: Some(2544.0), ..row(0, 4.4) },
+            ],
             tails: vec![[1.0, 2.0].into_iter().collect()],
             failovers: vec![Outage::default()],
             rounds: 1,
@@ -212,12 +228,13 @@ mod tests {
         let (begin, end) = ("<!-- writes:", "<!-- end of writes");
         assert_eq!(updated.split(begin).next(), page.split(begin).next());
         assert_eq!(updated.split_once(end).unwrap().1, page.split_once(end).unwrap().1);
-        assert!(replace_section(&page, "postgres", "").is_some());
+        assert!(replace_section(&page, "transactions", "").is_some());
         let words = updated.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
             words.contains("| Three nodes, slow syncs | 64 | 1,234 | 0.46 | 2.5 |"),
             "{updated}"
         );
+        assert!(words.contains("| One node | 64 | 1,234 | 4.4 | 0.50 | 2,544 | 207 | 1.0 |"));
         assert_eq!(insert_into("no markers"), None);
     }
 }
