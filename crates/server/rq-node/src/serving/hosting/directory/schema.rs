@@ -1,4 +1,4 @@
-//! The tables that store directories. They are a stored format, which `man/architecture.md` describes.
+//! The tables that store directories. They are a stored format, which `crates/hosting/README.md` describes.
 //!
 //! The triggers in `tables.sql` count the used space, and keep one rule: *a chunk that begins at or after the end of its
 //! file is garbage, and is deleted before the file grows over it.* So a large file can be truncated or removed at once,
