@@ -51,7 +51,7 @@ enum Task {
     /// Builds rqd and this program with optimization, and measures each figure several times, alternating with its
     /// baseline. Prints the median, minimum and maximum, the ratio to the baseline, the threshold, and whether it is
     /// met. A threshold applies to the median unless it says "each". The exit code is 0 even if one is missed.
-    Bench(BenchArguments),
+    Bench(Box<BenchArguments>),
     /// Runs a randomized suite for a long time, with optimization, and exits with the suite's exit code.
     Soak(SoakArguments),
     /// Builds archives, a Homebrew formula, Debian and RPM packages, container images, an SBOM and checksums.
