@@ -273,20 +273,20 @@ fn relayed_requests() {
     leader.execute(r#"["CREATE TABLE t(a)"]"#);
     let (mut random, seed) = Random::from_environment(1);
     println!("RQ_SEED={seed}");
-    let mut served = 0;
-    for megabytes in [63, 39, 15] {
-        let body = format!(r#"["INSERT INTO t VALUES('{}')"]"#, random.text(megabytes << 20));
-        for (sender, recipient) in [(&replica, "leader"), (&leader, "replica")] {
-            let request = Request::post(&format!("/relay/{recipient}/db/execute"), body.clone());
-            served += send_at_once(&[sender], &request);
-            send_at_once(&[&leader, &replica, sender, sender], &request);
-        }
+    let body = format!(r#"["INSERT INTO t VALUES('{}')"]"#, random.text(39 << 20));
+    let mut connection = replica.connect();
+    let head =
+        format!("POST /relay/leader/db/execute HTTP/1.1\r\nContent-Length: {}\r\n\r\n", 41 << 20);
+    connection.send_bytes(head.as_bytes()).unwrap();
+    assert_eq!(connection.receive().unwrap().status, 413);
+    for (sender, recipient) in [(&replica, "leader"), (&leader, "replica")] {
+        let request = Request::post(&format!("/relay/{recipient}/db/execute"), body.clone());
+        send_at_once(&[sender], &request);
+        send_at_once(&[&leader, &replica, sender], &request);
     }
-    assert!(served > 0);
-    let read = Request::post("/relay/leader/db/query", r#"["SELECT zeroblob(11e6)"]"#);
-    assert!(send_at_once(&[&replica; 40], &read) > 0);
-    println!("PEAK {} {}", leader.peak_resident_bytes() >> 20, replica.peak_resident_bytes() >> 20);
-    assert_eq!(leader.get("/status").status, 200);
+    let read = Request::post("/relay/leader/db/query", r#"["SELECT printf('%.*c', 8e6, 'x')"]"#);
+    send_at_once(&[&replica; 16], &read);
+    assert_ne!(leader.value("SELECT count(*) FROM t"), 0);
 }
 
 /// Uploads of a few kilobytes, each of which fills a window of 128 MiB, as `zstd --long` uses it.

@@ -416,7 +416,7 @@ impl HttpCall<'_> {
         error::overloaded("too much memory is in use for request bodies; try again later")
     }
 
-    async fn read_body_up_to(&mut self, limit: u64) -> Result<Bytes, Reply> {
+    pub(super) async fn read_body_up_to(&mut self, limit: u64) -> Result<Bytes, Reply> {
         // A client that sends slowly, or nothing, uses a connection and nothing else.
         self.admission.release();
         let body = body::read(self.body, self.activity, self.service, limit).await;

@@ -125,7 +125,9 @@ pub(super) async fn send(
     {
         return refuse_permission(refusal);
     }
-    let body = match call.read_body().await {
+    // As with a forwarded write, this node keeps the body while it applies the entry.
+    let limit = call.service.node().map_or(u64::MAX, |node| node.forwarded_bytes_max() as u64);
+    let body = match call.read_body_up_to(limit).await {
         Ok(body) => body,
         Err(refusal) => return refusal,
     };
