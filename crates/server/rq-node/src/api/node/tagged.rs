@@ -15,27 +15,17 @@
 //! So a write is committed at most once, and nothing is stored in the database. The outcome stays unknown if the node
 //! skips entries (snapshot, repair), stops, or reaches the request's timeout first.
 
-use std::time::Duration;
-
 use rq_security::Credentials;
 use rq_sqlite::SESSIONS;
-use tokio::time::sleep;
 
 use crate::{
     AcceptedRequest, ClientScope, Error, Request, RequestKind, Route,
     api::node::Inner,
-    base::{command::tag::Tag, disk_state::DiskState},
-    replication::rpc::{
-        client::unexpected,
-        forward::{Attempt, Leader},
-        message::{RpcRequest, RpcResponse},
-    },
+    base::command::tag::Tag,
+    replication::rpc::forward::{Attempt, Leader},
     serving::write::parts,
-    state_machine::apply::attempts::{AttemptStatus, AttemptWatch},
+    state_machine::apply::attempts::AttemptStatus,
 };
-
-/// The pause between two requests to revoke an attempt, and between two checks whether waiting is still useful.
-const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Inner {
     /// Whether a request may write, fits into one entry, and goes to a leader that knows tags.
@@ -92,7 +82,8 @@ impl Inner {
             (sent, _) => return sent,
         };
         // Boxed, to keep the future of every write small.
-        let is_final = Box::pin(self.wait_until_final(&watched, attempt.time_left())).await;
+        let is_final =
+            Box::pin(self.serving.writes.wait_until_final(&watched, attempt.time_left())).await;
         match watched.finish() {
             AttemptStatus::Committed(outcome, id) => {
                 let index = id.index;
@@ -112,63 +103,6 @@ impl Inner {
                 Err(self.replication.consensus.not_leader(&self.base.identity))
             }
             AttemptStatus::Absent | AttemptStatus::Skipped => Err(Error::OutcomeUnknown(reason)),
-        }
-    }
-
-    /// Waits until this node has applied an entry that the attempt cannot follow; false if it gave up.
-    async fn wait_until_final(&self, watched: &AttemptWatch<'_>, timeout: Duration) -> bool {
-        let give_up = async {
-            // Without a leader, no weak read can miss a write that is known to be committed.
-            while self.can_apply()
-                && !(watched.is_committed() && self.replication.consensus.leader().is_none())
-            {
-                sleep(RETRY_INTERVAL).await;
-            }
-        };
-        let barrier = async {
-            loop {
-                match self.revoke(watched.tag, timeout).await {
-                    Ok(index) => {
-                        return self.state.progress.wait_applied(index, timeout).await.is_ok();
-                    }
-                    Err(_) => sleep(RETRY_INTERVAL).await,
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            () = watched.wait_for_later_term() => true,
-            () = sleep(timeout) => false,
-            () = give_up => false,
-            is_applied = barrier => is_applied,
-        }
-    }
-
-    /// Whether this node can expect to apply further entries soon.
-    fn can_apply(&self) -> bool {
-        !self.state.progress.is_stopping()
-            && self.state.progress.stop_reason().is_none()
-            && self.state.progress.disk() != DiskState::Stuck
-            && !self.replication.consensus.has_ended()
-            && !self.replication.consensus.is_stuck_after_transfer()
-    }
-
-    /// Has the leader revoke an attempt, and returns the index of the barrier.
-    async fn revoke(&self, tag: Tag, timeout: Duration) -> Result<u64, Error> {
-        let route = Route { credentials: None, forward: true, timeout, retries: 0 };
-        let mut attempt = self.replication.router.attempt(&route);
-        let Leader::Remote(leader) = self.replication.router.find_leader(&mut attempt).await?
-        else {
-            return self.serving.writes.revoke(tag).await;
-        };
-        match self
-            .replication
-            .router
-            .call_leader(&leader, RpcRequest::Revoke(tag), &attempt)
-            .await?
-        {
-            RpcResponse::Index(index) => Ok(index),
-            other => Err(unexpected(&leader.raft_addr, &other)),
         }
     }
 }

@@ -10,6 +10,7 @@ mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
 pub(crate) mod in_flight;
+mod lost;
 pub(crate) mod parts;
 mod pipeline;
 mod revoked;
