@@ -64,6 +64,7 @@ fn main() {
     println!("cargo::rerun-if-changed=src/cost.h");
     println!("cargo::rerun-if-changed=src/cost.c");
     println!("cargo::rerun-if-changed=src/history.c");
+    println!("cargo::rerun-if-changed=src/ids.c");
     println!("cargo::rerun-if-changed=src/pages.c");
     println!("cargo::rerun-if-changed=src/wal_io.h");
     println!("cargo::rerun-if-changed=src/wal_io.c");

@@ -144,6 +144,9 @@ pub struct StatementCounts {
     /// The rows that the statements visited in full scans.
     #[serde(default)]
     pub scanned_rows: u64,
+    /// How often a changed result of the statements aborted a transaction.
+    #[serde(default)]
+    pub conflicts: u64,
 }
 
 /// The response of `/db/sql`.

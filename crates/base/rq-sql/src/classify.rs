@@ -178,7 +178,7 @@ pub fn kind(sql: &str) -> Kind<'_> {
         "reindex" => reader.target().map(|target| Kind::Reindex { target }),
         "pragma" => reader.pragma(),
         "begin" => {
-            let _mode = ["deferred", "immediate", "exclusive"]
+            let _mode = ["deferred", "immediate", "exclusive", "concurrent"]
                 .into_iter()
                 .find(|mode| reader.take_word(mode));
             reader.transaction_name().map(|()| Kind::Begin)

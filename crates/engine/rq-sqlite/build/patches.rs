@@ -87,6 +87,20 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "db->vtabOnConflict = pOp->p5;",
         "rq_announce_virtual_write(db, pOp->p4.pVtab); db->vtabOnConflict = pOp->p5;",
     ),
+    // Concurrent transactions reserve their generated IDs (`src/ids.c`).
+    (
+        "if( pC->useRandomRowid ){\n      /* IMPL",
+        "if( rq_id_hook && (rc = rq_choose_id(db, pC, pOp->p3 ? pMem : 0, &v)) ) \
+         goto abort_due_to_error; if( pC->useRandomRowid ){\n      /* IMPL",
+    ),
+    (
+        "AddOp2(pParse->pVdbe, OP_MemMax, memId, regRowid",
+        "AddOp3(pParse->pVdbe, OP_MemMax, memId, regRowid, rq_root_of_counter(pParse, memId)",
+    ),
+    (
+        "if( pIn1->u.i<pIn2->u.i){",
+        "if( rq_id_hook ) rq_report_counted_id(db, pOp->p3, pIn2->u.i); if( pIn1->u.i<pIn2->u.i){",
+    ),
 ];
 
 /// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).

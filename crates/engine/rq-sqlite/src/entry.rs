@@ -11,7 +11,10 @@ use rq_history::undo::UndoEntry;
 use rq_sql::{ErrorKind, Origin, Outcome, RowChange, SqlError, Statement};
 use rusqlite::ffi;
 
-use crate::page_commit::PageCommit;
+use crate::{
+    ids::{IdFloor, IdRange},
+    page_commit::PageCommit,
+};
 
 /// The [`Details::code`] of a statement whose request was undone because of the size of its results.
 pub const RESULTS_TOO_LARGE: i32 = ffi::SQLITE_TOOBIG;
@@ -41,6 +44,8 @@ pub struct Entry<'a> {
     pub rules: u32,
     /// The extensions that the entry's statements may use.
     pub extensions: &'a [String],
+    /// The floors of the IDs that a batch generates. A transaction has its own.
+    pub floors: &'a [IdFloor],
     /// The operation to apply.
     pub operation: Operation<'a>,
 }
@@ -82,6 +87,8 @@ pub enum Operation<'a> {
     Maintenance(&'a Maintenance),
     /// Commits an interactive transaction.
     Transaction(&'a EntryTransaction),
+    /// Commits concurrent transactions with the same base, in order: either all or none.
+    Group(&'a [EntryTransaction]),
     /// Commits the pages of a transaction on a mount.
     Pages(&'a PageCommit),
     /// Replaces the state of the mounts, unless its version is not the next one.
@@ -90,7 +97,16 @@ pub enum Operation<'a> {
     Undo(&'a UndoEntry),
 }
 
-impl Operation<'_> {
+impl<'a> Operation<'a> {
+    /// The interactive transactions that the operation commits.
+    pub fn transactions(self) -> &'a [EntryTransaction] {
+        match self {
+            Self::Transaction(transaction) => std::slice::from_ref(transaction),
+            Self::Group(members) => members,
+            _ => &[],
+        }
+    }
+
     /// Whether the operation runs SQL, so that rules and extensions matter.
     pub(crate) fn runs_sql(self) -> bool {
         !matches!(self, Self::Blank | Self::Membership(_))
@@ -124,6 +140,8 @@ pub struct EntryTransaction {
     pub session: SessionState,
     /// The statements, each with whether it failed. A failed statement may keep rows (`OR FAIL`).
     pub steps: Vec<(TransactionStep, bool)>,
+    /// The floors of the IDs that the statements have not recorded.
+    pub floors: Vec<IdFloor>,
 }
 
 /// A statement of an interactive transaction, with the clock and the randomness that it sees.
@@ -135,6 +153,8 @@ pub struct TransactionStep {
     pub clock_ms: i64,
     /// The seed of the statement's random numbers.
     pub seed: [u8; 16],
+    /// The IDs that the statement generated when it first ran, in a concurrent transaction.
+    pub ids: Vec<IdRange>,
 }
 
 /// What a session carries from one statement to the next, besides its PRAGMA statements.
@@ -213,7 +233,7 @@ pub enum Maintenance {
 /// The results of an applied entry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Applied {
-    /// One element for each request of a batch, in order; one for maintenance or a transaction; none otherwise.
+    /// One element for each request or transaction, in order; one for maintenance; none otherwise.
     pub requests: Vec<RequestOutcome>,
 }
 

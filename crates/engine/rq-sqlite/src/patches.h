@@ -73,3 +73,12 @@ struct sqlite3;
 struct VTable;
 static void rq_announce_clear(struct sqlite3 *db, int database, int root);
 static void rq_announce_virtual_write(struct sqlite3 *db, struct VTable *instance);
+
+/* The hook for generated IDs (ids.c); null unless the running statement needs the hook. */
+static _Thread_local const struct RqIdHook *rq_id_hook;
+
+struct VdbeCursor;
+struct sqlite3_value;
+static int rq_choose_id(struct sqlite3 *db, struct VdbeCursor *cursor, struct sqlite3_value *counter, long long *id);
+static int rq_root_of_counter(struct Parse *parse, int counter);
+static void rq_report_counted_id(struct sqlite3 *db, int root, long long id);

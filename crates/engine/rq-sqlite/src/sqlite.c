@@ -7,6 +7,7 @@
 #include "sqlite3.c"
 #include "cost.c"
 #include "history.c"
+#include "ids.c"
 #include "pages.c"
 #include "wal_io.c"
 

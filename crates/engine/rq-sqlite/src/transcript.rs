@@ -14,6 +14,7 @@ use twox_hash::XxHash3_128;
 
 use crate::{
     entry::{SessionState, TimedOutcome, TransactionStep},
+    ids::IdFloor,
     prng::mix,
     statement::independent::is_independent_of_data,
 };
@@ -30,6 +31,10 @@ pub struct Transcript {
     pub session: SessionState,
     /// Whether the client is not told the rowids of inserted rows, so that revalidation ignores them.
     pub hides_rowids: bool,
+    /// Whether the generated IDs are recorded and reserved, as in a concurrent transaction.
+    pub reserves_ids: bool,
+    /// The floors with which the statements last ran. Lowering them would change generated IDs.
+    pub floors: Vec<IdFloor>,
     steps: Vec<RecordedStep>,
     fingerprint: u64,
 }
@@ -50,7 +55,15 @@ pub struct RecordedStep {
 impl Transcript {
     /// Creates an empty transcript.
     pub fn new(id: u64, session: SessionState, hides_rowids: bool) -> Self {
-        Self { id, session, hides_rowids, steps: Vec::new(), fingerprint: id }
+        Self {
+            id,
+            session,
+            hides_rowids,
+            reserves_ids: false,
+            floors: Vec::new(),
+            steps: Vec::new(),
+            fingerprint: id,
+        }
     }
 
     /// Appends a statement.

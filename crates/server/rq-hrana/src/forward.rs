@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rq_node::{Caller, Level, Route, SessionState};
+use rq_node::{BeginOption, Caller, Level, Route, SessionState};
 use rq_security::Credentials;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -21,6 +21,9 @@ struct RequestHead {
     nulls_infinity: bool,
     #[serde(default)]
     begins_immediately: bool,
+    /// Set together with `begins_immediately`, which a version without this option follows.
+    #[serde(default)]
+    begins_concurrently: bool,
     #[serde(default)]
     extends_codes: bool,
     timeout: Duration,
@@ -36,13 +39,14 @@ struct ResponseHead {
 }
 
 pub(crate) fn encode_request(call: &HranaRequest, response_bytes_max: usize) -> Bytes {
-    let Caller { route, level, may_write, releases_lock, begins_immediately } = &call.caller;
+    let Caller { route, level, may_write, releases_lock, begin } = &call.caller;
     let head = RequestHead {
         is_cursor: call.form == Form::Cursor,
         level: level.as_str().to_owned(),
         may_write: *may_write,
         releases_lock: *releases_lock,
-        begins_immediately: *begins_immediately,
+        begins_immediately: *begin != BeginOption::AsWritten,
+        begins_concurrently: *begin == BeginOption::Concurrent,
         extends_codes: call.extends_codes,
         nulls_infinity: call.nulls_infinity,
         timeout: route.timeout,
@@ -66,7 +70,11 @@ pub(crate) fn decode_request(
         level: levels.into_iter().find(|level| level.as_str() == head.level)?,
         may_write: may_write && head.may_write,
         releases_lock: head.releases_lock,
-        begins_immediately: head.begins_immediately,
+        begin: match (head.begins_concurrently, head.begins_immediately) {
+            (true, _) => BeginOption::Concurrent,
+            (false, true) => BeginOption::Immediate,
+            (false, false) => BeginOption::AsWritten,
+        },
     };
     let form = if head.is_cursor { Form::Cursor } else { Form::Pipeline };
     let call = HranaRequest {

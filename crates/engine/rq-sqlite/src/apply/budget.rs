@@ -52,8 +52,10 @@ pub(crate) struct StepBudget {
     cancel: Mutex<Option<CancelFlag>>,
     /// Whether a client's statement is running, with or without a budget.
     is_running: AtomicBool,
-    /// Whether a client's statement is interrupted at the first call of the handler. Never set while an entry is applied.
+    /// Whether a client's statement is interrupted after `calls_before_yield`. Never set while an entry
+    /// is applied.
     yields: AtomicBool,
+    calls_before_yield: AtomicU64,
     has_yielded: AtomicBool,
 }
 
@@ -78,22 +80,28 @@ impl StepBudget {
         *lock(&self.cancel) = cancel;
     }
 
-    /// Sets whether clients' statements are interrupted after [`STEP_QUANTUM`] steps.
-    pub(crate) fn set_yields(&self, yields: bool) {
-        self.yields.store(yields, Ordering::Relaxed);
+    /// Interrupts clients' statements once they have exceeded this many steps together. Only the
+    /// whole multiples of [`STEP_QUANTUM`] of each statement count.
+    pub(crate) fn set_allowance(&self, steps: Option<u64>) {
+        self.yields.store(steps.is_some(), Ordering::Relaxed);
+        self.calls_before_yield.store(steps.unwrap_or(0) / STEP_QUANTUM, Ordering::Relaxed);
         self.has_yielded.store(false, Ordering::Relaxed);
     }
 
-    /// Whether a statement was interrupted because of [`Self::set_yields`].
+    /// Whether a statement was interrupted because of [`Self::set_allowance`].
     pub(crate) fn has_yielded(&self) -> bool {
         self.has_yielded.load(Ordering::Relaxed)
     }
 
     fn must_yield(&self) -> bool {
-        let must_yield =
-            self.yields.load(Ordering::Relaxed) && self.is_running.load(Ordering::Relaxed);
-        self.has_yielded.fetch_or(must_yield, Ordering::Relaxed);
-        must_yield
+        if !self.yields.load(Ordering::Relaxed) || !self.is_running.load(Ordering::Relaxed) {
+            return false;
+        }
+        match self.calls_before_yield.load(Ordering::Relaxed).checked_sub(1) {
+            Some(calls) => self.calls_before_yield.store(calls, Ordering::Relaxed),
+            None => self.has_yielded.store(true, Ordering::Relaxed),
+        }
+        self.has_yielded()
     }
 
     fn is_cancelled(&self) -> bool {

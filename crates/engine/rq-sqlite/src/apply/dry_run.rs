@@ -19,6 +19,7 @@ use crate::{
         interactive::{Interruption, SuspendedExecution},
     },
     apply::plan::{Plan, Stop},
+    apply::replay::{Conflict, ConflictKind, DryRunStop, entry_of, has_failed, replay, rowid},
     apply::rows::Collector,
     apply::session::WriterConnection,
     apply::writer::Writer,
@@ -27,8 +28,9 @@ use crate::{
         TimedOutcome, TransactionStep,
     },
     error::{LocalError, SqliteError},
+    ids::{IdRange, raise_floors},
     read::readers::CancelFlag,
-    rules::{PLAIN_SQL, RULES_5, RULES_6, statement_rules},
+    rules::{PLAIN_SQL, RULES_5, statement_rules},
     transcript::{RecordedStep, Transcript},
     vfs::disk_full,
 };
@@ -39,17 +41,17 @@ pub(crate) const STALE_BASE: &str = "not done: another entry was committed first
 /// Why a dry run cannot do what was requested. The database is unchanged.
 #[derive(Debug)]
 pub enum DryRunError {
-    /// Revalidation failed: a result that the client has seen is no longer true.
-    Conflict,
-    /// Revalidation failed: an inserted row no longer gets the rowid that the client was told.
-    RowidChanged,
+    /// Revalidation failed.
+    Conflict(Conflict),
+    /// No dry run is open.
+    Closed,
     /// COMMIT would violate a deferred foreign key. After this error alone, the dry run stays open.
     Violation(Box<TimedOutcome>),
     /// A statement failed in a way that ends its transaction.
     Aborted(Box<TimedOutcome>),
     /// The call was cancelled. The transaction may be continued later.
     Interrupted,
-    /// A statement was too long for [`Writer::with_short_statements`]. The transaction may be continued later.
+    /// A statement was too long for [`Writer::with_step_allowance`]. The transaction may be continued later.
     Yielded,
     /// A local failure. The transaction may be continued later.
     Local(LocalError),
@@ -79,26 +81,15 @@ pub struct StepResult {
     pub rowid: Option<i64>,
     /// See [`RecordedStep::has_effect`].
     pub has_effect: bool,
-}
-
-/// Why one attempt of a dry run has ended early.
-enum DryRunStop {
-    /// A result differs from the one that the client has seen.
-    Mismatch(DryRunError),
-    Interruption(Interruption),
-}
-
-impl<T: Into<Interruption>> From<T> for DryRunStop {
-    fn from(interruption: T) -> Self {
-        Self::Interruption(interruption.into())
-    }
+    /// See [`TransactionStep::ids`]. The caller must reserve these IDs, or end the dry run.
+    pub ids: Vec<IdRange>,
 }
 
 impl StepResult {
     /// Builds the transcript's record of `step` from this result.
     pub fn record(&self, step: TransactionStep) -> RecordedStep {
         RecordedStep {
-            step,
+            step: TransactionStep { ids: self.ids.clone(), ..step },
             digest: Some(self.digest),
             rowid: self.rowid,
             has_effect: self.has_effect,
@@ -136,12 +127,13 @@ impl Writer {
         self.session.counters()
     }
 
-    /// Runs `calls` of a dry run on a thread that must not be occupied for long. A statement that needs more than a
-    /// thousand steps ends the dry run with [`DryRunError::Yielded`].
-    pub fn with_short_statements<T>(&mut self, calls: impl FnOnce(&mut Self) -> T) -> T {
-        self.session.steps.set_yields(true);
+    /// Runs `calls` of a dry run that must not occupy the writer for long. Once their statements
+    /// exceed `steps`, the dry run ends with [`DryRunError::Yielded`]. Statements of less than a
+    /// thousand steps do not count.
+    pub fn with_step_allowance<T>(&mut self, steps: u64, calls: impl FnOnce(&mut Self) -> T) -> T {
+        self.session.steps.set_allowance(Some(steps));
         let result = calls(self);
-        self.session.steps.set_yields(false);
+        self.session.steps.set_allowance(None);
         result
     }
 
@@ -152,16 +144,14 @@ impl Writer {
     /// See [`DryRunError`].
     pub fn begin_dry_run(
         &mut self,
-        transcript: Transcript,
+        mut transcript: Transcript,
         valid_at: Option<u64>,
         settings: Settings,
         cancel: &CancelFlag,
     ) -> Result<(), DryRunError> {
         self.end_dry_run().map_err(DryRunError::Local)?;
-        let compares = valid_at != Some(self.base());
-        if compares && transcript.steps().iter().any(RecordedStep::is_unrepeatable) {
-            return Err(DryRunError::Conflict);
-        }
+        let has_new_floors = raise_floors(&mut transcript.floors, self.id_reservations().floors());
+        let compares = valid_at != Some(self.base()) || has_new_floors;
         let run = DryRun {
             transcript,
             settings,
@@ -184,17 +174,22 @@ impl Writer {
     ) -> Result<StepResult, DryRunError> {
         if self.dry_run.as_ref().is_some_and(|run| run.has_moved_rows) && step.uses_rowids() {
             self.end_dry_run().map_err(DryRunError::Local)?;
-            return Err(DryRunError::RowidChanged);
+            return Err(ConflictKind::Rowid.at(&step));
         }
-        let run = self.dry_run.take().ok_or(DryRunError::Conflict)?;
+        let run = self.dry_run.take().ok_or(DryRunError::Closed)?;
         let shows_rowids = !run.transcript.hides_rowids;
         // Members that do not know rules 5 expect the rowid in the digest.
         let separates_rowid = shows_rowids && self.session.rules() >= RULES_5;
+        let reserves_ids = run.transcript.reserves_ids;
         let is_query = access(&step.statement.sql) == Access::Query;
         let result = self.continue_dry_run(run, false, cancel, |execution| {
             let before = execution.total_changes();
+            if reserves_ids {
+                execution.ids().start_recording();
+            }
             let result = execution.run_step(&step)?;
             Ok(StepResult {
+                ids: execution.ids().finish_recording(),
                 digest: execution.digest(&result, shows_rowids && !separates_rowid),
                 rowid: rowid(&result).filter(|_| separates_rowid),
                 has_effect: !is_query || execution.total_changes() != before,
@@ -219,7 +214,7 @@ impl Writer {
         sql: &str,
         cancel: &CancelFlag,
     ) -> Result<TimedOutcome, DryRunError> {
-        let run = self.dry_run.take().ok_or(DryRunError::Conflict)?;
+        let run = self.dry_run.take().ok_or(DryRunError::Closed)?;
         self.continue_dry_run(run, false, cancel, |execution| execution.describe(sql))
     }
 
@@ -228,23 +223,15 @@ impl Writer {
     /// # Errors
     /// See [`DryRunError`].
     pub fn finish_dry_run(&mut self, cancel: &CancelFlag) -> Result<EntryTransaction, DryRunError> {
-        let run = self.dry_run.take().ok_or(DryRunError::Conflict)?;
+        let run = self.dry_run.take().ok_or(DryRunError::Closed)?;
         let (violation, effect) = self.continue_dry_run(run, false, cancel, |execution| {
             Ok((execution.commit_error(), execution.effect()?))
         })?;
         if let Some(error) = violation {
             return Err(DryRunError::Violation(Box::new(TimedOutcome::failure(error, 0))));
         }
-        let DryRun { transcript, writes, .. } =
-            self.dry_run.as_ref().ok_or(DryRunError::Conflict)?;
-        let steps =
-            writes.iter().map(|(index, failed)| (transcript.steps()[*index].step.clone(), *failed));
-        let transaction = EntryTransaction {
-            id: transcript.id,
-            base: self.base(),
-            session: transcript.session,
-            steps: steps.collect(),
-        };
+        let DryRun { transcript, writes, .. } = self.dry_run.as_ref().ok_or(DryRunError::Closed)?;
+        let transaction = entry_of(transcript, writes, self.base());
         self.end_dry_run().map_err(DryRunError::Local)?;
         self.expected_effect = effect.map(|effect| (transaction.clone(), effect));
         Ok(transaction)
@@ -350,75 +337,19 @@ impl DryRun {
     }
 }
 
-/// Runs the statements of a transcript again, and lists those for the log in `writes`. Queries are skipped unless
-/// `compares` is set. Returns whether the hidden rowid of a row has changed.
-fn replay(
-    execution: &mut Execution<'_>,
-    transcript: &Transcript,
-    compares: bool,
-    writes: &mut Vec<(usize, bool)>,
-) -> Result<bool, DryRunStop> {
-    writes.clear();
-    let mut has_moved_rows = false;
-    for (index, record) in transcript.steps().iter().enumerate() {
-        let sql = &record.step.statement.sql;
-        if has_moved_rows && record.step.uses_rowids() {
-            return Err(DryRunStop::Mismatch(DryRunError::RowidChanged));
-        }
-        let expected =
-            if compares || access(sql) == Access::Write { record.expected_digest() } else { None };
-        // The entry omits a PRAGMA that failed on a snapshot, and before rules 6 it could take effect here.
-        let is_unsafe = execution.rules() < RULES_6 && record.step.may_be_pragma();
-        if (expected.is_none() || is_unsafe) && !record.has_effect {
-            continue;
-        }
-        let before = execution.total_changes();
-        let result = match execution.run_step(&record.step) {
-            // The statement did not end the transaction when the client ran it.
-            Err(Interruption::Aborted(_)) if compares => {
-                return Err(DryRunStop::Mismatch(DryRunError::Conflict));
-            }
-            result => result?,
-        };
-        let digest = execution.digest(&result, !transcript.hides_rowids && record.rowid.is_none());
-        // The entry would lack what a query writes only now.
-        let has_new_effect = !record.has_effect && execution.total_changes() != before;
-        if expected.is_some_and(|expected| expected != digest) || has_new_effect {
-            return Err(DryRunStop::Mismatch(DryRunError::Conflict));
-        }
-        match (record.rowid, rowid(&result)) {
-            // An upsert has become an update.
-            (Some(_), None) => return Err(DryRunStop::Mismatch(DryRunError::Conflict)),
-            (Some(old), Some(new)) if old != new => {
-                if record.step.uses_rowids() || !execution.inserts_hidden_rowid(sql)? {
-                    return Err(DryRunStop::Mismatch(DryRunError::RowidChanged));
-                }
-                has_moved_rows = true;
-            }
-            _ => {}
-        }
-        if record.has_effect {
-            writes.push((index, has_failed(&result)));
-        }
-    }
-    Ok(has_moved_rows)
-}
-
-fn rowid(result: &TimedOutcome) -> Option<i64> {
-    result.details?.last_insert_id
-}
-
-/// Runs the entry of a transaction, inside the entry's SQLite transaction. If a statement does not end as in the dry
-/// run, the entry has no effect.
+/// Runs transaction `number` of an entry, inside the entry's SQLite transaction. If a statement
+/// does not end as in the dry run, the entry has no effect.
 pub(crate) fn run_transaction(
     session: &mut WriterConnection,
     plan: &mut Plan,
     transaction: &EntryTransaction,
+    number: usize,
     settings: Settings,
     expected_effect: Option<u64>,
 ) -> Result<Vec<RequestOutcome>, Stop> {
     let request = request(transaction.session);
-    let mut execution = Execution::new(session, plan, &request, 0, settings, None);
+    let mut execution = Execution::new(session, plan, &request, number, settings, None);
+    execution.ids().begin(&transaction.floors, Some(transaction.id));
     let mut run = || {
         execution.begin_transaction()?;
         for (step, failed) in &transaction.steps {
@@ -450,13 +381,8 @@ pub(crate) fn run_transaction(
     Err(Stop::Retry)
 }
 
-fn request(session: SessionState) -> EntryRequest {
+pub(super) fn request(session: SessionState) -> EntryRequest {
     EntryRequest { mode: Mode::Session(session), transaction: false, statements: Vec::new() }
-}
-
-fn has_failed(result: &TimedOutcome) -> bool {
-    // A result that is too large is an error only where results are collected.
-    matches!(&result.outcome, Outcome::Error(error) if error.kind != rq_sql::ErrorKind::ResultTooLarge)
 }
 
 fn local(error: SqliteError) -> LocalError {

@@ -548,7 +548,9 @@ impl<'a> Execution<'a> {
         let charge = self.session.values_charge(self.values_memory);
         let guards = (self.session.make_random_deterministic(), memory::Account::open(charge));
         let meter = Meter::start(self.session.connection(), self.session.rules(), 0);
-        let collected = collect(prepared, step_mode, self.collector.as_deref_mut());
+        let collected = self
+            .session
+            .with_ids(facts, || collect(prepared, step_mode, self.collector.as_deref_mut()));
         drop((spill, guards, meter));
         self.has_partial_changes =
             collected.as_ref().is_err_and(|error| prepared.may_leave_partial_changes(error));

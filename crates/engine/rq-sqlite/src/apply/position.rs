@@ -36,8 +36,7 @@ impl Position {
         let string = self.strings_begun.load(Relaxed).saturating_sub(1);
         let statement = match operation {
             Operation::Batch(requests) => requests.get(request)?.statements.get(string)?,
-            Operation::Transaction(transaction) => &transaction.steps.get(string)?.0.statement,
-            _ => return None,
+            _ => &operation.transactions().get(request)?.steps.get(string)?.0.statement,
         };
         Some((request, statement.sql.get(self.offset.load(Relaxed)..)?))
     }

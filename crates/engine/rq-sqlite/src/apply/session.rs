@@ -10,7 +10,7 @@ mod schema_size;
 mod settings;
 mod size;
 
-use std::sync::Arc;
+use std::{cell::RefCell, sync::Arc};
 
 use rusqlite::{Connection, config::DbConfig};
 
@@ -27,6 +27,7 @@ use crate::{
     entry_context::EntryContext,
     error::SqliteError,
     functions::{self, ChargedPatterns},
+    ids::generator::IdGenerator,
     rules::{PLAIN_SQL, RULES_5},
     schema_memory::{self, SchemaGauge},
     statement::prepared::PreparedStatement,
@@ -61,6 +62,8 @@ pub(crate) struct WriterConnection {
     pub(crate) proposed_schema_limit: Option<u64>,
     /// Whether the open transaction is the trial of an undo.
     pub(crate) is_undo_trial: bool,
+    /// Chooses generated IDs. SQLite calls the generator while a statement runs.
+    pub(crate) ids: RefCell<IdGenerator>,
     /// The page size in bytes; it never changes.
     page_size: u32,
     foreign_keys: ForeignKeys,
@@ -138,6 +141,7 @@ impl WriterConnection {
     pub(crate) fn new(
         mut connection: VfsConnection,
         entry_context: Arc<EntryContext>,
+        ids: IdGenerator,
         cached_statements: usize,
         schema_gauge: Arc<SchemaGauge>,
     ) -> Result<Self, SqliteError> {
@@ -165,6 +169,7 @@ impl WriterConnection {
             schema_size: SchemaSize::default(),
             proposed_schema_limit: None,
             is_undo_trial: false,
+            ids: RefCell::new(ids),
             page_size,
             foreign_keys: ForeignKeys { enforced, deferred: false },
             changes,

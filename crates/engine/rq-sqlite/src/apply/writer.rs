@@ -39,6 +39,7 @@ use crate::{
     file::metadata::{Closed, Metadata},
     file::skips::Skips,
     file::state::{State, StoredState},
+    ids::{generator::IdGenerator, reservations::IdReservations},
     memory,
     meter::Meter,
     options::Options,
@@ -148,9 +149,11 @@ impl Writer {
             gauge,
             connection,
         } = parts;
+        readers.id_reservations().clear();
         let mut session = WriterConnection::new(
             connection,
             entry_context,
+            IdGenerator::new(Arc::clone(readers.id_reservations())),
             options.cached_statements,
             readers.schema_gauge(),
         )?;
@@ -260,6 +263,11 @@ impl Writer {
         Arc::clone(&self.session.position)
     }
 
+    /// The IDs that are reserved for concurrent transactions.
+    pub fn id_reservations(&self) -> &IdReservations {
+        self.readers.id_reservations()
+    }
+
     /// The connection, for work between entries.
     pub(crate) fn connection(&self) -> &rusqlite::Connection {
         self.session.connection()
@@ -290,6 +298,9 @@ impl Writer {
         self.session.entry_context.begin_entry(entry.clock_ms, entry.seed);
         let listens = self.listener.as_ref().is_some_and(|listener| listener.listens(entry.id));
         self.session.changes.listen(listens);
+        self.session.ids.get_mut().begin(entry.floors, None);
+        let has_reservations = !self.id_reservations().is_empty();
+        let schema_version = if has_reservations { self.schema_cookie().ok() } else { None };
         let applied = match entry.operation {
             Operation::Blank => self.apply_membership(entry, None),
             Operation::Membership(bytes) => self.apply_membership(entry, Some(bytes)),
@@ -298,15 +309,31 @@ impl Writer {
                 self.apply_maintenance(entry, maintenance, wants_results)
             }
             Operation::Transaction(transaction) => self.apply_transaction(entry, transaction),
+            Operation::Group(members) => self.apply_group(entry, members),
             Operation::Pages(commit) => self.apply_pages(entry, commit),
             Operation::Mounts(mounts) => self.apply_mounts(entry, mounts),
             Operation::Undo(undo) => self.apply_undo(entry, undo),
         }?;
+        // These entries can use reserved IDs without notice.
+        if has_reservations
+            && (matches!(entry.operation, Operation::Pages(_))
+                || self.applied.is_none_or(|last| last.term != entry.id.term)
+                || schema_version.is_none()
+                || schema_version != self.schema_cookie().ok())
+        {
+            self.id_reservations().clear();
+        }
+        for (transaction, outcome) in entry.operation.transactions().iter().zip(&applied.requests) {
+            if outcome.error.is_none() {
+                self.id_reservations().release(transaction.id);
+            }
+        }
         let may_change_data = match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => false,
             Operation::Pages(PageCommit { base, .. })
             | Operation::Undo(UndoEntry { base, .. })
             | Operation::Transaction(EntryTransaction { base, .. }) => *base == self.base(),
+            Operation::Group(members) => members.iter().all(|member| member.base == self.base()),
             Operation::Batch(_) | Operation::Maintenance(_) => true,
         };
         self.readers.listeners().with_history(|it| it.record_entry(entry.id, may_change_data));
@@ -388,6 +415,7 @@ impl Writer {
             Operation::Batch(_)
             | Operation::Maintenance(_)
             | Operation::Transaction(_)
+            | Operation::Group(_)
             | Operation::Pages(_)
             | Operation::Undo(_)
             | Operation::Mounts(_) => (None, Some(entry.rules.max(self.rules))),
@@ -529,7 +557,7 @@ impl Writer {
         self.apply_requests(entry, plan, 1, |session, plan| {
             // Extra flushes change the layout of full-text indexes, but not their content.
             let effect = effect.filter(|_| !plan.flushes);
-            run_transaction(session, plan, transaction, entry.settings, effect)
+            run_transaction(session, plan, transaction, 0, entry.settings, effect)
         })
     }
 
@@ -542,7 +570,7 @@ impl Writer {
     }
 
     /// Calls `run` for an entry of `count` requests, and repeats the attempt until the plan no longer changes.
-    fn apply_requests(
+    pub(super) fn apply_requests(
         &mut self,
         entry: &Entry<'_>,
         mut plan: Plan,

@@ -51,8 +51,16 @@ fn create(writer: &mut Writer, id: EntryId, rules: u32, table: &str) {
 fn apply(writer: &mut Writer, id: EntryId, rules: u32, operation: Operation<'_>) {
     let budget = Budget { steps: 0, pages: 0, memory: 0 };
     let settings = Settings { foreign_keys: false, budget };
-    let entry =
-        Entry { id, clock_ms: 0, seed: [3; 16], settings, rules, extensions: &[], operation };
+    let entry = Entry {
+        id,
+        clock_ms: 0,
+        seed: [3; 16],
+        settings,
+        rules,
+        extensions: &[],
+        floors: &[],
+        operation,
+    };
     let applied = writer.apply(&entry, true).unwrap();
     for result in applied.requests.iter().flat_map(|request| &request.results) {
         assert!(!matches!(result.outcome, rq_sql::Outcome::Error(_)), "{result:?}");

@@ -27,6 +27,7 @@ use crate::{
     error::{LocalError, SqliteError},
     file::metadata::Metadata,
     file::written::Listeners,
+    ids::reservations::IdReservations,
     options::Options,
     read::page_reader::PageReaderRegistry,
     read::query::QueryControl,
@@ -106,6 +107,8 @@ struct Pool {
     snapshots_max: usize,
     /// A large schema lowers both limits.
     schema_gauge: Arc<SchemaGauge>,
+    /// Kept here because the pool outlives a writer whose database is replaced.
+    id_reservations: Arc<IdReservations>,
     /// The value returned for `PRAGMA foreign_keys`.
     foreign_keys: bool,
     /// The maximum number of bytes that a request may write to temporary files; 0 means no limit.
@@ -212,6 +215,7 @@ impl Readers {
             limit: options.readers_max.max(1),
             snapshots_max: options.snapshots_max.max(1),
             schema_gauge: Arc::default(),
+            id_reservations: Arc::default(),
             foreign_keys: options.foreign_keys,
             temporary_bytes: options.read_temporary_bytes,
             state: Mutex::default(),
@@ -240,6 +244,11 @@ impl Readers {
     /// The estimated memory that each connection needs for the schema.
     pub fn schema_bytes(&self) -> u64 {
         self.pool.schema_gauge.bytes()
+    }
+
+    /// The IDs that are reserved for concurrent transactions.
+    pub fn id_reservations(&self) -> &Arc<IdReservations> {
+        &self.pool.id_reservations
     }
 
     pub(crate) fn schema_gauge(&self) -> Arc<SchemaGauge> {

@@ -18,7 +18,12 @@ fn is_on(outcome: &Outcome) -> bool {
 #[test]
 fn it_takes_effect_only_in_entries_before_rules_6_and_never_in_a_revalidation() {
     let mut engine = Engine::new();
-    let step = |sql| TransactionStep { statement: Statement::new(sql), clock_ms: 0, seed: [0; 16] };
+    let step = |sql| TransactionStep {
+        statement: Statement::new(sql),
+        clock_ms: 0,
+        seed: [0; 16],
+        ids: Vec::new(),
+    };
     for rules in [RULES_5, RULES_6] {
         let applied =
             engine.apply(&Item { rules, ..Item::requests(vec![unified(&[MALFORMED, READ])]) });

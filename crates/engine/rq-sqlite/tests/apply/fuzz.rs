@@ -177,7 +177,12 @@ fn dry_run(leader: &mut Engine, item: &Item, request: &EntryRequest) -> Result<W
     writer.begin_dry_run(transcript, None, item.settings, &cancel)?;
     for statement in request.statements.iter().cloned() {
         writer.dry_run_step(
-            TransactionStep { statement, clock_ms: item.clock_ms, seed: item.seed },
+            TransactionStep {
+                statement,
+                clock_ms: item.clock_ms,
+                seed: item.seed,
+                ids: Vec::new(),
+            },
             &cancel,
         )?;
     }

@@ -74,6 +74,7 @@ impl Item {
             settings: self.settings,
             rules: self.rules,
             extensions: &[],
+            floors: &[],
             operation: match &self.work {
                 Work::Transaction(transaction) => Operation::Transaction(transaction),
                 Work::Undo(undo) => Operation::Undo(undo),

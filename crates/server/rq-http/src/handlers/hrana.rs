@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::{HeaderMap, Method, StatusCode, header::UPGRADE};
 use rq_api::{error::Code, headers::LEVEL, params::BackupFormat};
 use rq_hrana::{Body, Chunks, Form, Hrana, Rejection};
-use rq_node::{Caller, Level, Node, SessionState};
+use rq_node::{BeginOption, Caller, Level, Node, SessionState};
 
 use crate::server::{
     authorize, error,
@@ -110,8 +110,13 @@ async fn receive<'a>(
         level: level(call).map_err(invalid)?,
         may_write: may_write.map_err(refuse_permission)?,
         releases_lock: is_set(headers, "X-Rq-Release-Lock", "1").map_err(invalid)?,
-        begins_immediately: option(call, "begin", &["deferred", "immediate"]).map_err(invalid)?
-            == Some("immediate"),
+        begin: match option(call, "begin", &["deferred", "immediate", "concurrent"])
+            .map_err(invalid)?
+        {
+            Some("immediate") => BeginOption::Immediate,
+            Some("concurrent") => BeginOption::Concurrent,
+            _ => BeginOption::AsWritten,
+        },
     };
     let initial_state = initial_state(call, node).map_err(invalid)?;
     let extends_codes =

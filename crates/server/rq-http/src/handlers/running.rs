@@ -78,6 +78,7 @@ pub(crate) async fn statements(call: &HttpCall<'_>) -> Reply {
         sql: counts.sql,
         runs: counts.runs,
         errors: counts.errors,
+        conflicts: counts.conflicts,
         rows: counts.rows,
         scanned_rows: counts.scanned_rows,
         total_seconds: counts.total.as_secs_f64(),
@@ -106,6 +107,7 @@ async fn collect_statements(
         let add = |sum: &mut StatementCounts| {
             sum.runs = sum.runs.saturating_add(counts.runs);
             sum.errors = sum.errors.saturating_add(counts.errors);
+            sum.conflicts = sum.conflicts.saturating_add(counts.conflicts);
             sum.rows = sum.rows.saturating_add(counts.rows);
             sum.scanned_rows = sum.scanned_rows.saturating_add(counts.scanned_rows);
             sum.total = sum.total.saturating_add(counts.total);

@@ -136,6 +136,10 @@ metrics! {
         "Transactions of this node's sessions that were aborted by a conflict, a limit or an operator.";
     TRANSACTION_REVALIDATIONS_TOTAL: Counter "rq_transaction_revalidations_total"
         "Times that this node ran a transaction's statements again, because the database had changed.";
+    TRANSACTION_CONFLICTS_TOTAL: Counter "rq_transaction_conflicts_total"
+        "Transactions of this node's sessions that were aborted because one of their results had changed.";
+    TRANSACTION_LOCK_FALLBACKS_TOTAL: Counter "rq_transaction_lock_fallbacks_total"
+        "Concurrent transactions of this node's sessions that continued under the write lock.";
     WRITE_LOCK_REVOCATIONS_TOTAL: Counter "rq_write_lock_revocations_total"
         "Times that this node took the write lock from a transaction that kept others waiting.";
     WRITE_LOCK_TIMEOUTS_TOTAL: Counter "rq_write_lock_timeouts_total"

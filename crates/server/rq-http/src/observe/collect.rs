@@ -166,6 +166,8 @@ fn transactions(out: &mut Families, node: &Node, status: &Status) {
     out.set(catalog::TRANSACTIONS_ROLLED_BACK_TOTAL, counters.rolled_back.get());
     out.set(catalog::TRANSACTIONS_ABORTED_TOTAL, counters.aborted.get());
     out.set(catalog::TRANSACTION_REVALIDATIONS_TOTAL, counters.revalidations.get());
+    out.set(catalog::TRANSACTION_CONFLICTS_TOTAL, counters.conflicts.get());
+    out.set(catalog::TRANSACTION_LOCK_FALLBACKS_TOTAL, counters.lock_fallbacks.get());
     out.set(catalog::WRITE_LOCK_REVOCATIONS_TOTAL, counters.lock_revocations.get());
     out.set(catalog::WRITE_LOCK_TIMEOUTS_TOTAL, counters.lock_timeouts.get());
 }

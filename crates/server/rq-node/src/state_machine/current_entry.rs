@@ -48,7 +48,10 @@ impl CurrentEntry {
     /// The running statement without its values, which the permission `status` does not cover.
     pub(crate) fn statement(&self) -> Option<String> {
         let operation = self.operation()?;
-        if !matches!(operation, Operation::Batch(_) | Operation::Transaction(_)) {
+        if !matches!(
+            operation,
+            Operation::Batch(_) | Operation::Transaction(_) | Operation::Group(_)
+        ) {
             return Some(self.command.as_ref()?.excerpt());
         }
         let (_, sql) = self.position.locate(operation)?;

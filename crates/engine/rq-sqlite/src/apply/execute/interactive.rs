@@ -14,6 +14,7 @@ use crate::{
     apply::transaction::{self, ClientTransaction, ControlOutcome},
     entry::{TimedOutcome, TransactionStep},
     error::SqliteError,
+    ids::{generator::IdGenerator, hook::is_table_without_ids},
     rules::RULES_5,
     statement::text::SqlText,
     transcript::Digester,
@@ -104,12 +105,20 @@ impl Execution<'_> {
         step: &TransactionStep,
     ) -> Result<TimedOutcome, Interruption> {
         self.session.entry_context.begin_entry(step.clock_ms, step.seed);
+        self.ids().begin_step(&step.ids);
         if let Some(collector) = &mut self.collector {
             collector.restart();
         }
         let started = Instant::now();
         let ran = self.run_guarded(&step.statement).map_err(|stop| self.interruption(stop))?;
         let result = self.timed_outcome(ran, started.elapsed());
+        if self.ids().has_lost_id() {
+            return Err(abort_with(SqlError {
+                kind: ErrorKind::Transaction,
+                message: "another write has taken a generated ID".to_owned(),
+                origin: Origin::Write,
+            }));
+        }
         // The commit omits the queries and so has more budget left: a statement that ran out of it would succeed there.
         // And a write whose result is too large has taken effect, although its client sees an error.
         let is_fatal = |error: &SqlError| match error.kind {
@@ -146,19 +155,20 @@ impl Execution<'_> {
     }
 
     /// Whether a statement inserts into an ordinary table whose rowid is not one of its columns.
-    pub(crate) fn inserts_hidden_rowid(&mut self, sql: &str) -> Result<bool, SqliteError> {
-        // An INTEGER PRIMARY KEY is the only primary key without an index.
-        const IS_HIDDEN: &str = "SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = ?1 AND rootpage \
-             AND (NOT EXISTS (SELECT 1 FROM pragma_table_info(?1, 'main') WHERE pk) \
-             OR EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk'))";
-        let statement =
-            self.session.compile_within(&mut SqlText::new(sql), self.settings.budget.memory).ok();
-        let Some(insert) = statement.and_then(|it| it.facts.insert).filter(|it| !it.temporary)
-        else {
-            return Ok(false);
+    pub(crate) fn inserts_hidden_rowid(&mut self, sql: &str) -> bool {
+        let memory = self.settings.budget.memory;
+        let Ok(statement) = self.session.compile_within(&mut SqlText::new(sql), memory) else {
+            return false;
         };
-        self.session.warm_virtual_tables();
-        Ok(self.session.connection().prepare(IS_HIDDEN)?.exists([insert.table])?)
+        let is_hidden = statement.facts.insert.as_ref().is_some_and(|insert| {
+            !insert.temporary && is_table_without_ids(self.session.connection(), &insert.table)
+        });
+        self.session.return_to_cache(statement, sql);
+        is_hidden
+    }
+
+    pub(crate) fn ids(&mut self) -> &mut IdGenerator {
+        self.session.ids.get_mut()
     }
 
     /// Compiles a statement without running it, and returns its columns. The statement must not be a PRAGMA: many take
@@ -195,6 +205,16 @@ impl Execution<'_> {
             ControlOutcome::Done => self.end_request().map_err(|stop| self.interruption(stop)),
             ControlOutcome::Failed(error) => Err(abort_with(error)),
         }
+    }
+
+    /// Ends the transaction and removes its effect. After a statement that needs a full rollback,
+    /// the writer's transaction ends too.
+    pub(crate) fn roll_back_transaction(&mut self) -> Result<(), Stop> {
+        if self.plan.has_aborting_statements(self.number) || !self.session.is_in_transaction() {
+            return Ok(self.session.abandon()?);
+        }
+        self.transaction.abandon(self.session)?;
+        self.end_request()
     }
 
     fn commit_failure(&self, error: SqliteError) -> Interruption {

@@ -15,7 +15,7 @@ use crate::{
     cost,
     error::SqliteError,
     functions::ChargedPatterns,
-    hooks,
+    hooks, ids,
     memory::{self, Charge},
     prng::DeterministicRandom,
     rules::RULES_6,
@@ -142,6 +142,11 @@ impl WriterConnection {
             entry_context.engine_key(),
             entry_context.total_changes_before(),
         )
+    }
+
+    /// Calls `run` to step a client's statement, and chooses the IDs that the statement generates.
+    pub(crate) fn with_ids<T>(&self, facts: &StatementFacts, run: impl FnOnce() -> T) -> T {
+        if facts.counts_rows() { ids::hook::with_generator(&self.ids, run) } else { run() }
     }
 
     /// Switches back to internal statements, and returns what was observed while the client's statement ran.

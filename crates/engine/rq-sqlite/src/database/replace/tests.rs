@@ -57,6 +57,7 @@ impl TestDatabase {
             settings: Settings { foreign_keys: false, budget },
             rules: NEWEST_RULES,
             extensions: &[],
+            floors: &[],
             operation: Operation::Batch(&requests),
         };
         let applied = writer.apply(&entry, true).unwrap();

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex, OnceLock, Weak, atomic::AtomicBool};
 
+use tokio::sync::Semaphore;
+
 use crate::{
     Error,
     api::node::Inner,
@@ -24,8 +26,8 @@ use crate::{
         load::Loads,
         read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, rounds::Rounds},
         transaction::{
-            Transactions, freshness::Freshness, listing::Listings, lock::WriteLock,
-            short_calls::ShortCalls,
+            Transactions, concurrent::QUEUED_CALLS_MAX, freshness::Freshness, listing::Listings,
+            lock::WriteLock, short_calls::ShortCalls, turns::Turns,
         },
         write::{Writes, batcher::Batcher},
     },
@@ -90,6 +92,9 @@ impl LowerLayers {
         });
         let transactions = Arc::new(Transactions {
             lock,
+            process: identity::random(&base.environment),
+            turns: Turns::default(),
+            writer_queue: Arc::new(Semaphore::new(QUEUED_CALLS_MAX)),
             listings: Listings::default(),
             writer_use: Arc::default(),
             short_calls: ShortCalls::default(),
@@ -134,13 +139,18 @@ impl LowerLayers {
 
     fn stamper(&self) -> Stamper {
         let Self { base, state, .. } = self;
-        Stamper::new(base.environment.clone(), base.options.settings(), state.engine.disk_limit())
+        Stamper::new(
+            base.environment.clone(),
+            base.options.settings(),
+            state.engine.disk_limit(),
+            Arc::clone(state.engine.readers.id_reservations()),
+        )
     }
 
     fn control(&self, serving: &Arc<ServingLayer>, repair: RepairInbox) -> ControlLayer {
         let Self { base, state, replication } = self;
         let membership = Arc::new(Membership {
-            process: identity::random(&base.environment),
+            process: serving.transactions.process,
             candidates: Candidates::default(),
             join_credentials: Mutex::default(),
             is_joining: AtomicBool::default(),

@@ -21,7 +21,12 @@ impl Session {
             (Intent::Rollback, true) => "cannot rollback - no transaction is active",
             (Intent::Rollback, false) => {
                 self.node.inner().base.metrics.transactions.rolled_back.add(1);
+                let status =
+                    std::mem::replace(&mut self.transaction, TransactionStatus::Autocommit);
                 self.end_transaction();
+                if let TransactionStatus::Open(open) = status {
+                    open.roll_back().await;
+                }
                 return Ok(());
             }
             (Intent::Savepoint(name) | Intent::Release(name) | Intent::RollbackTo(name), _) => {
@@ -41,9 +46,7 @@ impl Session {
         let settings = self.setting_statements();
         let mut open =
             Box::new(Coordinator::new(transactions, begin, self.state, settings, caller)?);
-        let locks =
-            begin == Begin::Immediate || (begin == Begin::Deferred && caller.begins_immediately);
-        if locks && caller.may_write {
+        if open.locks_at_begin(caller) {
             open.lock(caller).await?;
         }
         self.transaction = TransactionStatus::Open(open);

@@ -263,6 +263,7 @@ impl Session {
             self.state.counters = open.counters;
         }
         if let Err(SessionError::Aborted(error)) = &result {
+            self.node.inner().base.metrics.transactions.conflicts.add(error.is_conflict().into());
             self.abort(error.message.clone());
         }
         result

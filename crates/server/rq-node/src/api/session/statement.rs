@@ -169,6 +169,8 @@ fn words(sql: &str) -> impl Iterator<Item = Token<'_>> {
 }
 
 fn begin(sql: &str) -> Intent {
+    // In `BEGIN TRANSACTION concurrent`, the last word is the name of the transaction.
+    let is_name = words(sql).nth(1).is_some_and(|token| token.is_word("transaction"));
     let rest = words(sql).skip(1).filter(|token| !token.is_word("transaction"));
     match rest.take(2).collect::<Vec<_>>()[..] {
         [only] if only.is_word("readonly") => Intent::Begin(Begin::ReadOnly),
@@ -177,6 +179,7 @@ fn begin(sql: &str) -> Intent {
         [first, ..] if first.is_word("immediate") || first.is_word("exclusive") => {
             Intent::Begin(Begin::Immediate)
         }
+        [first, ..] if first.is_word("concurrent") && !is_name => Intent::Begin(Begin::Concurrent),
         _ => Intent::Begin(Begin::Deferred),
     }
 }
@@ -202,6 +205,8 @@ mod tests {
             ("BEGIN /* now */ EXCLUSIVE TRANSACTION", Intent::Begin(Begin::Immediate)),
             ("BEGIN READONLY;", Intent::Begin(Begin::ReadOnly)),
             ("BEGIN TRANSACTION READONLY", Intent::Begin(Begin::ReadOnly)),
+            ("BEGIN CONCURRENT TRANSACTION", Intent::Begin(Begin::Concurrent)),
+            ("BEGIN TRANSACTION concurrent", Intent::Begin(Begin::Deferred)),
             ("BEGIN WORK", Intent::MalformedControl),
             ("COMMIT WORK", Intent::MalformedControl),
             ("END", Intent::Commit),

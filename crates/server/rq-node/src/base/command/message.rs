@@ -8,7 +8,7 @@ use super::{
     Command, CommandError, Work, pages,
     step::StepMessage,
     tag::Tag,
-    transaction::{SessionMessage, TransactionMessage},
+    transaction::{IdFloorMessage, SessionMessage, TransactionMessage, convert_all},
 };
 
 /// A value in a row; `None` is NULL.
@@ -54,6 +54,10 @@ pub(super) struct CommandMessage {
     undo: Option<Box<UndoEntry>>,
     #[prost(sint64, optional, tag = "19")]
     forget_until_ms: Option<i64>,
+    #[prost(message, repeated, tag = "20")]
+    group: Vec<TransactionMessage>,
+    #[prost(message, repeated, tag = "21")]
+    floors: Vec<IdFloorMessage>,
     #[prost(uint32, tag = "30")]
     sqlite: u32,
     #[prost(oneof = "pages::MountMessage", tags = "60, 61")]
@@ -159,6 +163,7 @@ impl From<&Command> for CommandMessage {
             budget_pages: command.settings.budget.pages,
             budget_memory: command.settings.budget.memory,
             extensions: command.extensions.clone(),
+            floors: convert_all(command.floors.clone()),
             tags: command.tags.clone(),
             origins: command.origins.clone(),
             sqlite: command.sqlite,
@@ -171,6 +176,7 @@ impl From<&Command> for CommandMessage {
             Work::ForgetHistory(until_ms) => message.forget_until_ms = Some(*until_ms),
             Work::Replace(step) => message.step = Some(step.clone().into()),
             Work::Transaction(transaction) => message.transaction = Some(transaction.into()),
+            Work::Group(members) => message.group = members.iter().map(Into::into).collect(),
             Work::Pages(commit) => message.mount = Some(commit.clone().into()),
             Work::Mounts(state) => message.mount = Some(state.clone().into()),
         }
@@ -258,6 +264,14 @@ impl TryFrom<CommandMessage> for Command {
             (Work::Batch(requests), Some(undo), None) if requests.is_empty() => Work::Undo(undo),
             _ => return Err(damaged("it does several things at once")),
         };
+        let work = match work {
+            work if message.group.is_empty() => work,
+            Work::Batch(requests) if requests.is_empty() => {
+                let members = message.group.into_iter().map(TryInto::try_into);
+                Work::Group(members.collect::<Result<_, _>>().map_err(CommandError::Damaged)?)
+            }
+            _ => return Err(damaged("it does several things at once")),
+        };
         let budget = Budget {
             steps: message.budget_steps,
             pages: message.budget_pages,
@@ -274,6 +288,7 @@ impl TryFrom<CommandMessage> for Command {
             rules: OLDEST_RULES,
             sqlite,
             extensions,
+            floors: convert_all(message.floors),
             work,
             tags,
             origins: message.origins,

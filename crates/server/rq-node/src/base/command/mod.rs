@@ -43,9 +43,9 @@ use prost::Message as _;
 use rq_history::{Origin, undo::UndoEntry};
 use rq_sql::{Statement, Value};
 use rq_sqlite::{
-    Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, Maintenance, Mode,
-    MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5, SESSIONS, Settings,
-    UNDO, WalSize, statement_rules, versioned_extensions,
+    Budget, EXTENSIONS, Entry, EntryId, EntryRequest, EntryTransaction, IdFloor, IdReservations,
+    Maintenance, Mode, MountState, NEWEST_RULES, OLDEST_RULES, Operation, PageCommit, RULES_5,
+    RULES_8, SESSIONS, Settings, UNDO, WalSize, statement_rules, versioned_extensions,
 };
 
 pub(crate) use self::message::{CellMessage, StatementMessage, ValueMessage};
@@ -85,6 +85,8 @@ pub(crate) struct Command {
     sqlite: u32,
     /// The extensions that the command's statements may use.
     extensions: Vec<String>,
+    /// The floors of the IDs that a batch generates.
+    floors: Vec<IdFloor>,
     work: Work,
     /// One tag for each request; empty if no request is tagged.
     tags: Vec<Tag>,
@@ -103,6 +105,8 @@ pub(crate) enum Work {
     Replace(ReplacementStep),
     /// Commits an interactive transaction.
     Transaction(EntryTransaction),
+    /// Commits concurrent transactions.
+    Group(Vec<EntryTransaction>),
     /// Commits a transaction of a mount.
     Pages(PageCommit),
     /// Replaces the registry of the mounts.
@@ -117,8 +121,23 @@ impl Work {
     /// Whether the effect of the work may depend on the version of SQLite.
     pub(crate) fn runs_sql(&self) -> bool {
         match self {
-            Self::Batch(_) | Self::Maintenance(_) | Self::Undo(_) | Self::Transaction(_) => true,
+            Self::Batch(_)
+            | Self::Maintenance(_)
+            | Self::Undo(_)
+            | Self::Transaction(_)
+            | Self::Group(_) => true,
             Self::Replace(_) | Self::Pages(_) | Self::Mounts(_) | Self::ForgetHistory(_) => false,
+        }
+    }
+
+    /// Whether a version without concurrent transactions would misread the work.
+    fn needs_reservations(&self) -> bool {
+        match self {
+            Self::Group(_) => true,
+            Self::Transaction(EntryTransaction { floors, steps, .. }) => {
+                !floors.is_empty() || steps.iter().any(|(step, _)| !step.ids.is_empty())
+            }
+            _ => false,
         }
     }
 
@@ -126,7 +145,7 @@ impl Work {
     fn needs_sessions(&self) -> bool {
         match self {
             Self::Batch(requests) => requests.iter().any(|it| matches!(it.mode, Mode::Session(_))),
-            Self::Transaction(_) => true,
+            Self::Transaction(_) | Self::Group(_) => true,
             Self::Maintenance(_)
             | Self::Replace(_)
             | Self::Undo(_)
@@ -164,6 +183,7 @@ pub(crate) struct Stamper {
     environment: Environment,
     settings: Settings,
     disk_limit: DiskLimit,
+    reservations: Arc<IdReservations>,
 }
 
 /// Determines how many pages a request may add, from the free disk space.
@@ -199,8 +219,13 @@ fn affordable_pages(free: u64, page_bytes: u64) -> u64 {
 }
 
 impl Stamper {
-    pub(crate) fn new(environment: Environment, settings: Settings, disk_limit: DiskLimit) -> Self {
-        Self { environment, settings, disk_limit }
+    pub(crate) fn new(
+        environment: Environment,
+        settings: Settings,
+        disk_limit: DiskLimit,
+        reservations: Arc<IdReservations>,
+    ) -> Self {
+        Self { environment, settings, disk_limit, reservations }
     }
 
     /// The free bytes of the disk now, for [`Self::stamp`].
@@ -221,7 +246,7 @@ impl Stamper {
     /// Gives a statement of an interactive transaction its clock and its seed.
     pub(crate) fn step(&self, statement: Statement) -> rq_sqlite::TransactionStep {
         let (clock_ms, seed) = self.clock_and_seed();
-        rq_sqlite::TransactionStep { statement, clock_ms, seed }
+        rq_sqlite::TransactionStep { statement, clock_ms, seed, ids: Vec::new() }
     }
 
     fn clock_and_seed(&self) -> (i64, [u8; 16]) {
@@ -250,14 +275,30 @@ impl Stamper {
         // Except for rules 5, 6 and 8, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
             _ if matches!(work, Work::Undo(_)) => rules.max(UNDO),
+            _ if work.needs_reservations() => rules.max(RULES_8),
             _ if rules >= RULES_5 => statement_rules(rules),
             (true, _) => SESSIONS,
             (false, false) => EXTENSIONS,
             (false, true) => rules.min(EXTENSIONS - 1),
         };
+        let mut floors = Vec::new();
+        if rules >= RULES_8 && matches!(work, Work::Batch(_)) {
+            self.reservations.expire(clock_ms);
+            floors = self.reservations.floors();
+        }
         let sqlite = self.environment.sqlite().encode(rules);
-        let command =
-            Command { clock_ms, seed, settings, rules, sqlite, extensions, work, tags, origins };
+        let command = Command {
+            clock_ms,
+            seed,
+            settings,
+            rules,
+            sqlite,
+            extensions,
+            floors,
+            work,
+            tags,
+            origins,
+        };
         Payload { bytes: command.encode(), command: Some(Arc::new(command)) }
     }
 }
@@ -339,6 +380,7 @@ impl Command {
             Work::Batch(requests) => Operation::Batch(requests),
             Work::Maintenance(maintenance) => Operation::Maintenance(maintenance),
             Work::Transaction(transaction) => Operation::Transaction(transaction),
+            Work::Group(members) => Operation::Group(members),
             Work::Pages(commit) => Operation::Pages(commit),
             Work::Mounts(state) => Operation::Mounts(state),
             Work::Undo(undo) => Operation::Undo(undo),
@@ -347,7 +389,7 @@ impl Command {
         };
         let Self { clock_ms, seed, settings, rules, .. } = *self;
         let extensions = &self.extensions;
-        Entry { id, clock_ms, seed, settings, rules, extensions, operation }
+        Entry { id, clock_ms, seed, settings, rules, extensions, floors: &self.floors, operation }
     }
 
     /// The leader's clock when it proposed the command.
@@ -414,6 +456,10 @@ impl Command {
         let statements: Vec<&Statement> = match &self.work {
             Work::Batch(requests) => requests.iter().flat_map(|it| &it.statements).collect(),
             Work::Transaction(it) => it.steps.iter().map(|(step, _)| &step.statement).collect(),
+            Work::Group(members) => {
+                let steps = members.iter().flat_map(|member| &member.steps);
+                steps.map(|(step, _)| &step.statement).collect()
+            }
             Work::Maintenance(maintenance) => {
                 let name = match maintenance {
                     Maintenance::Vacuum { .. } => "VACUUM",
@@ -516,6 +562,7 @@ mod tests {
             rules: NEWEST_RULES,
             sqlite: 3_056_000,
             extensions: vec!["a.so".to_owned()],
+            floors: vec![IdFloor { table: "t".to_owned(), id: -3 }],
             work,
             tags: vec![Tag::default(), Tag { origin: u64::MAX, sequence: 2, term: 3 }],
             origins: vec![

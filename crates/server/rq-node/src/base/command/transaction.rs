@@ -1,6 +1,6 @@
 //! The format of sessions and interactive transactions, in the log and between nodes.
 
-use rq_sqlite::{Counters, EntryTransaction, SessionState, TransactionStep};
+use rq_sqlite::{Counters, EntryTransaction, IdFloor, IdRange, SessionState, TransactionStep};
 
 use super::StatementMessage;
 
@@ -31,6 +31,26 @@ pub(crate) struct TransactionStepMessage {
     /// Whether the statement failed in the dry run. Set only in log entries.
     #[prost(bool, tag = "4")]
     failed: bool,
+    #[prost(message, repeated, tag = "5")]
+    ids: Vec<IdRangeMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct IdRangeMessage {
+    #[prost(string, tag = "1")]
+    table: String,
+    #[prost(sint64, tag = "2")]
+    first: i64,
+    #[prost(sint64, tag = "3")]
+    last: i64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct IdFloorMessage {
+    #[prost(string, tag = "1")]
+    table: String,
+    #[prost(sint64, tag = "2")]
+    id: i64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -43,6 +63,37 @@ pub(super) struct TransactionMessage {
     session: SessionMessage,
     #[prost(message, repeated, tag = "4")]
     steps: Vec<TransactionStepMessage>,
+    #[prost(message, repeated, tag = "5")]
+    floors: Vec<IdFloorMessage>,
+}
+
+/// Converts a list to or from its messages.
+pub(crate) fn convert_all<T, U: From<T>>(items: Vec<T>) -> Vec<U> {
+    items.into_iter().map(U::from).collect()
+}
+
+impl From<IdRange> for IdRangeMessage {
+    fn from(IdRange { table, first, last }: IdRange) -> Self {
+        Self { table, first, last }
+    }
+}
+
+impl From<IdRangeMessage> for IdRange {
+    fn from(IdRangeMessage { table, first, last }: IdRangeMessage) -> Self {
+        Self { table, first, last }
+    }
+}
+
+impl From<IdFloor> for IdFloorMessage {
+    fn from(IdFloor { table, id }: IdFloor) -> Self {
+        Self { table, id }
+    }
+}
+
+impl From<IdFloorMessage> for IdFloor {
+    fn from(IdFloorMessage { table, id }: IdFloorMessage) -> Self {
+        Self { table, id }
+    }
 }
 
 impl From<SessionState> for SessionMessage {
@@ -73,7 +124,13 @@ impl From<SessionMessage> for SessionState {
 impl From<&TransactionStep> for TransactionStepMessage {
     fn from(step: &TransactionStep) -> Self {
         let (statement, seed) = ((&step.statement).into(), step.seed.to_vec());
-        Self { statement, clock_ms: step.clock_ms, seed, failed: false }
+        Self {
+            statement,
+            clock_ms: step.clock_ms,
+            seed,
+            failed: false,
+            ids: convert_all(step.ids.clone()),
+        }
     }
 }
 
@@ -82,7 +139,12 @@ impl TryFrom<TransactionStepMessage> for TransactionStep {
 
     fn try_from(message: TransactionStepMessage) -> Result<Self, String> {
         let seed = message.seed.try_into().map_err(|_| "a seed is not 16 bytes long")?;
-        Ok(Self { statement: message.statement.into(), clock_ms: message.clock_ms, seed })
+        Ok(Self {
+            statement: message.statement.into(),
+            clock_ms: message.clock_ms,
+            seed,
+            ids: convert_all(message.ids),
+        })
     }
 }
 
@@ -98,6 +160,7 @@ impl From<&EntryTransaction> for TransactionMessage {
             base,
             session: session.into(),
             steps: transaction.steps.iter().map(step).collect(),
+            floors: convert_all(transaction.floors.clone()),
         }
     }
 }
@@ -111,6 +174,12 @@ impl TryFrom<TransactionMessage> for EntryTransaction {
             step.try_into().map(|step| (step, failed))
         };
         let steps = message.steps.into_iter().map(step).collect::<Result<_, _>>()?;
-        Ok(Self { id: message.id, base: message.base, session: message.session.into(), steps })
+        Ok(Self {
+            id: message.id,
+            base: message.base,
+            session: message.session.into(),
+            steps,
+            floors: convert_all(message.floors),
+        })
     }
 }

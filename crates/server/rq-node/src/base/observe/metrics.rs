@@ -48,6 +48,10 @@ pub struct TransactionCounters {
     pub aborted: Counter,
     /// How often a transaction was run again on this node, because the database had changed.
     pub revalidations: Counter,
+    /// Transactions of this node's sessions that were aborted by a failed revalidation.
+    pub conflicts: Counter,
+    /// Concurrent transactions of this node's sessions that continued under the write lock.
+    pub lock_fallbacks: Counter,
     /// How often this node took the write lock from a transaction that kept others waiting.
     pub lock_revocations: Counter,
     /// How often a transaction or a write gave up waiting for the write lock.

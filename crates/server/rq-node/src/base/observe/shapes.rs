@@ -46,6 +46,7 @@ pub(crate) struct Shape {
     pub(crate) sql: String,
     runs: AtomicU64,
     errors: AtomicU64,
+    conflicts: AtomicU64,
     rows: AtomicU64,
     scanned_rows: AtomicU64,
     total_ns: AtomicU64,
@@ -65,6 +66,9 @@ pub struct StatementCounts {
     pub runs: u64,
     /// How often the statements failed.
     pub errors: u64,
+    /// How often a changed result of the statements aborted a transaction.
+    #[serde(default)]
+    pub conflicts: u64,
     /// The rows that the statements of this shape returned or changed.
     pub rows: u64,
     /// The rows that the statements visited in full scans. Nodes before 0.6.0 do not report them.
@@ -124,6 +128,11 @@ impl Shapes {
         }
     }
 
+    /// Counts a statement whose result has changed in a revalidation.
+    pub(crate) fn count_conflict(&self, sql: &str) {
+        lock(&self.known).find(sql).conflicts.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// The statistics of all shapes, by descending total time.
     pub(crate) fn list(&self) -> Vec<StatementCounts> {
         let known = lock(&self.known);
@@ -132,12 +141,14 @@ impl Shapes {
             sql: shape.sql.clone(),
             runs: get(&shape.runs),
             errors: get(&shape.errors),
+            conflicts: get(&shape.conflicts),
             rows: get(&shape.rows),
             scanned_rows: get(&shape.scanned_rows),
             total: Duration::from_nanos(get(&shape.total_ns)),
             longest: Duration::from_nanos(get(&shape.longest_ns)),
         });
-        let mut counts: Vec<_> = counts.filter(|counts| counts.runs > 0).collect();
+        let mut counts: Vec<_> =
+            counts.filter(|counts| counts.runs > 0 || counts.conflicts > 0).collect();
         drop(known);
         counts.sort_by(|a, b| b.total.cmp(&a.total).then_with(|| a.sql.cmp(&b.sql)));
         counts

@@ -1,10 +1,11 @@
 //! Drives an open transaction from its session's node: keeps the transcript, calls the leader, and resolves the commit.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use rq_sql::{ErrorKind, Statement, access::Access};
+use rq_sql::{ErrorKind, Statement, access::Access, classify::begins_with};
 use rq_sqlite::{
-    Counters, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep, Transcript,
+    Counters, RULES_8, RecordedStep, SessionState, Snapshot, StepResult, TransactionStep,
+    Transcript,
 };
 use rq_sync::lock;
 use tokio::time::Instant;
@@ -14,7 +15,7 @@ use super::{
     error::{self, SessionError},
     listing::Listing,
     outcome::{CommitState, TransactionOutcome},
-    protocol::{Action, DryRunPosition, LeaderCall, Reply},
+    protocol::{Action, ConcurrentCall, DryRunPosition, LeaderCall, Reply},
     result::{Output, RowSink, StatementOutput},
 };
 use crate::{
@@ -27,6 +28,14 @@ use crate::{
 const ATTEMPTS_MAX: usize = 16;
 /// The bytes that a statement takes in the transcript besides its text and its parameters.
 const STEP_BYTES: usize = 64;
+/// A concurrent transaction with more statements or bytes continues under the write lock, because
+/// each of its statements sends and repeats all earlier ones.
+const CONCURRENT_STATEMENTS_MAX: usize = 100;
+const CONCURRENT_BYTES_MAX: usize = 256 * 1024;
+/// The writes that need no lock. All others change the schema or the header of the database.
+const ROW_WRITES: [&str; 5] = ["insert", "update", "delete", "replace", "with"];
+/// How long a ROLLBACK waits for the leader to release reserved IDs.
+const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The permissions of a statement's sender, and the options with which the statement runs.
 #[derive(Clone, Debug)]
@@ -40,8 +49,19 @@ pub struct Caller {
     /// Whether a transaction that begins now releases the write lock after every statement, so that a person can take
     /// their time. Such a transaction reports no rowids, because they may change until it commits.
     pub releases_lock: bool,
-    /// Whether a deferred BEGIN takes the write lock, for clients that cannot send BEGIN IMMEDIATE.
-    pub begins_immediately: bool,
+    /// How a transaction begins, for clients that cannot choose their BEGIN statement.
+    pub begin: BeginOption,
+}
+
+/// A client's choice for all its transactions that may write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BeginOption {
+    /// Each transaction begins as its statement says.
+    AsWritten,
+    /// A deferred BEGIN takes the write lock.
+    Immediate,
+    /// Every transaction is concurrent.
+    Concurrent,
 }
 
 /// The ways to begin a transaction.
@@ -51,6 +71,8 @@ pub enum Begin {
     Deferred,
     /// `BEGIN IMMEDIATE`, or `EXCLUSIVE`, which is the same in WAL mode.
     Immediate,
+    /// `BEGIN CONCURRENT`.
+    Concurrent,
     /// libSQL's `BEGIN [TRANSACTION] READONLY`.
     ReadOnly,
     /// A SAVEPOINT outside a transaction. Releasing that savepoint commits.
@@ -71,6 +93,10 @@ pub(crate) struct Coordinator {
     /// The index at which the transcript last ran.
     valid_at: Option<u64>,
     phase: Phase,
+    /// Whether statements run on the leader without the write lock.
+    is_concurrent: bool,
+    /// Whether the transaction has stopped being concurrent since its last successful call.
+    has_yet_to_lock: bool,
     commit: CommitState,
     /// The names of the open savepoints, outermost first.
     pub(crate) savepoints: Vec<String>,
@@ -104,10 +130,16 @@ impl Coordinator {
         transactions.writes.check_session_rules()?;
         let id = identity::random(transactions.stamper.environment());
         let user = caller.route.credentials.as_ref().map(|it| it.username().to_owned());
+        let is_concurrent = (begin == Begin::Concurrent || caller.begin == BeginOption::Concurrent)
+            && transactions.replication.consensus.rules() >= RULES_8;
+        let mut transcript = Transcript::new(id, session, caller.releases_lock);
+        transcript.reserves_ids = is_concurrent;
         let mut this = Self {
             listing: transactions.listings.add(id, user),
             transactions,
-            transcript: Transcript::new(id, session, caller.releases_lock),
+            transcript,
+            is_concurrent,
+            has_yet_to_lock: false,
             bytes: 0,
             parameters: 0,
             memory_bytes: 0,
@@ -122,6 +154,36 @@ impl Coordinator {
             this.record_unchecked(setting);
         }
         Ok(this)
+    }
+
+    /// Whether BEGIN must take the write lock. While a member lacks concurrent transactions, they
+    /// act as BEGIN IMMEDIATE.
+    pub(crate) fn locks_at_begin(&self, caller: &Caller) -> bool {
+        let intends_to_write = match self.begin {
+            Begin::Immediate | Begin::Concurrent => true,
+            Begin::Deferred => caller.begin != BeginOption::AsWritten,
+            Begin::ReadOnly | Begin::Savepoint => false,
+        };
+        intends_to_write && caller.may_write && !self.is_concurrent
+    }
+
+    /// Rolls back, and waits for the release of reserved IDs, so that the next insert leaves no gap.
+    pub(crate) async fn roll_back(mut self: Box<Self>) {
+        if self.transcript.steps().iter().any(|record| !record.step.ids.is_empty())
+            && let Some(release) = self.transactions.release(self.transcript.id)
+        {
+            // The leader need not be told again when the coordinator is dropped.
+            self.phase = Phase::Reading;
+            drop(tokio::time::timeout(ROLLBACK_TIMEOUT, release).await);
+        }
+    }
+
+    /// Continues a concurrent transaction under the write lock. Its IDs stay reserved.
+    fn fall_back_to_lock(&mut self) {
+        if std::mem::take(&mut self.is_concurrent) {
+            self.transactions.base.metrics.transactions.lock_fallbacks.add(1);
+            self.has_yet_to_lock = true;
+        }
     }
 
     /// Takes the write lock now, for BEGIN IMMEDIATE.
@@ -219,6 +281,11 @@ impl Coordinator {
     fn record(&mut self, record: RecordedStep) {
         (self.bytes, self.parameters) = self.size_with(&record.step.statement);
         self.memory_bytes += memory_bytes(&record.step.statement);
+        for range in &record.step.ids {
+            let bytes = size_of_val(range) + range.table.len();
+            self.bytes += bytes;
+            self.memory_bytes += bytes;
+        }
         self.transcript.push(record);
     }
 
@@ -252,6 +319,13 @@ impl Coordinator {
         access: Option<Access>,
         caller: &Caller,
     ) -> Result<StatementOutput, SessionError> {
+        if self.is_concurrent
+            && (self.transcript.steps().len() >= CONCURRENT_STATEMENTS_MAX
+                || self.size_with(&statement).0 > CONCURRENT_BYTES_MAX
+                || (access == Some(Access::Write) && !begins_with(&statement.sql, &ROW_WRITES)))
+        {
+            self.fall_back_to_lock();
+        }
         let step = self.transactions.stamper.step(statement);
         let StepResult { mut result, has_effect, .. } =
             self.call_for_result(Action::Run(step), caller).await?;
@@ -282,7 +356,8 @@ impl Coordinator {
         caller: &Caller,
     ) -> Result<Option<StepResult>, SessionError> {
         debug_assert_eq!(self.commit, CommitState::NoneOutstanding);
-        let mut sends_transcript = self.phase < Phase::Locked;
+        let is_first = self.phase < Phase::Locked;
+        let mut sends_transcript = is_first || self.is_concurrent;
         self.phase = self.phase.max(Phase::Locking);
         for _ in 0..ATTEMPTS_MAX {
             let call = LeaderCall {
@@ -293,6 +368,7 @@ impl Coordinator {
                 valid_at: self.valid_at,
                 releases_lock: self.transcript.hides_rowids,
                 accepts_stamp: true,
+                concurrent: self.is_concurrent.then_some(ConcurrentCall { is_first, tag: None }),
                 action: action.clone(),
             };
             let reply = match action {
@@ -301,11 +377,13 @@ impl Coordinator {
             };
             match reply {
                 Reply::SendTranscript => sends_transcript = true,
+                Reply::TakeLock => self.fall_back_to_lock(),
                 Reply::Rebased(position) => self.record_position(position),
                 Reply::Done(position, result) => {
+                    let stamp = position.stamp;
                     self.record_position(position);
                     if let (Action::Run(mut step), Some(result)) = (action, &result) {
-                        if let Some(stamp) = position.stamp {
+                        if let Some(stamp) = stamp {
                             step.clock_ms = stamp.clock_ms;
                             step.seed = stamp.seed;
                         }
@@ -327,7 +405,10 @@ impl Coordinator {
     ) -> Result<Reply, SessionError> {
         self.commit = CommitState::InDoubt;
         let mut reply = Box::pin(self.transactions.call(call, self.may_wait(), route)).await;
-        if let Err(SessionError::Node(Error::OutcomeUnknown(_))) = reply {
+        // The commit of a concurrent transaction has already been looked up by its tag.
+        if !self.is_concurrent
+            && let Err(SessionError::Node(Error::OutcomeUnknown(_))) = reply
+        {
             let base = self.valid_at.unwrap_or_default();
             let lookup = self.transactions.find_outcome(self.transcript.id, base, route.timeout);
             reply = match Box::pin(lookup).await {
@@ -351,11 +432,16 @@ impl Coordinator {
 
     /// Whether the next call must acquire the write lock.
     fn may_wait(&self) -> bool {
-        self.phase < Phase::Locked || self.transcript.hides_rowids
+        self.phase < Phase::Locked
+            || self.transcript.hides_rowids
+            || self.is_concurrent
+            || self.has_yet_to_lock
     }
 
     /// Records the base and the counters of the leader's dry run, and releases the local snapshot.
-    fn record_position(&mut self, DryRunPosition { base, counters, .. }: DryRunPosition) {
+    fn record_position(&mut self, DryRunPosition { base, counters, floors, .. }: DryRunPosition) {
+        self.transcript.floors = floors;
+        self.has_yet_to_lock = false;
         self.valid_at = Some(base);
         self.counters = counters;
         self.phase = self.phase.max(Phase::Locked);
@@ -398,7 +484,9 @@ impl Coordinator {
         let reads = &self.transactions.reads;
         if self.valid_at.is_some() {
             self.transactions.base.metrics.transactions.revalidations.add(1);
-        } else if caller.level != Level::None {
+        } else if caller.level != Level::None
+            || (self.is_concurrent && matches!(self.begin, Begin::Immediate | Begin::Concurrent))
+        {
             let timeout = caller.route.timeout;
             let barrier = Request::query(Vec::new(), Level::Linearizable);
             reads.establish(&Request { linearizable_timeout: timeout, ..barrier }, timeout).await?;

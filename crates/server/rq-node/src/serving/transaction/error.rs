@@ -65,6 +65,11 @@ impl StatementError {
         }
     }
 
+    /// Whether a revalidation has failed.
+    pub(crate) fn is_conflict(&self) -> bool {
+        self.code == SQLITE_BUSY_SNAPSHOT
+    }
+
     /// The inverse of [`Self::of`].
     pub(super) fn into_result(self) -> TimedOutcome {
         let Self { code, kind, message } = self;
@@ -87,6 +92,13 @@ pub(super) fn conflict() -> SessionError {
 pub(super) fn rowid_changed() -> SessionError {
     let message = "database is locked: while this transaction was paused, another write changed the rowid that one of \
                    its inserts had returned, so it was rolled back; run it again (see -limit-lock-idle)";
+    SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message.to_owned()))
+}
+
+/// The error for a concurrent transaction that cannot keep a generated ID.
+pub(super) fn id_taken() -> SessionError {
+    let message = "database is locked: another write may have used an ID that this transaction \
+                   had generated, so the transaction was rolled back; run it again";
     SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message.to_owned()))
 }
 

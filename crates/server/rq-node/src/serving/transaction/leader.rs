@@ -8,7 +8,8 @@ use std::{
 use rq_security::Credentials;
 use rq_sql::ErrorKind;
 use rq_sqlite::{
-    CancelFlag, DryRunError, EntryTransaction, LocalKind, StepResult, Writer, versioned_extensions,
+    CancelFlag, Conflict, ConflictKind, DryRunError, EntryTransaction, LocalKind, StepResult,
+    Writer, versioned_extensions,
 };
 
 use rq_storage::Execution;
@@ -16,7 +17,7 @@ use rq_storage::Execution;
 use super::{
     Transactions,
     error::{self, SessionError, StatementError},
-    lock::{AbortReason, Claimant, LockUseGuard},
+    lock::{AbortReason, Claimant, LockUseGuard, WriteLock},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
     short_calls,
     writer_use::{InterruptOnDrop, WriterUse},
@@ -34,17 +35,20 @@ use crate::{
 const PREEMPTION_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The outcome of running a transaction's call on the writer connection.
-enum WriterOutcome {
+pub(super) enum WriterOutcome {
     Reply(Reply),
     Error(SessionError),
     /// The dry run is rolled back, and this entry must be proposed to commit it.
     Propose(EntryTransaction),
     /// The writer does not have the rules or the extensions of the next entry yet.
     Unprepared,
+    /// Nothing was done, because a concurrent transaction must wait for other writers.
+    NeedsTurn,
 }
 
 /// The inputs that [`advance`] needs.
-struct WriterContext {
+pub(super) struct WriterContext {
+    pub(super) lock: Arc<WriteLock>,
     cancel: CancelFlag,
     /// The rules of the next entry.
     rules: u32,
@@ -58,7 +62,7 @@ struct WriterContext {
 impl Transactions {
     /// Handles a call. Dropping the future is safe at any point.
     pub(crate) async fn serve(
-        &self,
+        self: &Arc<Self>,
         call: LeaderCall,
         credentials: Option<&Credentials>,
     ) -> Result<Reply, SessionError> {
@@ -66,23 +70,54 @@ impl Transactions {
         self.writes.admit()?;
         self.writes.kind.check_accepts_sql()?;
         self.writes.check_session_rules()?;
+        let id = call.id;
+        self.renew_reservations(&call);
+        let shapes = match &call.action {
+            Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
+            Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
+        };
+        let reply = match call.concurrent {
+            Some(concurrent) => Box::pin(self.serve_concurrent(call, concurrent)).await,
+            None => self.serve_locking(call, credentials, shapes.first()).await,
+        };
+        if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
+            self.writes.count(&shapes, std::slice::from_ref(result));
+        }
+        if let Err(SessionError::Aborted(_)) = reply {
+            self.state.engine.readers.id_reservations().release(id);
+        }
+        reply
+    }
+
+    /// Keeps the caller's reserved IDs for as long as its transaction may stay idle.
+    fn renew_reservations(&self, call: &LeaderCall) {
+        // Only a call with a transcript can begin a dry run, which reads the reservations.
+        let Some(transcript) = &call.transcript else { return };
+        let reservations = self.state.engine.readers.id_reservations();
+        let now_ms = self.base.environment.clock.now_ms();
+        if transcript.reserves_ids {
+            let idle_ms = i64::try_from(self.base.options.transactions.idle.as_millis());
+            reservations.renew(call.id, now_ms.saturating_add(idle_ms.unwrap_or(i64::MAX)));
+        }
+        reservations.expire(now_ms);
+    }
+
+    async fn serve_locking(
+        &self,
+        call: LeaderCall,
+        credentials: Option<&Credentials>,
+        shape: Option<&Arc<Shape>>,
+    ) -> Result<Reply, SessionError> {
         let LeaderCall { id, releases_lock, .. } = call;
         let user = credentials.map(|it| it.username().to_owned());
         let _in_use =
             self.take_lock(Claimant { id, user: user.clone(), node: call.node.clone() }).await?;
         // The first directory may have been created while this call waited for the lock.
         self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
-        let shapes = match &call.action {
-            Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
-            Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
-        };
-        let interrupter = self.writer_use.begin(id, user, shapes.first().cloned());
-        let reply = self.run(call, shapes.first().map(Arc::as_ref), interrupter).await;
-        if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
-            self.writes.count(&shapes, std::slice::from_ref(result));
-        }
+        let interrupter = self.writer_use.begin(id, user, shape.cloned());
+        let reply = self.run(call, shape.map(Arc::as_ref), interrupter).await;
         let keeps_lock = match &reply {
-            Ok(Reply::SendTranscript | Reply::Rebased(_)) => true,
+            Ok(Reply::SendTranscript | Reply::TakeLock | Reply::Rebased(_)) => true,
             Ok(Reply::Done(..)) | Err(SessionError::Statement(_)) => !releases_lock,
             Ok(Reply::Committed) | Err(SessionError::Aborted(_) | SessionError::Node(_)) => false,
         };
@@ -92,8 +127,9 @@ impl Transactions {
         reply
     }
 
-    /// Releases the write lock and the dry run of a transaction that has ended.
+    /// Releases the write lock, the IDs and the dry run of a transaction that has ended.
     pub(crate) async fn release_here(&self, id: u64) {
+        self.state.engine.readers.id_reservations().release(id);
         self.writer_use.interrupt(id);
         self.lock.release(id);
         let end = move |writer: &mut Writer| {
@@ -154,7 +190,7 @@ impl Transactions {
         self.lock.acquire_if(claimant, confirmation).await
     }
 
-    async fn confirm_leadership(&self) -> Result<(), Error> {
+    pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {
         let barrier = Request::query(Vec::new(), Level::Linearizable);
         let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
         self.freshness.confirm_by(self.reads.establish(&barrier, ROUND_TIMEOUT)).await.map(drop)
@@ -177,7 +213,7 @@ impl Transactions {
         };
         engine.applier.try_with_writer(|writer| {
             short_calls::is_ready(writer, call).then(|| {
-                writer.with_short_statements(|writer| advance(writer, call.clone(), context))
+                writer.with_step_allowance(0, |writer| advance(writer, call.clone(), context))
             })
         })?
     }
@@ -189,14 +225,7 @@ impl Transactions {
         shape: Option<&Shape>,
         interrupter: InterruptOnDrop,
     ) -> Result<Reply, SessionError> {
-        let context = WriterContext {
-            cancel: interrupter.0.clone(),
-            rules: self.replication.consensus.rules(),
-            revalidation_max: self.base.options.transactions.lock_hold,
-            writer_use: Arc::clone(&self.writer_use),
-            stamper: Arc::clone(&self.stamper),
-            metrics: Arc::clone(&self.base.metrics),
-        };
+        let context = self.writer_context(&interrupter);
         let (id, start) = (call.id, tokio::time::Instant::now());
         let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {
             advance
@@ -215,7 +244,31 @@ impl Transactions {
         self.short_calls.add_time(id, start.elapsed());
         // A proposed commit cannot be interrupted, and is reported as an entry if it is slow.
         drop(interrupter);
-        match advance {
+        if let Err(DryRunError::Yielded) = advance {
+            self.short_calls.record_long(id, shape);
+            return Ok(Reply::SendTranscript);
+        }
+        self.reply_to(advance).await
+    }
+
+    pub(super) fn writer_context(&self, interrupter: &InterruptOnDrop) -> WriterContext {
+        WriterContext {
+            lock: Arc::clone(&self.lock),
+            cancel: interrupter.0.clone(),
+            rules: self.replication.consensus.rules(),
+            revalidation_max: self.base.options.transactions.lock_hold,
+            writer_use: Arc::clone(&self.writer_use),
+            stamper: Arc::clone(&self.stamper),
+            metrics: Arc::clone(&self.base.metrics),
+        }
+    }
+
+    /// Does what the writer's outcome calls for, and returns the response.
+    pub(super) async fn reply_to(
+        &self,
+        outcome: Result<WriterOutcome, DryRunError>,
+    ) -> Result<Reply, SessionError> {
+        match outcome {
             Ok(WriterOutcome::Reply(reply)) => Ok(reply),
             Ok(WriterOutcome::Error(error)) => Err(error),
             Ok(WriterOutcome::Propose(transaction)) => self.propose(transaction).await,
@@ -228,26 +281,33 @@ impl Transactions {
                 self.writes.batcher.propose_locked(Work::Batch(vec![empty]), 0).await?;
                 Ok(Reply::SendTranscript)
             }
-            Err(DryRunError::Yielded) => {
-                self.short_calls.record_long(id, shape);
-                Ok(Reply::SendTranscript)
+            Ok(WriterOutcome::NeedsTurn) => Ok(Reply::SendTranscript),
+            Err(error) => Err(self.failure_of(error)),
+        }
+    }
+
+    /// Records why a dry run has failed, and returns the client's error.
+    pub(super) fn failure_of(&self, error: DryRunError) -> SessionError {
+        match error {
+            DryRunError::Conflict(Conflict { kind, sql }) => {
+                self.writes.shapes.count_conflict(&sql);
+                match kind {
+                    ConflictKind::Result => error::conflict(),
+                    ConflictKind::Rowid => error::rowid_changed(),
+                    ConflictKind::ReservedId => error::id_taken(),
+                }
             }
-            Err(DryRunError::Conflict) => Err(error::conflict()),
-            Err(DryRunError::RowidChanged) => Err(error::rowid_changed()),
-            Err(DryRunError::Violation(error)) => {
-                Err(SessionError::Statement(StatementError::of(*error)))
-            }
+            DryRunError::Closed | DryRunError::Yielded => error::conflict(),
+            DryRunError::Violation(error) => SessionError::Statement(StatementError::of(*error)),
             // In every other case of an interruption, nobody waits for the reply.
-            Err(DryRunError::Interrupted) => Err(error::aborted_by_operator()),
-            Err(DryRunError::Aborted(error)) => {
-                Err(SessionError::Aborted(StatementError::of(*error)))
-            }
-            Err(DryRunError::Local(fault)) => {
+            DryRunError::Interrupted => error::aborted_by_operator(),
+            DryRunError::Aborted(error) => SessionError::Aborted(StatementError::of(*error)),
+            DryRunError::Local(fault) => {
                 self.state.engine.durability.record_failure(&fault);
-                Err(match fault.kind {
+                match fault.kind {
                     LocalKind::DiskFull => self.state.progress.disk_full().into(),
                     _ => Error::Request(fault.to_string()).into(),
-                })
+                }
             }
         }
     }
@@ -292,12 +352,13 @@ impl Transactions {
 }
 
 /// Opens the dry run of a call if necessary, and executes the call's action.
-fn advance(
+pub(super) fn advance(
     writer: &mut Writer,
     call: LeaderCall,
     context: &WriterContext,
 ) -> Result<WriterOutcome, DryRunError> {
-    let WriterContext { cancel, rules, revalidation_max, writer_use, stamper, metrics } = context;
+    let WriterContext { lock, cancel, rules, revalidation_max, writer_use, stamper, metrics } =
+        context;
     if writer.dry_run().is_none_or(|open| open.fingerprint() != call.fingerprint) {
         if !writer.can_dry_run(*rules, versioned_extensions()) {
             return Ok(WriterOutcome::Unprepared);
@@ -314,7 +375,9 @@ fn advance(
         let settings = stamper.settings(stamper.free_bytes());
         let start = Instant::now();
         writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
-        writer_use.add_revalidation(call.id, start.elapsed());
+        if call.concurrent.is_none() {
+            writer_use.add_revalidation(call.id, start.elapsed());
+        }
     }
     let mut stamp = None;
     let result = match call.action {
@@ -325,11 +388,18 @@ fn advance(
                 step.clock_ms = step.clock_ms.max(writer.last_clock_ms());
                 stamp = Some(Stamp { clock_ms: step.clock_ms, seed: step.seed });
             }
-            Some(writer.dry_run_step(step, cancel)?)
+            let result = writer.dry_run_step(step, cancel)?;
+            if !result.ids.is_empty()
+                && !writer.id_reservations().reserve_if(call.id, &result.ids, || !lock.is_shared())
+            {
+                writer.end_dry_run().map_err(DryRunError::Local)?;
+                return Ok(WriterOutcome::NeedsTurn);
+            }
+            Some(result)
         }
         Action::Describe(sql) => {
             let result = writer.dry_run_describe(&sql, cancel)?;
-            Some(StepResult { result, digest: 0, rowid: None, has_effect: false })
+            Some(StepResult { result, digest: 0, rowid: None, has_effect: false, ids: Vec::new() })
         }
         Action::Commit if call.valid_at == Some(writer.base()) => {
             return writer.finish_dry_run(cancel).map(WriterOutcome::Propose);
@@ -341,5 +411,6 @@ fn advance(
 }
 
 fn position(writer: &Writer) -> DryRunPosition {
-    DryRunPosition { base: writer.base(), counters: writer.counters(), stamp: None }
+    let floors = writer.dry_run().map(|transcript| transcript.floors.clone()).unwrap_or_default();
+    DryRunPosition { base: writer.base(), floors, counters: writer.counters(), stamp: None }
 }

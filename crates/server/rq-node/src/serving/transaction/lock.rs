@@ -51,6 +51,9 @@ pub(crate) struct Claimant {
 }
 
 impl Claimant {
+    /// All concurrent transactions that wait for a turn. Like a mount, a turn is not listed.
+    pub(super) const TURN: Self = Self { id: u64::MAX, user: None, node: String::new() };
+
     pub(crate) fn mount(id: u64) -> Self {
         Self { id, user: None, node: String::new() }
     }
@@ -202,6 +205,16 @@ impl WriteLock {
         state.holder.is_some()
     }
 
+    /// Whether the lock has a holder for which concurrent transactions must wait.
+    pub(super) fn is_held_outside_turns(&self) -> bool {
+        lock(&self.state).holder.as_ref().is_some_and(|holder| holder.claimant != Claimant::TURN)
+    }
+
+    /// Whether an ordinary write may be in flight.
+    pub(super) fn is_shared(&self) -> bool {
+        lock(&self.state).holder.is_none() && self.gate.try_write().is_err()
+    }
+
     /// Aborts a transaction at its next call; false if it neither holds the lock nor waits for it.
     pub(crate) fn abort(&self, id: u64) -> bool {
         let mut state = lock(&self.state);
@@ -249,7 +262,7 @@ impl WriteLock {
     /// Waits for `grant`, and meanwhile enforces the holder's limits.
     async fn wait<T>(
         &self,
-        _ticket: Ticket<'_>,
+        ticket: Ticket<'_>,
         timeout: Duration,
         grant: impl Future<Output = T>,
     ) -> Option<T> {
@@ -264,7 +277,9 @@ impl WriteLock {
             biased;
             guard = grant => Some(guard),
             _ = tokio::time::timeout(timeout, enforce) => {
-                self.metrics.transactions.lock_timeouts.add(1);
+                // The waiters of a turn count their own timeouts.
+                let is_turn = lock(&self.state).waiting[&ticket.1].0 == Some(Claimant::TURN);
+                self.metrics.transactions.lock_timeouts.add((!is_turn).into());
                 None
             }
         }

@@ -12,10 +12,17 @@
 //! 5. If the response to COMMIT is lost, the session's node waits until it has applied that entry itself
 //!    (`apply/commits.rs`). If it was another, the transaction is revalidated and committed again.
 //! 6. A statement ends in a `result` or an `error`, and the transaction in an `outcome`.
+//!
+//! # Concurrent transactions
+//! These hold nothing between their statements. Each call revalidates the transcript (`concurrent`),
+//! and waiting commits share one turn at the lock (`turns`) and one entry (`group`). The session's
+//! node does not know the base of that entry, and so finds a lost COMMIT by its tag.
 
+pub(crate) mod concurrent;
 pub(crate) mod coordinator;
 pub(crate) mod error;
 pub(crate) mod freshness;
+mod group;
 mod leader;
 pub(crate) mod listing;
 pub(crate) mod lock;
@@ -23,12 +30,15 @@ pub(crate) mod outcome;
 pub(crate) mod protocol;
 pub(crate) mod result;
 pub(crate) mod short_calls;
+pub(crate) mod turns;
 pub(crate) mod writer_use;
 
 use std::{sync::Arc, time::Duration};
 
+use tokio::{sync::Semaphore, task::JoinHandle};
+
 use crate::{
-    ClientScope, Error, Route,
+    Error, Route,
     base::{BaseLayer, command::Stamper},
     replication::{
         ReplicationLayer,
@@ -47,13 +57,14 @@ use crate::{
             listing::Listings,
             lock::WriteLock,
             outcome::TransactionOutcome,
-            protocol::{Action, LeaderCall, Reply},
+            protocol::{Action, ConcurrentCall, LeaderCall, Reply},
             short_calls::ShortCalls,
+            turns::Turns,
             writer_use::WriterUse,
         },
         write::Writes,
     },
-    state_machine::StateLayer,
+    state_machine::{StateLayer, apply::attempts::AttemptStatus},
 };
 
 /// The timeout for telling the leader that a transaction has ended. If that fails, its lock times out.
@@ -68,6 +79,11 @@ pub(crate) struct Transactions {
     pub(crate) lock: Arc<WriteLock>,
     pub(crate) writer_use: Arc<WriterUse>,
     pub(crate) short_calls: ShortCalls,
+    pub(crate) turns: Turns,
+    /// Limits the calls of concurrent transactions that are queued for the writer.
+    pub(crate) writer_queue: Arc<Semaphore>,
+    /// The random number of this process, for tags.
+    pub(crate) process: u64,
     pub(crate) freshness: Freshness,
     pub(crate) stamper: Arc<Stamper>,
 
@@ -86,8 +102,8 @@ impl Transactions {
     /// # Errors
     /// The action was not done. Only a commit can fail with [`Error::OutcomeUnknown`].
     async fn call(
-        &self,
-        call: LeaderCall,
+        self: &Arc<Self>,
+        mut call: LeaderCall,
         may_wait: bool,
         route: &Route,
     ) -> Result<Reply, SessionError> {
@@ -97,22 +113,15 @@ impl Transactions {
         let mut attempt = self.replication.router.attempt(&route);
         loop {
             let leader = self.replication.router.find_leader(&mut attempt).await?;
-            let exchange =
-                Box::pin(async { Ok(self.send(&leader, &call, may_wait, &route, &attempt).await) });
-            let response = match leader {
-                Leader::Local => self.unless_deposed(exchange).await,
-                Leader::Remote(_) => {
-                    self.replication.router.unless_replaced(Duration::ZERO, exchange).await
-                }
+            let response = if is_commit && call.concurrent.is_some() {
+                Box::pin(self.commit_tagged(&leader, &mut call, &route, &attempt)).await
+            } else {
+                self.exchange(&leader, &call, may_wait, &route, &attempt).await
             };
-            let error = match response {
-                Ok(Err(SessionError::Node(error))) => error,
-                Ok(reply) => return reply,
-                Err(error) if is_commit => Error::OutcomeUnknown(error.to_string()),
-                Err(error) => error,
-            };
+            let Err(SessionError::Node(error)) = response else { return response };
             let error = match error {
-                Error::OutcomeUnknown(reason) if !is_commit => Error::Unreachable(reason),
+                Error::OutcomeUnknown(_) if is_commit => return Err(error.into()),
+                Error::OutcomeUnknown(reason) => Error::Unreachable(reason),
                 // The old leader is being stopped, and another one will follow.
                 Error::ShuttingDown if matches!(leader, Leader::Remote(_)) => {
                     Error::Unreachable("the leader is shutting down".to_owned())
@@ -121,6 +130,62 @@ impl Transactions {
             };
             if !self.replication.router.wait_to_retry(&mut attempt, &error).await {
                 return Err(error.into());
+            }
+        }
+    }
+
+    /// Sends a call once, and waits for the response until the leader changes.
+    async fn exchange(
+        self: &Arc<Self>,
+        leader: &Leader,
+        call: &LeaderCall,
+        may_wait: bool,
+        route: &Route,
+        attempt: &Attempt<'_>,
+    ) -> Result<Reply, SessionError> {
+        let exchange =
+            Box::pin(async { Ok(self.send(leader, call, may_wait, route, attempt).await) });
+        let response = match leader {
+            Leader::Local => self.unless_deposed(exchange).await,
+            Leader::Remote(_) => {
+                self.replication.router.unless_replaced(Duration::ZERO, exchange).await
+            }
+        };
+        match response {
+            Err(error) if call.action == Action::Commit => {
+                Err(Error::OutcomeUnknown(error.to_string()).into())
+            }
+            response => response?,
+        }
+    }
+
+    /// Makes one attempt to commit a concurrent transaction, as `node/tagged.rs` does for a write.
+    async fn commit_tagged(
+        self: &Arc<Self>,
+        leader: &Leader,
+        call: &mut LeaderCall,
+        route: &Route,
+        attempt: &Attempt<'_>,
+    ) -> Result<Reply, SessionError> {
+        let consensus = &self.replication.consensus;
+        let watched = self.state.engine.applier.attempts().watch(self.process, consensus.term());
+        call.concurrent = Some(ConcurrentCall { is_first: false, tag: Some(watched.tag) });
+        let response = self.exchange(leader, call, true, route, attempt).await;
+        if !matches!(response, Err(SessionError::Node(Error::OutcomeUnknown(_)))) {
+            return response;
+        }
+        let lock_wait = self.base.options.transactions.lock_wait;
+        let is_final =
+            self.writes.wait_until_final(&watched, route.timeout.saturating_sub(lock_wait)).await;
+        match watched.finish() {
+            AttemptStatus::Committed(outcome, id) if outcome.error.is_none() => {
+                Ok(self.acknowledge(id).await)
+            }
+            // The entry has missed its base, or has failed as a whole.
+            AttemptStatus::Committed(..) => Ok(Reply::TakeLock),
+            AttemptStatus::Absent if is_final => Ok(Reply::SendTranscript),
+            AttemptStatus::Absent | AttemptStatus::Skipped => {
+                TransactionOutcome::unanswered().commit_result().map(|()| Reply::Committed)
             }
         }
     }
@@ -148,7 +213,7 @@ impl Transactions {
     }
 
     async fn send(
-        &self,
+        self: &Arc<Self>,
         leader: &Leader,
         call: &LeaderCall,
         may_wait: bool,
@@ -197,17 +262,16 @@ impl Transactions {
         }
         let outcome = TransactionOutcome::in_log(&self.state.engine.commits, id, base);
         if matches!(outcome, TransactionOutcome::Committed) {
-            ClientScope::current().add_writes(&[rq_history::WriteId::of_request(base + 1, 0)]);
-            self.writes.leases.wait_until_visible(base + 1, None).await;
+            self.acknowledge(rq_history::WriteId::of_request(base + 1, 0)).await;
         }
         outcome
     }
 
     /// Tells the leader, in the background, that a transaction has ended without a commit.
-    pub(crate) fn release(self: &Arc<Self>, id: u64) {
-        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+    pub(crate) fn release(self: &Arc<Self>, id: u64) -> Option<JoinHandle<()>> {
+        let runtime = tokio::runtime::Handle::try_current().ok()?;
         let this = Arc::clone(self);
-        runtime.spawn(async move {
+        let task = runtime.spawn(async move {
             let route =
                 Route { credentials: None, forward: true, timeout: RELEASE_TIMEOUT, retries: 0 };
             let here = async {
@@ -221,5 +285,6 @@ impl Transactions {
                 tracing::debug!(component = "store", "cannot release the write lock: {error}");
             }
         });
+        Some(task)
     }
 }

@@ -96,8 +96,13 @@ impl TransactionOutcome {
             Some(false) => Self::NotCommitted(NotCommitted {
                 reason: "another entry was committed first".to_owned(),
             }),
-            None => Self::Unknown("the leader did not respond to COMMIT".to_owned()),
+            None => Self::unanswered(),
         }
+    }
+
+    /// The outcome of a COMMIT about which neither the leader nor the log has said anything.
+    pub(super) fn unanswered() -> Self {
+        Self::Unknown("the leader did not respond to COMMIT".to_owned())
     }
 
     /// The response to a COMMIT.

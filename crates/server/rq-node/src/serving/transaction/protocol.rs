@@ -5,12 +5,19 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use rq_sqlite::{Counters, RecordedStep, SessionState, StepResult, TransactionStep, Transcript};
+use rq_sqlite::{
+    Counters, IdFloor, RecordedStep, SessionState, StepResult, TransactionStep, Transcript,
+};
 
 use super::error::{SessionError, StatementError};
 use crate::{
     Error, TimedOutcome,
-    base::command::transaction::{SessionMessage, TransactionStepMessage},
+    base::command::{
+        tag::Tag,
+        transaction::{
+            IdFloorMessage, IdRangeMessage, SessionMessage, TransactionStepMessage, convert_all,
+        },
+    },
     replication::rpc::results::OutcomeMessage,
 };
 
@@ -30,7 +37,20 @@ pub(crate) struct LeaderCall {
     pub(crate) releases_lock: bool,
     /// Whether the caller adopts the leader's [`Stamp`]. Version 0.2.0 keeps its own.
     pub(crate) accepts_stamp: bool,
+    /// Present if the call runs without the write lock. Such a call always has its transcript.
+    pub(crate) concurrent: Option<ConcurrentCall>,
     pub(crate) action: Action,
+}
+
+/// The additional fields in the call of a concurrent transaction.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct ConcurrentCall {
+    /// Whether no statement of the transaction has run on a leader yet.
+    #[prost(bool, tag = "1")]
+    pub(crate) is_first: bool,
+    /// The identity of this attempt to commit.
+    #[prost(message, optional, tag = "2")]
+    pub(crate) tag: Option<Tag>,
 }
 
 /// What the leader does once it has the write lock and the dry run.
@@ -43,6 +63,7 @@ pub(crate) enum Action {
     /// Compiles a statement.
     Describe(String),
     /// Commits, but only as the entry after `valid_at`. So however often this call arrives, it commits at most once.
+    /// A concurrent call commits on any base, and is sent once with each tag.
     Commit,
 }
 
@@ -51,6 +72,8 @@ pub(crate) enum Action {
 pub(crate) enum Reply {
     /// Nothing was done: call again with the transcript.
     SendTranscript,
+    /// Nothing was done: call again as a transaction that holds the write lock.
+    TakeLock,
     /// An action other than a commit was done.
     Done(DryRunPosition, Option<StepResult>),
     /// The transaction is not committed, because its base has changed. The transcript is valid at the new position.
@@ -60,11 +83,13 @@ pub(crate) enum Reply {
 }
 
 /// The state of a dry run after a call.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct DryRunPosition {
     /// The index at which the transcript is valid.
     pub(crate) base: u64,
     pub(crate) counters: Counters,
+    /// See [`Transcript::floors`].
+    pub(crate) floors: Vec<IdFloor>,
     /// The stamp with which the call's statement ran, if the leader has replaced the caller's.
     pub(crate) stamp: Option<Stamp>,
 }
@@ -94,6 +119,8 @@ struct CallMessage {
     action: Option<ActionMessage>,
     #[prost(bool, tag = "50")]
     accepts_stamp: bool,
+    #[prost(message, optional, tag = "51")]
+    concurrent: Option<ConcurrentCall>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -116,6 +143,10 @@ struct TranscriptMessage {
     hides_rowids: bool,
     #[prost(message, repeated, tag = "3")]
     steps: Vec<RecordedStepMessage>,
+    #[prost(bool, tag = "4")]
+    reserves_ids: bool,
+    #[prost(message, repeated, tag = "5")]
+    floors: Vec<IdFloorMessage>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -151,6 +182,10 @@ struct ReplyMessage {
     clock_ms: i64,
     #[prost(bytes = "vec", tag = "52")]
     seed: Vec<u8>,
+    #[prost(message, repeated, tag = "53")]
+    ids: Vec<IdRangeMessage>,
+    #[prost(message, repeated, tag = "54")]
+    floors: Vec<IdFloorMessage>,
 }
 
 const SEND_TRANSCRIPT: u32 = 1;
@@ -159,6 +194,7 @@ const DONE: u32 = 2;
 const COMMITTED: u32 = 3;
 const FAILED: u32 = 4;
 const ABORTED: u32 = 5;
+const TAKE_LOCK: u32 = 6;
 
 impl LeaderCall {
     pub(crate) fn encode(&self) -> Bytes {
@@ -171,6 +207,8 @@ impl LeaderCall {
         let transcript = self.transcript.as_ref().map(|transcript| TranscriptMessage {
             session: transcript.session.into(),
             hides_rowids: transcript.hides_rowids,
+            reserves_ids: transcript.reserves_ids,
+            floors: convert_all(transcript.floors.clone()),
             steps: transcript.steps().iter().map(step).collect(),
         });
         let action = Some(match &self.action {
@@ -179,7 +217,8 @@ impl LeaderCall {
             Action::Describe(sql) => ActionMessage::Describe(sql.clone()),
             Action::Commit => ActionMessage::Commit(()),
         });
-        let Self { id, fingerprint, valid_at, releases_lock, accepts_stamp, .. } = *self;
+        let Self { id, fingerprint, valid_at, releases_lock, accepts_stamp, concurrent, .. } =
+            *self;
         let node = self.node.clone();
         let message = CallMessage {
             id,
@@ -189,6 +228,7 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             accepts_stamp,
+            concurrent,
             action,
         };
         message.encode_to_vec().into()
@@ -207,10 +247,13 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             accepts_stamp,
+            concurrent,
             action,
         } = CallMessage::decode(bytes).map_err(|error| error.to_string())?;
         let transcript = transcript.map(|message| {
             let mut transcript = Transcript::new(id, message.session.into(), message.hides_rowids);
+            transcript.reserves_ids = message.reserves_ids;
+            transcript.floors = convert_all(message.floors);
             for RecordedStepMessage { step, digest, rowid, has_effect } in message.steps {
                 transcript.push(RecordedStep { step: step.try_into()?, digest, rowid, has_effect });
             }
@@ -231,6 +274,7 @@ impl LeaderCall {
             valid_at,
             releases_lock,
             accepts_stamp,
+            concurrent,
             action,
         })
     }
@@ -242,7 +286,7 @@ impl ReplyMessage {
     }
 
     fn done(
-        DryRunPosition { base, counters, stamp }: DryRunPosition,
+        DryRunPosition { base, counters, floors, stamp }: DryRunPosition,
         result: Option<StepResult>,
     ) -> Self {
         Self {
@@ -251,6 +295,8 @@ impl ReplyMessage {
             digest: result.as_ref().map_or(0, |step| step.digest),
             has_effect: result.as_ref().is_some_and(|step| step.has_effect),
             rowid: result.as_ref().and_then(|step| step.rowid),
+            ids: result.as_ref().map(|step| convert_all(step.ids.clone())).unwrap_or_default(),
+            floors: convert_all(floors),
             clock_ms: stamp.map_or(0, |stamp| stamp.clock_ms),
             seed: stamp.map(|stamp| stamp.seed.to_vec()).unwrap_or_default(),
             ..Self::new(DONE, result.map(|step| step.result))
@@ -263,6 +309,7 @@ impl Reply {
     pub(crate) fn encode(reply: Result<Self, SessionError>) -> Result<Bytes, Error> {
         let message = match reply {
             Ok(Self::SendTranscript) => ReplyMessage::new(SEND_TRANSCRIPT, None),
+            Ok(Self::TakeLock) => ReplyMessage::new(TAKE_LOCK, None),
             Ok(Self::Done(position, result)) => ReplyMessage::done(position, result),
             Ok(Self::Rebased(position)) => ReplyMessage::done(position, None),
             Ok(Self::Committed) => ReplyMessage::new(COMMITTED, None),
@@ -292,15 +339,28 @@ impl Reply {
             digest,
             rowid,
             has_effect,
+            ids,
+            floors,
         } = ReplyMessage::decode(bytes).map_err(|error| malformed(error.to_string()))?;
         let stamp = seed.try_into().ok().map(|seed| Stamp { clock_ms, seed });
-        let position =
-            DryRunPosition { base, stamp, counters: SessionState::from(counters).counters };
+        let position = DryRunPosition {
+            base,
+            stamp,
+            floors: convert_all(floors),
+            counters: SessionState::from(counters).counters,
+        };
         match (kind, result.map(TimedOutcome::try_from).transpose().map_err(malformed)?) {
             (SEND_TRANSCRIPT, None) => Ok(Self::SendTranscript),
+            (TAKE_LOCK, None) => Ok(Self::TakeLock),
             (DONE, None) if *action == Action::Commit => Ok(Self::Rebased(position)),
             (DONE, result) if *action != Action::Commit => {
-                let result = result.map(|result| StepResult { result, digest, rowid, has_effect });
+                let result = result.map(|result| StepResult {
+                    result,
+                    digest,
+                    rowid,
+                    has_effect,
+                    ids: convert_all(ids),
+                });
                 Ok(Self::Done(position, result))
             }
             (COMMITTED, None) => Ok(Self::Committed),

@@ -97,6 +97,7 @@ mod tests {
             valid_at: None,
             releases_lock: false,
             accepts_stamp: true,
+            concurrent: None,
             action: Action::Commit,
         };
         let calls = ShortCalls::default();

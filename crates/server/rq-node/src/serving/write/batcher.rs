@@ -39,7 +39,7 @@ use std::{
 };
 
 use rq_history::{Origin, WriteId};
-use rq_sqlite::{EntryRequest, Maintenance, MountState};
+use rq_sqlite::{EntryRequest, EntryTransaction, Maintenance, MountState};
 use rq_storage::Log;
 use rq_sync::lock;
 use tokio::{
@@ -127,6 +127,13 @@ impl Drop for ClaimOnDrop {
     }
 }
 
+/// A concurrent transaction that is validated for the entry of its group.
+pub(crate) struct GroupMember {
+    pub(crate) transaction: EntryTransaction,
+    pub(crate) tag: Tag,
+    pub(crate) origin: Origin,
+}
+
 enum WriteItem {
     Request(EntryRequest, Option<Tag>),
     /// A request that passes holds, and is refused if its change mark is no longer current.
@@ -137,6 +144,8 @@ enum WriteItem {
     Step(ReplacementStep, Option<u64>),
     /// An entry proposed by the transaction that holds the write lock.
     Locked(Work),
+    /// Like `Locked`, for transactions whose tags have the same term.
+    Group(Vec<GroupMember>),
     /// A change of the registry of mounts, which changes no data. The tag binds it to a term.
     Mounts(MountState, Tag),
     /// See [`Work::ForgetHistory`].
@@ -163,6 +172,8 @@ impl WriteItem {
                 *tag
             }
             Self::Mounts(_, tag) => Some(*tag),
+            // All tags are checked again when the entry is appended.
+            Self::Group(members) => members.first().map(|member| member.tag),
             Self::Step(..) | Self::ForgetHistory(_) | Self::Locked(_) => None,
         }
     }
@@ -292,6 +303,18 @@ impl Batcher {
         self.enqueue(WriteItem::Locked(work), bytes, Instant::now(), None).await
     }
 
+    /// Like [`Self::propose_locked`], for a group. All members have the returned outcome.
+    ///
+    /// # Errors
+    /// See [`Error`]. Nothing is appended if the tag of any member was revoked.
+    pub(crate) async fn propose_group(
+        &self,
+        members: Vec<GroupMember>,
+        bytes: usize,
+    ) -> Result<ProposalOutcome, Error> {
+        self.enqueue(WriteItem::Group(members), bytes, Instant::now(), None).await
+    }
+
     /// Proposes a new registry of the mounts in this term only, without waiting for the write lock.
     ///
     /// # Errors
@@ -372,6 +395,7 @@ impl Batcher {
             | WriteItem::Conditional(..)
             | WriteItem::Step(..)
             | WriteItem::Locked(_)
+            | WriteItem::Group(_)
             | WriteItem::ForgetHistory(_)
             | WriteItem::Mounts(..) => true,
             WriteItem::Request(request, _) => mentions_rollback(request),
@@ -515,6 +539,7 @@ impl BatchLoop {
                 | WriteItem::Conditional(..)
                 | WriteItem::Step(..)
                 | WriteItem::Locked(_)
+                | WriteItem::Group(_)
                 | WriteItem::ForgetHistory(_)
                 | WriteItem::Mounts(..) => true,
                 WriteItem::Request(request, _) => lock(&self.disruptive).contains(request),
@@ -559,6 +584,17 @@ impl BatchLoop {
                 }
                 WriteItem::ForgetHistory(until_ms) => work = Some(Work::ForgetHistory(until_ms)),
                 WriteItem::Locked(locked) => work = Some(locked),
+                WriteItem::Group(members) => {
+                    let mut transactions = Vec::with_capacity(members.len());
+                    for member in members {
+                        transactions.push(member.transaction);
+                        tags.push(Some(member.tag));
+                        origins.push(member.origin);
+                    }
+                    work = Some(Work::Group(transactions));
+                    waiters.push(waiter);
+                    continue;
+                }
                 WriteItem::Mounts(state, _) => work = Some(Work::Mounts(state)),
                 WriteItem::Step(step, _) => work = Some(Work::Replace(step)),
             }
@@ -577,7 +613,8 @@ impl BatchLoop {
         }
     }
 
-    /// Stamps an entry, and proposes it if the log has space. `tags` and `waiters` have one element per request.
+    /// Stamps an entry, and proposes it if the log has space. `tags` has one element per request,
+    /// and so has `waiters`, except that a group has one waiter.
     async fn propose(
         &self,
         work: Work,
@@ -592,12 +629,13 @@ impl BatchLoop {
             Work::Batch(_)
             | Work::Maintenance(_)
             | Work::Transaction(_)
+            | Work::Group(_)
             | Work::Undo(_)
             | Work::Pages(_) => true,
         };
         let write_count = writes.then(|| self.write_count.clone());
         self.metrics.batches.add(1);
-        self.metrics.batched_requests.add(waiters.len() as u64);
+        self.metrics.batched_requests.add(tags.len() as u64);
         // Measure now: between two periodic checks, fast writers could use up the free-space reserve.
         let free = self.stamper.free_bytes().inspect(|free| self.progress.set_free_bytes(*free));
         let tagged: Vec<Tag> = tags.iter().flatten().copied().collect();

@@ -57,6 +57,7 @@ impl Job {
     pub(super) fn skipped(&self) -> Applied {
         let count = match self.entry().operation {
             Operation::Batch(requests) => requests.len(),
+            Operation::Group(members) => members.len(),
             _ => 1,
         };
         let outcome =
@@ -120,6 +121,7 @@ fn entry_without_sql(id: EntryId, operation: Operation<'_>) -> Entry<'_> {
         settings,
         rules: OLDEST_RULES,
         extensions: &[],
+        floors: &[],
         operation,
     }
 }

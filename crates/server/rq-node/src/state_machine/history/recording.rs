@@ -41,7 +41,10 @@ impl History {
             return None;
         }
         let kind = match entry.operation {
-            Operation::Batch(_) | Operation::Transaction(_) | Operation::Undo(_) => {
+            Operation::Batch(_)
+            | Operation::Transaction(_)
+            | Operation::Group(_)
+            | Operation::Undo(_) => {
                 let command = Arc::clone(command?);
                 return Some(Arc::new(EntrySink {
                     history: Arc::clone(self),
@@ -235,10 +238,11 @@ fn complete(write: &mut Write, id: EntryId, command: &Command) {
             write.statements =
                 shorten_statements(statements.map(|statement| statement.sql.as_str()));
         }
-        Operation::Transaction(transaction) => {
-            write.statements = shorten_statements(
-                transaction.steps.iter().map(|(step, _)| step.statement.sql.as_str()),
-            );
+        operation @ (Operation::Transaction(_) | Operation::Group(_)) => {
+            let transaction = operation.transactions().get(request);
+            let steps = transaction.into_iter().flat_map(|transaction| &transaction.steps);
+            write.statements =
+                shorten_statements(steps.map(|(step, _)| step.statement.sql.as_str()));
         }
         Operation::Maintenance(_) => write.statements.push(command.excerpt()),
         Operation::Undo(undo) => write.undo = Some(undo.mark.clone()),

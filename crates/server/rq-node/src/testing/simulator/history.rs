@@ -173,8 +173,16 @@ fn apply(
     let settings =
         Settings { foreign_keys: false, budget: Budget { steps: 0, pages: 0, memory: 0 } };
     let (seed, rules) = ([0; 16], rq_sqlite::OLDEST_RULES);
-    let bare =
-        |operation| Entry { id, clock_ms: 0, seed, settings, rules, extensions: &[], operation };
+    let bare = |operation| Entry {
+        id,
+        clock_ms: 0,
+        seed,
+        settings,
+        rules,
+        extensions: &[],
+        floors: &[],
+        operation,
+    };
     let entry = match recorded {
         Recorded::Blank => bare(Operation::Blank),
         Recorded::Membership(bytes) => bare(Operation::Membership(bytes)),

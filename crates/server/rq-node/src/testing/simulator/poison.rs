@@ -56,9 +56,12 @@ fn is_poisoned(entry: &Entry<'_>) -> bool {
         Operation::Batch(requests) => {
             requests.iter().flat_map(|it| &it.statements).any(|it| it.sql.contains("poison"))
         }
-        Operation::Transaction(it) => {
-            it.steps.iter().any(|(step, _)| step.statement.sql.contains("poison"))
-        }
+        Operation::Transaction(_) | Operation::Group(_) => entry
+            .operation
+            .transactions()
+            .iter()
+            .flat_map(|transaction| &transaction.steps)
+            .any(|(step, _)| step.statement.sql.contains("poison")),
         Operation::Pages(commit) => commit.records.windows(6).any(|bytes| bytes == b"poison"),
         _ => false,
     }

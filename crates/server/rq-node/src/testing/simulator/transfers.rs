@@ -178,8 +178,16 @@ impl Party {
             let mut seed = [salt; 16];
             seed[..8].copy_from_slice(&index.to_le_bytes());
             let rules = NEWEST_RULES;
-            let entry =
-                Entry { id, clock_ms: 0, seed, settings, rules, extensions: &[], operation };
+            let entry = Entry {
+                id,
+                clock_ms: 0,
+                seed,
+                settings,
+                rules,
+                extensions: &[],
+                floors: &[],
+                operation,
+            };
             writer.apply(&entry, true).unwrap();
             id
         });

@@ -1,7 +1,7 @@
 //! `query`: lists and cancels running reads, and shows the statistics by statement.
 
 use rq_api::{
-    bodies::{Running, RunningRead, Statements},
+    bodies::{Running, RunningRead, StatementCounts, Statements},
     paths,
 };
 use rq_client::{Client, Method, Request, Upload};
@@ -47,11 +47,12 @@ pub async fn run(context: &Context, command: &Query) -> Result<(), Failure> {
             );
             let limit =
                 limit.or((context.global.output == Format::Table).then_some(TABLE_STATEMENTS));
+            let conflicts = conflict_table(&ranked);
             ranked.truncate(limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX));
             let text = if ranked.is_empty() {
                 "No statement has run yet.\n".to_owned()
             } else {
-                table(&statements::HEADINGS, ranked.iter().map(statements::cells))
+                table(&statements::HEADINGS, ranked.iter().map(statements::cells)) + &conflicts
             };
             context.print(&Report {
                 data: json!(ranked),
@@ -144,4 +145,16 @@ async fn cancel(
     }
     delete(&report.client, &path).await?;
     context.done(&format!("cancelled read {id}"), id, json!({ "id": id, "changed": true }))
+}
+
+/// Lists the statements whose results have changed most often. They are rarely the slowest ones.
+fn conflict_table(statements: &[StatementCounts]) -> String {
+    let mut changed: Vec<_> = statements.iter().filter(|counts| counts.conflicts > 0).collect();
+    if changed.is_empty() {
+        return String::new();
+    }
+    changed.sort_by_key(|counts| std::cmp::Reverse(counts.conflicts));
+    changed.truncate(TABLE_STATEMENTS);
+    let rows = changed.iter().map(|counts| vec![counts.conflicts.to_string(), counts.sql.clone()]);
+    format!("\n{}", table(&["CONFLICTS", "STATEMENT WHOSE RESULT CHANGED"], rows))
 }

@@ -26,6 +26,7 @@ pub fn ranked<'a>(
         let add = |sum: &mut StatementCounts| {
             sum.runs += next.runs;
             sum.errors += next.errors;
+            sum.conflicts += next.conflicts;
             sum.rows += next.rows;
             sum.scanned_rows += next.scanned_rows;
             sum.total_seconds += next.total_seconds;
@@ -54,6 +55,7 @@ pub fn increase(earlier: &[StatementCounts], later: &[StatementCounts]) -> Vec<S
             Some(StatementCounts {
                 runs: new.runs - old.runs,
                 errors: new.errors.saturating_sub(old.errors),
+                conflicts: new.conflicts.saturating_sub(old.conflicts),
                 rows: new.rows.saturating_sub(old.rows),
                 scanned_rows: new.scanned_rows.saturating_sub(old.scanned_rows),
                 total_seconds: new.total_seconds - old.total_seconds,
@@ -136,6 +138,7 @@ mod tests {
             sql: sql.to_owned(),
             runs: runs.into(),
             errors: 0,
+            conflicts: 0,
             rows: 0,
             scanned_rows: runs.into(),
             total_seconds: runs.into(),

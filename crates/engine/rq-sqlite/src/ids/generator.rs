@@ -1,0 +1,139 @@
+//! Chooses the IDs of the statement that the writer runs.
+
+use std::sync::Arc;
+
+use super::{IdFloor, IdRange, reservations::IdReservations};
+
+/// No higher ID is reserved, so that a floor never exhausts the IDs of its table.
+const RESERVED_ID_MAX: i64 = i64::MAX - (1 << 32);
+
+/// The most ranges that one statement records. Its further IDs are not reserved.
+const RANGES_MAX: usize = 256;
+
+/// The state from which the writer generates IDs.
+#[derive(Debug, Default)]
+pub(crate) struct IdGenerator {
+    reservations: Arc<IdReservations>,
+    floors: Vec<IdFloor>,
+    /// The ID of the interactive transaction that is running.
+    transaction: Option<u64>,
+    /// Only a dry run may depend on the reservations, which differ between nodes.
+    is_dry_run: bool,
+    /// The recorded IDs that the statement has not used yet.
+    recorded: Vec<IdRange>,
+    /// The IDs that the statement has generated, if they are to be reserved.
+    drawn: Option<Vec<IdRange>>,
+    has_lost_id: bool,
+}
+
+impl IdGenerator {
+    pub(crate) fn new(reservations: Arc<IdReservations>) -> Self {
+        Self { reservations, ..Self::default() }
+    }
+
+    /// Begins an entry, or one of its transactions.
+    pub(crate) fn begin(&mut self, floors: &[IdFloor], transaction: Option<u64>) {
+        floors.clone_into(&mut self.floors);
+        self.transaction = transaction;
+        self.is_dry_run = false;
+        self.drawn = None;
+        self.begin_step(&[]);
+    }
+
+    pub(crate) fn begin_dry_run(&mut self, floors: &[IdFloor], transaction: u64) {
+        self.begin(floors, Some(transaction));
+        self.is_dry_run = true;
+    }
+
+    /// Begins a statement of a transaction, with the IDs that its first run has recorded.
+    pub(crate) fn begin_step(&mut self, recorded: &[IdRange]) {
+        recorded.clone_into(&mut self.recorded);
+        self.has_lost_id = false;
+    }
+
+    /// Takes new IDs above all reserved ones, until [`Self::finish_recording`].
+    pub(crate) fn start_recording(&mut self) {
+        self.drawn = Some(Vec::new());
+    }
+
+    pub(crate) fn finish_recording(&mut self) -> Vec<IdRange> {
+        self.drawn.take().unwrap_or_default()
+    }
+
+    /// Whether the last statement could not use a recorded ID. Its effect must be discarded.
+    pub(crate) fn has_lost_id(&self) -> bool {
+        self.has_lost_id
+    }
+
+    /// Whether the statement can run without the hook.
+    pub(super) fn is_idle(&self) -> bool {
+        self.floors.is_empty()
+            && self.recorded.is_empty()
+            && self.drawn.is_none()
+            && self.reservations.is_empty()
+    }
+
+    /// The ID of a new row, to which SQLite would give the ID `natural`.
+    pub(super) fn choose(&mut self, table: &str, natural: i64, has_counter: bool) -> i64 {
+        if let Some(id) = self.next_recorded(table) {
+            let may_regain = !has_counter || id >= natural;
+            if self.is_dry_run
+                && let Some(owner) = self.transaction
+            {
+                self.has_lost_id |= !self.reservations.claim(owner, table, id, may_regain);
+            }
+            return id;
+        }
+        let floor = self.floors.iter().find(|floor| floor.table == table);
+        let id = above(floor.map(|floor| floor.id), natural);
+        self.draw(table, id).unwrap_or(id)
+    }
+
+    /// Records that another row has the chosen ID.
+    pub(super) fn report_taken(&mut self) {
+        self.has_lost_id = true;
+    }
+
+    /// Records an insert into an `AUTOINCREMENT` table, whose IDs must never be generated again.
+    pub(super) fn report_counted(&self, table: &str, id: i64) {
+        if !self.has_lost_id {
+            self.reservations.record_use(self.transaction, table, id);
+        }
+    }
+
+    fn next_recorded(&mut self, table: &str) -> Option<i64> {
+        let position = self.recorded.iter().position(|range| range.table == table)?;
+        let range = &mut self.recorded[position];
+        let id = range.first;
+        if id < range.last {
+            range.first += 1;
+        } else {
+            self.recorded.remove(position);
+        }
+        Some(id)
+    }
+
+    /// Takes and records an ID of at least `minimum`; `None` if the ID is not to be reserved.
+    fn draw(&mut self, table: &str, minimum: i64) -> Option<i64> {
+        let drawn = self.drawn.as_mut().filter(|drawn| drawn.len() < RANGES_MAX)?;
+        let previous = drawn.iter_mut().rfind(|range| range.table == table);
+        let highest = match &previous {
+            Some(range) => Some(range.last),
+            None => self.reservations.highest(table),
+        };
+        let id = above(highest, minimum);
+        if id > RESERVED_ID_MAX {
+            return None;
+        }
+        match previous {
+            Some(range) if range.last + 1 == id => range.last = id,
+            _ => drawn.push(IdRange { table: table.to_owned(), first: id, last: id }),
+        }
+        Some(id)
+    }
+}
+
+/// The lowest ID that is above `floor`, and at least `minimum`.
+fn above(floor: Option<i64>, minimum: i64) -> i64 {
+    floor.map_or(minimum, |floor| minimum.max(floor.saturating_add(1)))
+}

@@ -1,0 +1,159 @@
+//! Commits the concurrent transactions of one turn as one log entry.
+//!
+//! Each attempt to commit has a tag, and is proposed at most once. Whatever must be tried again goes
+//! back to its coordinator, which sends a new tag.
+
+use std::sync::Arc;
+
+use rq_history::{Origin, WriteId};
+use rq_sqlite::{
+    DryRunError, EntryTransaction, GroupVerdict, Transcript, Writer, versioned_extensions,
+};
+use tokio::sync::oneshot;
+
+use super::{
+    Transactions, concurrent::STEPS_MAX, error::SessionError, protocol::Reply, turns::Waiter,
+};
+use crate::{
+    ClientScope, Error,
+    base::command::{size, tag::Tag},
+    serving::write::batcher::GroupMember,
+};
+
+/// The most commits and statements in one turn.
+pub(super) const GROUP_MEMBERS_MAX: usize = 128;
+/// A group takes no further member once its statements have this size.
+pub(super) const GROUP_BYTES_MAX: usize = 1024 * 1024;
+
+/// A commit that waits for its turn.
+pub(super) struct WaitingCommit {
+    transcript: Transcript,
+    pub(super) bytes: usize,
+    tag: Tag,
+    origin: Origin,
+    response: oneshot::Sender<Result<CommitOutcome, SessionError>>,
+}
+
+#[derive(Clone, Copy)]
+enum CommitOutcome {
+    Committed(WriteId),
+    /// Nothing was done, and the commit can join another group.
+    Again,
+    /// Nothing was done, and the transaction must be committed alone.
+    Alone,
+}
+
+impl WaitingCommit {
+    fn respond(self, outcome: Result<CommitOutcome, SessionError>) {
+        drop(self.response.send(outcome));
+    }
+}
+
+impl Transactions {
+    /// Commits a transaction with the others that are waiting.
+    pub(super) async fn commit_in_group(
+        self: &Arc<Self>,
+        transcript: Transcript,
+        tag: Tag,
+    ) -> Result<Reply, SessionError> {
+        let scope = ClientScope::current();
+        let (response, outcome) = oneshot::channel();
+        let commit = WaitingCommit {
+            bytes: transcript.steps().iter().map(|record| size(&record.step.statement)).sum(),
+            origin: scope.origin().cloned().unwrap_or_default(),
+            transcript,
+            tag,
+            response,
+        };
+        match self.wait_in_queue(Waiter::Commit(Box::new(commit)), outcome).await?? {
+            CommitOutcome::Committed(id) => Ok(self.acknowledge(id).await),
+            CommitOutcome::Again => Ok(Reply::SendTranscript),
+            CommitOutcome::Alone => Ok(Reply::TakeLock),
+        }
+    }
+
+    /// Attributes a committed write to the client, and waits until every mount can see the write.
+    pub(super) async fn acknowledge(&self, id: WriteId) -> Reply {
+        ClientScope::current().add_writes(&[id]);
+        self.writes.leases.wait_until_visible(id.index, None).await;
+        Reply::Committed
+    }
+
+    /// Validates and proposes commits, given with their tickets. The caller holds the write lock.
+    pub(super) async fn commit_group(&self, waiting: Vec<(u64, WaitingCommit)>) {
+        let mut commits = self.admit_commits(waiting);
+        let rules = self.replication.consensus.rules();
+        let settings = self.stamper.settings(self.stamper.free_bytes());
+        let validate = move |writer: &mut Writer| {
+            let transcripts = commits.iter_mut().map(|(_, commit)| &mut commit.transcript);
+            let verdicts = if writer.can_dry_run(rules, versioned_extensions()) {
+                writer.validate_group(transcripts, settings, STEPS_MAX)
+            } else {
+                Ok(vec![GroupVerdict::Alone])
+            };
+            (commits, verdicts)
+        };
+        let Some((commits, verdicts)) = self.state.engine.applier.borrow_writer(validate).await
+        else {
+            return;
+        };
+        let mut verdicts = match verdicts {
+            Ok(verdicts) => verdicts.into_iter(),
+            Err(fault) => vec![GroupVerdict::Rejected(DryRunError::Local(fault))].into_iter(),
+        };
+        self.base.metrics.transactions.revalidations.add(verdicts.len() as u64);
+        let mut accepted = Vec::new();
+        for (ticket, commit) in commits {
+            match verdicts.next() {
+                Some(GroupVerdict::Accepted(transaction)) => accepted.push((commit, transaction)),
+                Some(GroupVerdict::Rejected(error)) => commit.respond(Err(self.failure_of(error))),
+                Some(GroupVerdict::Alone) => commit.respond(Ok(CommitOutcome::Alone)),
+                None => self.turns.put_back(ticket, commit),
+            }
+        }
+        self.propose_group(accepted).await;
+    }
+
+    /// Rejects the commits that may no longer be proposed after their wait, and returns the others.
+    fn admit_commits(&self, waiting: Vec<(u64, WaitingCommit)>) -> Vec<(u64, WaitingCommit)> {
+        let admission = self.writes.admit().and_then(|()| self.writes.kind.check_accepts_sql());
+        let is_loading = self.writes.batcher.holds.is_held();
+        let term = self.replication.consensus.term();
+        let mut admitted = Vec::new();
+        for (ticket, commit) in waiting {
+            if let Err(error) = &admission {
+                commit.respond(Err(error.clone().into()));
+            } else if commit.tag.term != term {
+                commit.respond(Err(Error::LeaderNotFound.into()));
+            } else if is_loading {
+                commit.respond(Ok(CommitOutcome::Again));
+            } else if !commit.response.is_closed() {
+                admitted.push((ticket, commit));
+            }
+        }
+        admitted
+    }
+
+    async fn propose_group(&self, accepted: Vec<(WaitingCommit, EntryTransaction)>) {
+        let Some(base) = accepted.first().map(|(_, transaction)| transaction.base) else { return };
+        let bytes = accepted.iter().map(|(commit, _)| commit.bytes).sum();
+        let (mut members, mut responses) = (Vec::new(), Vec::new());
+        for (WaitingCommit { tag, origin, response, .. }, transaction) in accepted {
+            members.push(GroupMember { transaction, tag, origin });
+            responses.push(response);
+        }
+        let entry =
+            self.freshness.confirm_by(self.writes.batcher.propose_group(members, bytes)).await;
+        for (position, response) in responses.into_iter().enumerate() {
+            let outcome = match &entry {
+                Ok(entry) if entry.outcome.error.is_none() => {
+                    Ok(CommitOutcome::Committed(WriteId::of_request(entry.index, position)))
+                }
+                Ok(entry) if entry.index != base + 1 => Ok(CommitOutcome::Again),
+                Ok(_) => Ok(CommitOutcome::Alone),
+                Err(error) => Err(error.clone().into()),
+            };
+            drop(response.send(outcome));
+        }
+    }
+}
