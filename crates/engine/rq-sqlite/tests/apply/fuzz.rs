@@ -14,8 +14,8 @@ use std::{
 
 use rq_sql::Statement;
 use rq_sqlite::{
-    Budget, CancelFlag, DryRunError, EntryRequest, Maintenance, Mode, SessionState, Settings,
-    TransactionStep, Transcript, WriterOptions,
+    Budget, CancelFlag, DryRunError, EntryRequest, GroupVerdict, Maintenance, Mode, SessionState,
+    Settings, TransactionStep, Transcript, WriterOptions,
 };
 
 use self::grammar::Grammar;
@@ -44,6 +44,8 @@ enum Role {
     Commit,
     /// A dry run on the leader, of which the follower learns nothing.
     Rollback,
+    /// Each request is a concurrent transaction, and the valid ones share an entry.
+    Group,
 }
 
 #[test]
@@ -98,6 +100,7 @@ fn event(grammar: &Grammar, dice: &mut Rng) -> Event {
         1 => (Work::Maintenance(Maintenance::Optimize), Role::Entry),
         2..12 => (Work::Batch(vec![request(dice)]), Role::Commit),
         12..22 => (Work::Batch(vec![request(dice)]), Role::Rollback),
+        22..34 => (Work::Batch((0..4).map(|_| request(dice)).collect()), Role::Group),
         _ => (Work::Batch((0..=dice.below(2)).map(|_| request(dice)).collect()), Role::Entry),
     };
     let budget = Budget {
@@ -149,6 +152,7 @@ fn apply(event: &Event, leader: &mut Engine, follower: &mut Engine) -> Result<()
                 _ => Work::Blank,
             }
         }
+        (Work::Batch(requests), Role::Group) => group(leader, &event.item, requests)?,
         (work, _) => work.clone(),
     };
     let item = Item { work, ..event.item.clone() };
@@ -165,6 +169,35 @@ fn apply(event: &Event, leader: &mut Engine, follower: &mut Engine) -> Result<()
         [] => Ok(()),
         pages => Err(format!("pages {pages:?} differ")),
     }
+}
+
+fn group(leader: &mut Engine, item: &Item, requests: &[EntryRequest]) -> Result<Work, String> {
+    let writer = &mut leader.parts().writer;
+    if !writer.can_dry_run(rq_sqlite::NEWEST_RULES, &[]) {
+        return Ok(Work::Blank);
+    }
+    let (cancel, mut transcripts) = (CancelFlag::default(), Vec::new());
+    writer.id_reservations().expire(0);
+    for (id, request) in (0..).zip(requests) {
+        let mut transcript = Transcript::new(id, session(id % 2 == 0), false);
+        transcript.reserves_ids = true;
+        writer.id_reservations().renew(id, 0);
+        writer.begin_dry_run(transcript, None, item.settings, &cancel).unwrap();
+        for statement in request.statements.iter().cloned() {
+            let step = TransactionStep { statement, clock_ms: 0, seed: item.seed, ids: Vec::new() };
+            let Ok(result) = writer.dry_run_step(step, &cancel) else { break };
+            writer.id_reservations().reserve_if(id, &result.ids, || true);
+        }
+        transcripts.extend(writer.dry_run().cloned());
+    }
+    let verdicts = writer.validate_group(transcripts.iter_mut().rev(), item.settings, 20_000);
+    let mut members = Vec::new();
+    for verdict in verdicts.map_err(|error| error.to_string())? {
+        if let GroupVerdict::Accepted(member) = verdict {
+            members.push(member);
+        }
+    }
+    Ok(Work::Group(members))
 }
 
 fn dry_run(leader: &mut Engine, item: &Item, request: &EntryRequest) -> Result<Work, DryRunError> {

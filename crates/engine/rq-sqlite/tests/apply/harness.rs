@@ -21,6 +21,7 @@ pub(crate) enum Work {
     Pages(PageCommit),
     Mounts(MountState),
     Transaction(EntryTransaction),
+    Group(Vec<EntryTransaction>),
     Undo(Box<UndoEntry>),
 }
 
@@ -76,6 +77,7 @@ impl Item {
             extensions: &[],
             floors: &[],
             operation: match &self.work {
+                Work::Group(members) => Operation::Group(members),
                 Work::Transaction(transaction) => Operation::Transaction(transaction),
                 Work::Undo(undo) => Operation::Undo(undo),
                 Work::Blank => Operation::Blank,

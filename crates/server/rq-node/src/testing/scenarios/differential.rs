@@ -107,7 +107,7 @@ async fn on_node(session: &mut Session, sql: &str) -> Observed {
         route,
         level: Level::Linearizable,
         may_write: true,
-        begins_immediately: false,
+        begin: crate::BeginOption::AsWritten,
         releases_lock: false,
     };
     match session.execute(Statement::new(sql), &caller).await {

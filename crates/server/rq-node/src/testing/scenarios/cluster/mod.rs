@@ -1,6 +1,7 @@
 //! Clusters in one process: formation, forwarding, replication and membership changes.
 
 mod backlog;
+mod concurrent;
 mod copies;
 mod disks;
 mod forming;

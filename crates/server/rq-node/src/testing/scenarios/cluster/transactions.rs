@@ -16,43 +16,43 @@ use crate::{
     },
 };
 
-const BUSY: i32 = 5;
-const BUSY_SNAPSHOT: i32 = 517;
+pub(super) const BUSY: i32 = 5;
+pub(super) const BUSY_SNAPSHOT: i32 = 517;
 const ABORT: i32 = 4;
 
 /// A session and its caller.
-struct Client(Session, Caller);
+pub(super) struct Client(pub(super) Session, pub(super) Caller);
 
 impl Client {
-    fn new(node: &Node) -> Self {
+    pub(super) fn new(node: &Node) -> Self {
         let route = Route { timeout: Duration::from_secs(30), ..route() };
         let level = Level::Linearizable;
         let caller = Caller {
             route,
             level,
             may_write: true,
-            begins_immediately: false,
+            begin: crate::BeginOption::AsWritten,
             releases_lock: false,
         };
         Self(Session::new(node.clone(), SessionState::default()), caller)
     }
 
-    async fn try_run(&mut self, sql: &str) -> Result<StatementOutput, SessionError> {
+    pub(super) async fn try_run(&mut self, sql: &str) -> Result<StatementOutput, SessionError> {
         self.0.execute(Statement::new(sql), &self.1).await
     }
 
-    async fn run(&mut self, statements: &[&str]) {
+    pub(super) async fn run(&mut self, statements: &[&str]) {
         for sql in statements {
             self.try_run(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
         }
     }
 
-    async fn value(&mut self, sql: &str) -> Value {
+    pub(super) async fn value(&mut self, sql: &str) -> Value {
         self.try_run(sql).await.unwrap().rows.rows[0][0].clone()
     }
 
     /// The result code of a statement that must fail.
-    async fn code(&mut self, sql: &str) -> i32 {
+    pub(super) async fn code(&mut self, sql: &str) -> i32 {
         match self.try_run(sql).await {
             Err(SessionError::Statement(error) | SessionError::Aborted(error)) => error.code,
             other => panic!("{sql}: {other:?}"),
@@ -61,7 +61,7 @@ impl Client {
 }
 
 /// Three simulated nodes with the tables `t` and `other`; the first is the leader.
-async fn three_nodes(adjust: impl Fn(&mut Options)) -> (Cluster, [Node; 3]) {
+pub(super) async fn three_nodes(adjust: impl Fn(&mut Options)) -> (Cluster, [Node; 3]) {
     let mut cluster = Cluster::new();
     for name in ["a", "b", "c"] {
         let directory = TempDir::new().unwrap();

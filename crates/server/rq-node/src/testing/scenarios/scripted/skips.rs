@@ -206,7 +206,7 @@ fn a_skipped_commit_whose_response_was_lost_is_neither_acknowledged_nor_sent_aga
             level: Level::Linearizable,
             may_write: true,
             releases_lock: false,
-            begins_immediately: false,
+            begin: crate::BeginOption::AsWritten,
         };
         let mut session = Session::new(story.life(1).node.clone(), SessionState::default());
         for sql in ["BEGIN", POISON] {

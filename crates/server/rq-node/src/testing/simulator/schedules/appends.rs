@@ -127,7 +127,7 @@ async fn transaction(
         route: route(10_000),
         level,
         may_write: true,
-        begins_immediately: false,
+        begin: crate::BeginOption::AsWritten,
         releases_lock,
     };
     let mut session = Session::new(node.clone(), SessionState::default());
