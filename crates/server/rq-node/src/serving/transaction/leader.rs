@@ -225,6 +225,8 @@ impl Transactions {
         shape: Option<&Shape>,
         interrupter: InterruptOnDrop,
     ) -> Result<Reply, SessionError> {
+        // A request with thousands of short statements must not keep its async worker.
+        tokio::task::coop::consume_budget().await;
         let context = self.writer_context(&interrupter);
         let (id, start) = (call.id, tokio::time::Instant::now());
         let advance = if let Some(advance) = self.advance_here(&call, shape, &context) {

@@ -28,7 +28,10 @@ const ROLLBACK_STATEMENTS_MAX: usize = 100;
 
 /// A transaction stays on the applier's thread after its calls have taken this long. This bounds the work that an
 /// interruption can make the transaction repeat.
-const TIME_MAX: Duration = Duration::from_millis(10);
+const TIME_MAX: Duration = Duration::from_millis(500);
+
+/// A transaction also stays on that thread after one call has taken this long.
+const CALL_TIME_MAX: Duration = Duration::from_millis(20);
 
 /// Tracks the transaction that uses the writer.
 #[derive(Debug, Default)]
@@ -53,6 +56,7 @@ impl ShortCalls {
 
     /// Adds to the time of transaction `id`, and returns the total.
     pub(super) fn add_time(&self, id: u64, time: Duration) -> Duration {
+        let time = if time >= CALL_TIME_MAX { TIME_MAX } else { time };
         let mut current = lock(&self.current);
         let total = if current.0 == id { current.1 + time } else { time };
         *current = (id, total);
@@ -101,10 +105,12 @@ mod tests {
             action: Action::Commit,
         };
         let calls = ShortCalls::default();
-        calls.add_time(1, TIME_MAX / 2);
+        calls.add_time(1, CALL_TIME_MAX / 2);
         assert!(calls.admit(&commit(1), None));
-        calls.add_time(1, TIME_MAX / 2);
+        (0..50).for_each(|_| _ = calls.add_time(1, CALL_TIME_MAX / 2));
         assert!(!calls.admit(&commit(1), None));
         assert!(calls.admit(&commit(2), None));
+        calls.add_time(2, CALL_TIME_MAX);
+        assert!(!calls.admit(&commit(2), None));
     }
 }
