@@ -57,7 +57,7 @@ async fn inserts_and_additions_share_one_entry_and_keep_their_ids() {
     let (cluster, nodes) = three_nodes(|_| {}).await;
     let leader = &nodes[0];
     let trigger = "CREATE TRIGGER noted AFTER INSERT ON t BEGIN \
-                   INSERT INTO auto DEFAULT VALUES; INSERT INTO words VALUES ('word'); END";
+                   INSERT INTO auto VALUES (NULL); INSERT INTO words VALUES ('word'); END";
     let words = "CREATE VIRTUAL TABLE words USING fts5 (text)";
     done(leader, &[AUTO_TABLE, words, trigger, "CREATE TABLE total AS SELECT 0 AS n"]).await;
     let mut clients = Vec::new();
@@ -185,7 +185,12 @@ async fn a_locking_transaction_keeps_its_floors_and_makes_statements_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_transaction_or_a_schema_change_continues_under_the_lock() {
-    let (cluster, [leader, follower, _]) = three_nodes(|options| options.budget.steps = 0).await;
+    let (cluster, [leader, follower, _]) = three_nodes(|options| {
+        options.budget.steps = 0;
+        options.limits.statements_max = 1000;
+        options.limits.request_bytes_max = 1 << 20;
+    })
+    .await;
     let slow =
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT sum(i) FROM n";
     let long = format!("SELECT 1 -- {}", "x".repeat(300_000));
