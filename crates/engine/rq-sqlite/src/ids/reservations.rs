@@ -1,6 +1,6 @@
 //! The IDs that the leader has reserved for open concurrent transactions. They exist only in memory.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{collections::BTreeMap, sync::Mutex, time::Instant};
 
 use rq_sync::lock;
 
@@ -12,8 +12,8 @@ pub struct IdReservations(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The transactions that may reserve IDs, each with its expiry in milliseconds since 1970.
-    owners: BTreeMap<u64, i64>,
+    /// The transactions that may reserve IDs, each with its expiry.
+    owners: BTreeMap<u64, Instant>,
     /// The disjoint reservations of each table, by their first ID.
     tables: BTreeMap<String, BTreeMap<i64, Reservation>>,
 }
@@ -25,9 +25,9 @@ struct Reservation {
 }
 
 impl IdReservations {
-    /// Lets a transaction make and keep reservations until `expiry_ms`.
-    pub fn renew(&self, owner: u64, expiry_ms: i64) {
-        lock(&self.0).owners.insert(owner, expiry_ms);
+    /// Lets a transaction make and keep reservations until `expiry`.
+    pub fn renew(&self, owner: u64, expiry: Instant) {
+        lock(&self.0).owners.insert(owner, expiry);
     }
 
     /// Removes the reservations of a transaction that has ended.
@@ -36,9 +36,9 @@ impl IdReservations {
     }
 
     /// Removes the reservations that were not renewed in time.
-    pub fn expire(&self, now_ms: i64) {
+    pub fn expire(&self, now: Instant) {
         let mut state = lock(&self.0);
-        let expired = state.owners.iter().filter(|(_, expiry_ms)| **expiry_ms <= now_ms);
+        let expired = state.owners.iter().filter(|(_, expiry)| **expiry <= now);
         for owner in expired.map(|(owner, _)| *owner).collect::<Vec<_>>() {
             state.release(owner);
         }

@@ -177,11 +177,12 @@ fn group(leader: &mut Engine, item: &Item, requests: &[EntryRequest]) -> Result<
         return Ok(Work::Blank);
     }
     let (cancel, mut transcripts) = (CancelFlag::default(), Vec::new());
-    writer.id_reservations().expire(0);
+    let now = std::time::Instant::now();
+    writer.id_reservations().expire(now);
     for (id, request) in (0..).zip(requests) {
         let mut transcript = Transcript::new(id, session(id % 2 == 0), false);
         transcript.reserves_ids = true;
-        writer.id_reservations().renew(id, 0);
+        writer.id_reservations().renew(id, now);
         writer.begin_dry_run(transcript, None, item.settings, &cancel).unwrap();
         for statement in request.statements.iter().cloned() {
             let step = TransactionStep { statement, clock_ms: 0, seed: item.seed, ids: Vec::new() };

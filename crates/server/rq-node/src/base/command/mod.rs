@@ -283,7 +283,7 @@ impl Stamper {
         };
         let mut floors = Vec::new();
         if rules >= RULES_8 && matches!(work, Work::Batch(_)) {
-            self.reservations.expire(clock_ms);
+            self.reservations.expire(tokio::time::Instant::now().into_std());
             floors = self.reservations.floors();
         }
         let sqlite = self.environment.sqlite().encode(rules);

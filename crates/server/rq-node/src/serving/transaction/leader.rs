@@ -34,6 +34,9 @@ use crate::{
 /// How often a running statement checks whether it keeps a committed entry from being applied.
 const PREEMPTION_INTERVAL: Duration = Duration::from_millis(100);
 
+/// How long an idle transaction keeps its IDs if its own timeout is longer, or turned off.
+const RESERVATION_MAX: Duration = Duration::from_secs(3600);
+
 /// The outcome of running a transaction's call on the writer connection.
 pub(super) enum WriterOutcome {
     Reply(Reply),
@@ -94,12 +97,12 @@ impl Transactions {
         // Only a call with a transcript can begin a dry run, which reads the reservations.
         let Some(transcript) = &call.transcript else { return };
         let reservations = self.state.engine.readers.id_reservations();
-        let now_ms = self.base.environment.clock.now_ms();
+        let now = tokio::time::Instant::now().into_std();
         if transcript.reserves_ids {
-            let idle_ms = i64::try_from(self.base.options.transactions.idle.as_millis());
-            reservations.renew(call.id, now_ms.saturating_add(idle_ms.unwrap_or(i64::MAX)));
+            reservations
+                .renew(call.id, now + self.base.options.transactions.idle.min(RESERVATION_MAX));
         }
-        reservations.expire(now_ms);
+        reservations.expire(now);
     }
 
     async fn serve_locking(

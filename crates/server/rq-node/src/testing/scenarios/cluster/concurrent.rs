@@ -132,13 +132,15 @@ async fn an_id_that_another_write_has_used_is_a_conflict() {
 
 #[tokio::test(start_paused = true)]
 async fn ids_are_those_of_sqlite_once_no_transaction_has_reserved_any() {
-    let (cluster, [leader, follower, _]) = three_nodes(|_| {}).await;
+    let idle = Duration::from_secs(2);
+    let (cluster, [leader, follower, _]) =
+        three_nodes(|options| options.transactions.idle = idle).await;
     begin(&follower, &[INSERT, "ROLLBACK"]).await;
     assert_eq!(value(&leader, INSERT).await, Value::Integer(1));
     begin(&follower, &[INSERT, "DELETE FROM t", "COMMIT"]).await;
     assert_eq!(value(&leader, INSERT).await, Value::Integer(1));
     let _abandoned = begin(&follower, &[INSERT]).await;
-    leader.inner().state.engine.readers.id_reservations().expire(i64::MAX);
+    sleep(idle).await;
     assert_eq!(value(&leader, INSERT).await, Value::Integer(2));
     done(&leader, &[&format!("INSERT INTO t VALUES ({})", i64::MAX - 1)]).await;
     begin(&follower, &[INSERT, INSERT, "COMMIT"]).await;
@@ -185,12 +187,7 @@ async fn a_locking_transaction_keeps_its_floors_and_makes_statements_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_transaction_or_a_schema_change_continues_under_the_lock() {
-    let (cluster, [leader, follower, _]) = three_nodes(|options| {
-        options.budget.steps = 0;
-        options.limits.statements_max = 1000;
-        options.limits.request_bytes_max = 1 << 20;
-    })
-    .await;
+    let (cluster, [leader, follower, _]) = three_nodes(|_| {}).await;
     let slow =
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT sum(i) FROM n";
     let long = format!("SELECT 1 -- {}", "x".repeat(300_000));
