@@ -4,6 +4,8 @@
 //! dependencies between transactions without a search, as in Kingsbury and Alvaro's Elle. A history is strictly
 //! serializable if every read saw a version that existed, and the dependencies and real time together have no cycle.
 //!
+//! A row with a generated ID is a list of one element, whose key is the ID that its client was shown ([`row_key`]).
+//!
 //! A transaction that was not committed counts as one that only read: what it saw must have been consistent too.
 
 #[cfg(test)]
@@ -13,6 +15,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The lists of a database, by key.
 pub type Lists = BTreeMap<u64, Vec<u64>>;
+
+/// The key for a row of the table with this number. Such keys lie above those of ordinary lists.
+pub fn row_key(table: u64, id: u64) -> u64 {
+    ((table + 1) << 32) + id
+}
 
 /// A statement that succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]

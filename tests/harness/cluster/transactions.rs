@@ -1,5 +1,7 @@
 //! A workload of interactive transactions that append to lists and read them, checked for strict serializability.
 //!
+//! Locking and concurrent transactions are mixed, and both also insert rows with generated IDs.
+//!
 //! Its clients are careless on purpose: they stall, switch nodes, and ignore failed statements before they commit.
 
 use std::{
@@ -21,7 +23,7 @@ use super::{
 use crate::{
     Random, Request,
     linearizability::{Clock, Verdict},
-    serializability::{Access, Lists, Outcome, Transaction, check},
+    serializability::{Access, Lists, Outcome, Transaction, check, row_key},
 };
 
 /// The number of lists in use at a time. Few lists cause many conflicts.
@@ -29,6 +31,15 @@ const ACTIVE_LISTS: u64 = 6;
 
 /// The number of elements after which one list is retired and another begun, so that reads stay short.
 const ELEMENTS_PER_LIST: u64 = 100;
+
+const BEGINS: [&str; 6] =
+    ["BEGIN", "BEGIN IMMEDIATE", "BEGIN READONLY", "BEGIN", "BEGIN CONCURRENT", "BEGIN CONCURRENT"];
+
+const SCHEMA: &str = "CREATE TABLE appended(k INTEGER PRIMARY KEY, v TEXT NOT NULL);
+    CREATE TABLE generated_0(id INTEGER PRIMARY KEY, v TEXT);
+    CREATE TABLE generated_1(id INTEGER PRIMARY KEY AUTOINCREMENT, v TEXT);
+    CREATE VIEW triggering AS SELECT '' AS v;
+    CREATE TRIGGER generating INSTEAD OF INSERT ON triggering BEGIN INSERT INTO generated_0(v) VALUES(new.v); END";
 
 /// The workload; see the module documentation.
 #[derive(Debug)]
@@ -117,7 +128,7 @@ impl Transactions {
         accesses: &mut Vec<Access>,
     ) -> Result<Outcome, Abandoned> {
         let mut session = TransactionStream { workload: self, caller, stream: Stream::default() };
-        let begin = *random.pick(&["BEGIN", "BEGIN", "BEGIN IMMEDIATE", "BEGIN READONLY"]);
+        let begin = *random.pick(&BEGINS);
         session.run(begin)?.ok_or(Abandoned)?;
         for _ in 0..2 + random.below(4) {
             match random.below(40) {
@@ -134,6 +145,8 @@ impl Transactions {
                 let key = self.key(random);
                 let list = session.run(&format!("SELECT v FROM appended WHERE k = {key}"))?;
                 accesses.extend(list.map(|list| Access::Read(key, elements(&list))));
+            } else if random.below(3) == 0 {
+                accesses.extend(session.insert_row(random)?);
             } else {
                 let (append, sql) = self.append(random);
                 accesses.extend(session.run(&sql)?.map(|_| append));
@@ -172,6 +185,26 @@ impl TransactionStream<'_> {
         result
     }
 
+    /// Inserts a row with a generated ID, directly or through a trigger; `None` if that failed.
+    fn insert_row(&mut self, random: &mut Random) -> Result<Option<Access>, Abandoned> {
+        let (table, element) =
+            (random.below(2), self.workload.next.fetch_add(1, Ordering::Relaxed));
+        let id = if table == 0 && random.below(2) == 0 {
+            if self.run(&format!("INSERT INTO triggering VALUES({element})"))?.is_none() {
+                return Ok(None);
+            }
+            Some(
+                self.run(&format!("SELECT id FROM generated_0 WHERE v = {element}"))?
+                    .ok_or(Abandoned)?,
+            )
+        } else {
+            self.run(&format!("INSERT INTO generated_{table}(v) VALUES({element}) RETURNING id"))?
+        };
+        Ok(id.map(|id| {
+            Access::Append(row_key(table, id.parse().expect("the row has an ID")), element)
+        }))
+    }
+
     /// Runs a statement; `None` if it failed and the stream continues.
     fn run(&mut self, sql: &str) -> Result<Option<String>, Abandoned> {
         match self.execute(sql) {
@@ -188,7 +221,7 @@ fn elements(list: &str) -> Vec<u64> {
 
 impl Workload for Transactions {
     fn prepare(&self, caller: &mut Caller) {
-        let create = r#"["CREATE TABLE appended(k INTEGER PRIMARY KEY, v TEXT NOT NULL)"]"#;
+        let create = json!([SCHEMA]).to_string();
         call_until_done(caller, &[Request::post("/db/execute", create)]);
     }
 
@@ -203,8 +236,11 @@ impl Workload for Transactions {
     }
 
     fn read_all(&self, caller: &mut Caller) {
-        let read =
-            Request::post("/db/query?level=linearizable", r#"["SELECT k, v FROM appended"]"#);
+        let rows = [0, 1].map(|table| {
+            format!(" UNION ALL SELECT {} + id, v FROM generated_{table}", row_key(table, 0))
+        });
+        let query = format!("SELECT k, v FROM appended{}", rows.concat());
+        let read = Request::post("/db/query?level=linearizable", json!([query]).to_string());
         until_done(|| {
             let RequestOutcome::Done(response) = caller.call(&read) else { return false };
             let rows = response.json()["results"][0]["values"].take();

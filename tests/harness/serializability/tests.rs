@@ -4,7 +4,7 @@ use super::{
     Access::{self, Append, Read},
     Lists,
     Outcome::{self, Aborted, Committed, Unknown},
-    Transaction, check,
+    Transaction, check, row_key,
 };
 use crate::Random;
 
@@ -41,6 +41,20 @@ fn writes_must_match_their_outcome() {
     assert_eq!(verdict(&both(Unknown), &[1], &[2]), Ok(()));
     let twice = [concurrent(Committed, &[Append(0, 1), Append(0, 2)])];
     assert_rejected(&twice, &[2, 1], &[], "reordered");
+}
+
+#[test]
+fn a_row_must_be_stored_once_with_the_id_that_was_shown() {
+    let insert = |outcome, element| concurrent(outcome, &[Append(row_key(0, 7), element)]);
+    let stored = |ids: &[u64]| ids.iter().map(|id| (row_key(0, *id), vec![1])).collect::<Lists>();
+    for outcome in [Committed, Unknown] {
+        let history = [insert(outcome, 1), insert(Aborted, 2)];
+        assert_eq!(check(&history, &stored(&[7])), Ok(()));
+        assert!(check(&history, &stored(&[8])).is_err(), "another ID");
+        assert!(check(&history, &stored(&[7, 8])).is_err(), "a doubled commit");
+    }
+    let overwritten = [insert(Committed, 2), insert(Committed, 1)];
+    assert!(check(&overwritten, &stored(&[7])).is_err());
 }
 
 #[test]

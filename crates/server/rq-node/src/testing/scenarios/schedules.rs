@@ -107,6 +107,8 @@ impl Tally {
         self.last_resorts += other.last_resorts;
         self.terms += other.terms;
         self.transactions += other.transactions;
+        self.concurrent_commits += other.concurrent_commits;
+        self.undos += other.undos;
         self.mount_commits += other.mount_commits;
         self.batches += other.batches;
         self.fenced_hosts += other.fenced_hosts;
@@ -128,6 +130,7 @@ impl Tally {
         assert!(self.held_lanes > 0, "{self:?}");
         assert!(self.terms > self.schedules * 2, "{self:?}");
         assert!(self.transactions > self.schedules, "{self:?}");
+        assert!(self.concurrent_commits > self.schedules && self.undos > 0, "{self:?}");
         assert!(self.mount_commits > self.schedules / 2, "{self:?}");
         assert!(self.batches > self.schedules && self.fenced_hosts > 0, "{self:?}");
         assert!(self.upgrades >= self.schedules && self.last_resorts > 0, "{self:?}");

@@ -18,6 +18,7 @@ use crate::{
         schedules::{
             clients::{Directory, SharedLedger, route},
             script::of_three_with,
+            story::record_history,
         },
         seeded::Seeded,
     },
@@ -93,11 +94,7 @@ impl Operator {
 
 #[test]
 fn undos_are_whole_and_keep_later_writes_under_faults() {
-    let with_history = |options: &mut crate::Options| {
-        options.recording.history_keep = Duration::from_secs(100_000);
-        options.recording.history_bytes_max = 200_000;
-    };
-    of_three_with(with_history, &async |story| {
+    of_three_with(record_history, &async |story| {
         story
             .ask(0, "CREATE TABLE mistakes (pair, side, a, b, PRIMARY KEY (pair, side))")
             .await

@@ -116,20 +116,24 @@ pub(crate) fn start(
     })
 }
 
+/// A client that may write, and has set no options.
+pub(super) fn caller() -> Caller {
+    Caller {
+        route: route(10_000),
+        level: Level::Linearizable,
+        may_write: true,
+        begin: crate::BeginOption::AsWritten,
+        releases_lock: false,
+    }
+}
+
 async fn transaction(
     node: &Node,
     appends: &Mutex<Appends>,
     chance: &Seeded,
 ) -> Result<(), SessionError> {
     let pick = |count: usize| usize::try_from(chance.next() % count as u64).unwrap();
-    let (level, releases_lock) = (Level::Linearizable, pick(4) == 0);
-    let caller = Caller {
-        route: route(10_000),
-        level,
-        may_write: true,
-        begin: crate::BeginOption::AsWritten,
-        releases_lock,
-    };
+    let caller = Caller { releases_lock: pick(4) == 0, ..caller() };
     let mut session = Session::new(node.clone(), SessionState::default());
     let mut run = async |sql: &str| {
         if pick(16) == 0 {
@@ -142,7 +146,7 @@ async fn transaction(
         appends.last_id += 1;
         (appends.last_id, appends.visible)
     };
-    run(["BEGIN", "BEGIN IMMEDIATE"][pick(2)]).await?;
+    run(["BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT"][pick(3)]).await?;
     let tail = pair(&run(TAIL).await?[0]);
     assert!(tail.0 >= visible, "transaction {id} sees {} of {visible} rows", tail.0);
     lock(appends).tails.push(tail);

@@ -10,6 +10,7 @@
 //! - linearizable and strong reads see everything acknowledged before they began, and what earlier ones saw;
 //! - messages that arrive after an election do not renew the lease of the deposed leader ([`held_lane`]);
 //! - interactive transactions are strictly serializable ([`appends`]);
+//! - so are [`concurrent`] ones, whose rows keep the IDs that their clients were shown ([`journal`]);
 //! - mounts read nothing stale, and their commits take effect at most once ([`mounts`]);
 //! - each host of a directory continues from all acknowledged batches, and from no other state ([`hosts`]);
 //! - no entry is both applied and skipped;
@@ -21,9 +22,11 @@
 pub(crate) mod appends;
 pub(crate) mod checks;
 pub(crate) mod clients;
+pub(crate) mod concurrent;
 pub(crate) mod directories;
 pub(crate) mod held_lane;
 pub(crate) mod hosts;
+pub(crate) mod journal;
 pub(crate) mod machine;
 pub(crate) mod mounts;
 pub(crate) mod names;

@@ -8,6 +8,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use rq_sql::Statement;
 use rq_sync::lock;
 use tokio::task::JoinHandle;
 
@@ -18,6 +19,8 @@ use crate::{
         schedules::{
             appends::{self, Appends},
             clients::{self, Directory, Ledger, SharedLedger, execute, route},
+            concurrent,
+            journal::Journal,
             machine::{Life, Machine, address},
             mounts::{self, MountLedger},
             network::{FaultRates, SimulatedNetwork},
@@ -50,6 +53,7 @@ pub(crate) struct Story {
     pub(crate) release: Release,
     pub(crate) ledger: SharedLedger,
     appends: Arc<std::sync::Mutex<Appends>>,
+    pub(crate) journal: Arc<std::sync::Mutex<Journal>>,
     pub(crate) directory: Directory,
     pub(crate) history: History,
     pub(crate) reference: Reference,
@@ -90,6 +94,8 @@ pub(crate) struct Tally {
     pub(crate) last_resorts: u64,
     /// The number of interactive transactions that committed writes.
     pub(crate) transactions: u64,
+    pub(crate) concurrent_commits: u64,
+    pub(crate) undos: u64,
     pub(crate) mount_commits: u64,
     /// The number of acknowledged batches of directories, and of hosts that were fenced.
     pub(crate) batches: u64,
@@ -110,6 +116,7 @@ impl Story {
             release: Release::Current,
             ledger: Arc::new(std::sync::Mutex::new(Ledger::new(seed ^ 0x1ed))),
             appends: Arc::default(),
+            journal: Arc::default(),
             directory: Directory::default(),
             history,
             reference: Reference::new(scratch_directory()),
@@ -137,14 +144,18 @@ impl Story {
         let round_trip_ms = [0, 0, 0, 40, 160, 300][self.index_below(6)];
         self.trace.step(&format!("round-trip time: {round_trip_ms} ms"));
         self.air.set_round_trip(Duration::from_millis(round_trip_ms));
+        if self.below(2) == 0 {
+            self.adjust = record_history;
+        }
         self.found(nodes, together).await;
         let Life { node, host, .. } = self.machines[0].life.as_ref().expect("it was started");
         execute(node, host, Appends::tables(), 10_000).await.expect("the tables are created");
+        execute(node, host, concurrent::tables(), 10_000).await.expect("the tables are created");
         let mounts = [0, 2][self.index_below(2)];
         if mounts > 0 {
-            execute(node, host, MountLedger::tables(), 10_000)
-                .await
-                .expect("the tables are created");
+            let mut tables = MountLedger::tables();
+            tables.statements.push(Statement::new(concurrent::MOUNT_TRIGGER));
+            execute(node, host, tables, 10_000).await.expect("the tables are created");
         }
         let first_upgrade = self.below(ROUNDS);
         for round in 0..ROUNDS {
@@ -172,6 +183,9 @@ impl Story {
             .await
             .unwrap();
         self.tally.transactions = lock(&self.appends).check(&list);
+        concurrent::check(&self.journal, node, mounts > 0).await;
+        self.tally.concurrent_commits = lock(&self.journal).concurrent_commits;
+        self.tally.undos = lock(&self.journal).undos;
         if mounts > 0 {
             let list = crate::testing::simulator::node::values(node, mounts::LIST, Level::None)
                 .await
@@ -224,6 +238,7 @@ impl Story {
     /// Starts the clients that run interactive transactions.
     fn begin_transactions(&mut self) {
         lock(&self.appends).is_paused = false;
+        self.clients.push(concurrent::start(self, self.chance.next()));
         for _ in 0..2 {
             let seed = self.chance.next();
             self.clients.push(appends::start(&self.appends, &self.directory, &self.trace, seed));
@@ -664,4 +679,10 @@ fn joining() -> Formation {
         interval: Duration::from_millis(300),
         credentials: None,
     }
+}
+
+/// Turns the history of writes on, which undos need.
+pub(crate) fn record_history(options: &mut Options) {
+    options.recording.history_keep = Duration::from_secs(100_000);
+    options.recording.history_bytes_max = 200_000;
 }
