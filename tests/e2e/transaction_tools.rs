@@ -107,6 +107,44 @@ fn a_client_transaction_ends_by_a_conflict_an_abort_or_a_drop() {
 }
 
 #[test]
+fn the_client_the_shell_and_the_benchmark_begin_concurrent_transactions() {
+    let nodes = [Node::builder().flags(["-limit-lock-idle=10m", "-limit-lock-hold=10m"]).start()];
+    let (node, runtime) = (&nodes[0], Runtime::new().unwrap());
+    node.execute(TABLES);
+    let insert = "INSERT INTO t (n) VALUES (0) RETURNING id + 100;";
+    let begin = |sql| {
+        let mut options = TransactionOptions::default();
+        options.mode = TransactionMode::Concurrent;
+        let mut open = runtime.block_on(client(node).transaction_with(options)).unwrap();
+        runtime.block_on(run(&mut open, sql)).unwrap();
+        open
+    };
+    let inserting = begin(insert);
+    let counting = begin("UPDATE t SET n = 1 WHERE id = 1 RETURNING (SELECT count(*) FROM t)");
+
+    // After a plain BEGIN, the other write would take the ID that the shell has shown.
+    let other = format!(r#".shell curl -sf {}/db/execute -d '["{insert}"]'"#, node.http_addr());
+    let typed = [
+        ("weak> ", &*format!("BEGIN CONCURRENT; {insert}")),
+        ("tx(1)> ", &other),
+        ("tx(1)> ", "COMMIT;"),
+        ("weak> ", ".exit"),
+    ];
+    assert_in_order(&screen(node, &typed), &[" 103 │", "committed: 1 statement"]);
+    runtime.block_on(inserting.commit()).unwrap();
+    let error = runtime.block_on(counting.commit()).unwrap_err();
+    assert!(matches!(error, TransactionError::Conflict(_)), "{error:?}");
+    assert_eq!(rqsh(&nodes, &[], &format!("BEGIN CONCURRENT; {insert} COMMIT;")).0, 0);
+    assert_eq!(node.value("SELECT count(*) FROM t"), 5);
+
+    let result = data(
+        &nodes,
+        &["bench", "--concurrent", "--pause=2ms", "--warmup=0", "--duration=500ms", "--timeout=1m"],
+    );
+    assert_eq!(result["refused"], 0);
+}
+
+#[test]
 fn an_operator_lists_and_aborts_the_transactions_of_all_nodes() {
     let nodes = three(&["-limit-lock-idle=10m", "-limit-lock-hold=10m", "-limit-lock-wait=50s"]);
     nodes[0].execute(TABLES);

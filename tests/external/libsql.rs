@@ -44,6 +44,9 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::client", || javascript_application("client.ts", "@libsql/client")),
         javascript("libsql::drizzle", || javascript_application("drizzle.ts", "drizzle-orm")),
         javascript("libsql::prisma", || javascript_application("prisma.ts", "PrismaClient")),
+        javascript("libsql::concurrent_drizzle", || javascript_writers("drizzle-writers.ts")),
+        javascript("libsql::concurrent_prisma", || javascript_writers("prisma-writers.ts")),
+        python("libsql::concurrent_sqlalchemy", python_writers),
         javascript("libsql::kysely", || javascript_application("kysely.ts", "Kysely")),
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),
@@ -99,18 +102,23 @@ fn copy(name: &str, files: &[&str]) {
     }
 }
 
-/// Runs an application, and the manual's example that contains `example`.
-fn javascript_application(file: &str, example: &str) {
-    // Each test has its own directory, below the one with `node_modules`.
+/// Prepares a directory for one test of an application, below the one with `node_modules`.
+fn javascript_directory(file: &str) -> TempDir {
     let directory = TempDir::new_in(place("libsql_js")).unwrap();
     for entry in fs::read_dir(source("libsql_js")).unwrap().map(Result::unwrap) {
         if entry.file_type().unwrap().is_file() {
             fs::copy(entry.path(), directory.path().join(entry.file_name())).unwrap();
         }
     }
-    if file == "prisma.ts" {
+    if file.starts_with("prisma") {
         tool(npm().args(["run", "generate"]).current_dir(&directory)).unwrap();
     }
+    directory
+}
+
+/// Runs an application, and the manual's example that contains `example`.
+fn javascript_application(file: &str, example: &str) {
+    let directory = javascript_directory(file);
     let script = |file| {
         let mut command = Command::new(node());
         command.arg(file).current_dir(&directory);
@@ -118,6 +126,36 @@ fn javascript_application(file: &str, example: &str) {
     };
     run_across_a_failover(&mut script(file));
     run_example("ts", example, &directory.path().join("example.ts"), &mut script("example.ts"));
+}
+
+fn javascript_writers(file: &str) {
+    let directory = javascript_directory(file);
+    concurrent_writers(Command::new(node()).arg(file).current_dir(&directory));
+}
+
+fn python_writers() {
+    let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
+    concurrent_writers(python.arg("-B").arg(source("libsql_python").join("writers.py")));
+}
+
+/// Each of 16 writers creates an account, waits until all have done so, records the account's ID in
+/// a note, and adds to a counter. Transactions that held the write lock would never meet.
+fn concurrent_writers(application: &mut Command) {
+    let cluster =
+        Cluster::builder(3).flags(["-limit-lock-idle=10m", "-limit-lock-hold=10m"]).start();
+    let follower = cluster.node(cluster.a_follower());
+    follower.execute(
+        r#"["CREATE TABLE accounts (id INTEGER PRIMARY KEY AUTOINCREMENT, owner TEXT UNIQUE, balance INTEGER)",
+            "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)",
+            "INSERT INTO accounts VALUES (1, 'bank', 0)"]"#,
+    );
+    let url = format!("http://{}/begin/concurrent/", follower.http_addr());
+    let output = application.args([&url, ""]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let matching =
+        "SELECT count(*) FROM accounts JOIN notes ON text = owner || ' has ' || accounts.id";
+    assert_eq!(follower.value(matching), 16);
+    assert_eq!(follower.value("SELECT balance FROM accounts WHERE owner = 'bank'"), 16);
 }
 
 /// A migration that rebuilds a parent table keeps the rows of its child.

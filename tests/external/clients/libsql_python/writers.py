@@ -1,0 +1,47 @@
+"""Ordinary SQLAlchemy sessions, which only the URL makes concurrent; see `concurrent_writers` in `libsql.rs`."""
+
+from concurrent.futures import ThreadPoolExecutor
+from threading import Barrier
+
+from sqlalchemy import create_engine, update
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+
+from scenario import URL
+
+WRITERS = 16
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Account(Base):
+    __tablename__ = "accounts"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    owner: Mapped[str]
+    balance: Mapped[int]
+
+
+class Note(Base):
+    __tablename__ = "notes"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    text: Mapped[str]
+
+
+engine = create_engine(URL.replace("http:", "sqlite+libsql:"), pool_size=WRITERS)
+all_have_written = Barrier(WRITERS, timeout=120)
+
+
+def write(number: int) -> None:
+    """Runs one transaction, without retries."""
+    with Session(engine) as session, session.begin():
+        account = Account(owner=f"writer {number}", balance=0)
+        session.add(account)
+        session.flush()
+        all_have_written.wait()
+        session.add(Note(text=f"{account.owner} has {account.id}"))
+        session.execute(update(Account).where(Account.owner == "bank").values(balance=Account.balance + 1))
+
+
+with ThreadPoolExecutor(WRITERS) as executor:
+    list(executor.map(write, range(WRITERS)))
