@@ -19,6 +19,9 @@
 //!
 //! There is no global state, one task enforces the timeouts of all HTTP/1 requests, and nothing here interprets SQL.
 
+// Proving that a request's future is `Send` descends through all layers of a transaction.
+#![recursion_limit = "256"]
+
 mod console;
 mod handlers;
 mod limits;
