@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod arithmetic;
 mod changes;
 mod complex;
 mod cost;
