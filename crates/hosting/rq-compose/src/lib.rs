@@ -12,6 +12,8 @@
 //! [`inventory`] and [`OriginalContainers`] deal with the data and containers that exist before rq takes over. `host` runs
 //! a deployment.
 
+#![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "hosts need Linux"))]
+
 mod activation;
 mod attributes;
 mod changes;
