@@ -5128,6 +5128,8 @@ module completions {
     --queue                   # Use queued writes, which the node commits in batches; latency includes the commit
     --hrana                   # Send the requests in libSQL's remote protocol (Hrana) instead of to /db/*
     --interactive             # Run each script as an interactive transaction, with one round trip for each statement, BEGIN and COMMIT
+    --concurrent              # Begin each transaction with BEGIN CONCURRENT; a conflict counts as refused. Implies --interactive
+    --pause: string           # Wait this long after each statement of a script, as an application does. Implies --interactive
     --compare: path           # Baseline to compare with: an earlier result from -o json
     --figure: string@"nu-complete rqctl bench figure" # Metric that must not regress
     --tolerance: string       # Allowed regression, in percent
