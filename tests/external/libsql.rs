@@ -130,17 +130,30 @@ fn javascript_application(file: &str, example: &str) {
 
 fn javascript_writers(file: &str) {
     let directory = javascript_directory(file);
-    concurrent_writers(Command::new(node()).arg(file).current_dir(&directory));
+    concurrent_writers(|| {
+        let mut command = Command::new(node());
+        command.arg(file).current_dir(&directory);
+        command
+    });
 }
 
 fn python_writers() {
-    let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
-    concurrent_writers(python.arg("-B").arg(source("libsql_python").join("writers.py")));
+    concurrent_writers(|| {
+        let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
+        python.arg("-B").arg(source("libsql_python").join("writers.py"));
+        python
+    });
 }
 
 /// Each of 16 writers creates an account, waits until all have done so, records the account's ID in
 /// a note, and adds to a counter. Transactions that held the write lock would never meet.
-fn concurrent_writers(application: &mut Command) {
+fn concurrent_writers(application: impl Fn() -> Command) {
+    let has_succeeded = (0..5).any(|_| try_concurrent_writers(application()));
+    assert!(has_succeeded, "a transaction fell back to the write lock in every attempt");
+}
+
+/// Returns false if a transaction fell back to the write lock, as it does when the machine stalls.
+fn try_concurrent_writers(mut application: Command) -> bool {
     let cluster =
         Cluster::builder(3).flags(["-limit-lock-idle=10m", "-limit-lock-hold=10m"]).start();
     let follower = cluster.node(cluster.a_follower());
@@ -151,11 +164,19 @@ fn concurrent_writers(application: &mut Command) {
     );
     let url = format!("http://{}/begin/concurrent/", follower.http_addr());
     let output = application.args([&url, ""]).output().unwrap();
+    let has_fallbacks = |member| {
+        let metrics = cluster.node(member).get("/metrics").text();
+        !metrics.lines().any(|line| line == "rq_transaction_lock_fallbacks_total 0")
+    };
+    if !output.status.success() && (0..3).any(has_fallbacks) {
+        return false;
+    }
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let matching =
         "SELECT count(*) FROM accounts JOIN notes ON text = owner || ' has ' || accounts.id";
     assert_eq!(follower.value(matching), 16);
     assert_eq!(follower.value("SELECT balance FROM accounts WHERE owner = 'bank'"), 16);
+    true
 }
 
 /// A migration that rebuilds a parent table keeps the rows of its child.

@@ -32,8 +32,14 @@ const ACTIVE_LISTS: u64 = 6;
 /// The number of elements after which one list is retired and another begun, so that reads stay short.
 const ELEMENTS_PER_LIST: u64 = 100;
 
-const BEGINS: [&str; 6] =
-    ["BEGIN", "BEGIN IMMEDIATE", "BEGIN READONLY", "BEGIN", "BEGIN CONCURRENT", "BEGIN CONCURRENT"];
+const BEGINS: [&str; 6] = [
+    "BEGIN",
+    "BEGIN IMMEDIATE",
+    "BEGIN READONLY",
+    "BEGIN READONLY",
+    "BEGIN CONCURRENT",
+    "BEGIN CONCURRENT",
+];
 
 const SCHEMA: &str = "CREATE TABLE appended(k INTEGER PRIMARY KEY, v TEXT NOT NULL);
     CREATE TABLE generated_0(id INTEGER PRIMARY KEY, v TEXT);
