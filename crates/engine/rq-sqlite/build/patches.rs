@@ -7,8 +7,12 @@ use crate::charges;
 /// Statements that are inserted at the start of a function.
 const PROLOGUES: &[(&str, &str)] = &[
     // Recursion. One unit of depth is a few hundred bytes of stack.
-    ("sqlite3_step", "RQ_NEST(8);"),
-    ("sqlite3RunParser", "RQ_NEST(16); rq_meter.scope.is_parsing = 1;"),
+    ("sqlite3_step", "RQ_NEST(8); rq_meter.scope.is_compiling = 0;"),
+    (
+        "sqlite3RunParser",
+        "RQ_NEST(16); rq_meter.scope.is_parsing = rq_meter.scope.is_compiling = 1;",
+    ),
+    ("sqlite3SelectPrep", "RQ_NEST(0); rq_meter.scope.is_compiling = 1;"),
     ("codeRowTrigger", "RQ_NEST(4);"),
     ("sqlite3Select", "RQ_NEST(3);"),
     ("sqlite3WalkSelect", "RQ_NEST(2); RQ_WORK(8);"),

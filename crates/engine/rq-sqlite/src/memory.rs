@@ -17,7 +17,7 @@
 //!   Where the entry's limit is the lower one, it is charged for those of its own allocations that it holds.
 //! - While it runs, it is charged for the values it holds that are larger than a page. This excludes the page cache.
 //!   The cache's hash tables may be large too, but SQLite marks those allocations as optional (*benign*), and they are
-//!   not charged either.
+//!   not charged either. From rules 8 on, a statement that runs the compiler is charged for that too.
 
 #![expect(unsafe_code, reason = "replaces SQLite's allocator by one that counts")]
 
@@ -38,6 +38,8 @@ use crate::{
     error::SqliteError,
     large_blocks::release_if_large,
     large_writes::{self, LargeWrite, available_to_reads},
+    meter,
+    statement::complexity::ALLOCATION_OVERHEAD_BYTES,
 };
 
 /// An upper bound on the page cache's overhead for each page, in bytes.
@@ -167,12 +169,19 @@ impl Account {
         });
         Self(())
     }
+
+    /// Makes an account of [`Charge::Values`] count the compiler's small allocations too.
+    pub(crate) fn with_compiler(self, counts_compiler: bool) -> Self {
+        LEDGER.with(|ledger| ledger.counts_compiler.set(counts_compiler));
+        self
+    }
 }
 
 impl Drop for Account {
     fn drop(&mut self) {
         LEDGER.with(|ledger| {
             ledger.charge.set(None);
+            ledger.counts_compiler.set(false);
             if ledger.has_values.take() {
                 VALUES.with_borrow_mut(BTreeSet::clear);
             }
@@ -288,6 +297,8 @@ struct Ledger {
     has_values: Cell<bool>,
     /// Whether the current allocation is optional for SQLite.
     is_benign: Cell<bool>,
+    /// See [`Account::with_compiler`].
+    counts_compiler: Cell<bool>,
 }
 
 impl Ledger {
@@ -301,7 +312,14 @@ impl Ledger {
             has_refused: Cell::new(false),
             has_values: Cell::new(false),
             is_benign: Cell::new(false),
+            counts_compiler: Cell::new(false),
         }
+    }
+
+    /// Whether an account of [`Charge::Values`] is charged for a new allocation.
+    fn counts_value(&self, bytes: usize, large: usize) -> bool {
+        (bytes >= large || (self.counts_compiler.get() && meter::is_compiling()))
+            && !self.is_benign.get()
     }
 
     /// Charges an allocation that grows or shrinks from `old` to `new` bytes; false if it is refused.
@@ -442,14 +460,15 @@ unsafe extern "C" fn count_resize(memory: *mut c_void, bytes: c_int) -> *mut c_v
 /// # Safety
 /// `memory` is null or was allocated by SQLite's allocator.
 unsafe fn charged_size(original: &OriginalAllocator, memory: *mut c_void) -> c_int {
-    let charge = LEDGER.with(|ledger| ledger.charge.get());
+    let (charge, counts_compiler) =
+        LEDGER.with(|ledger| (ledger.charge.get(), ledger.counts_compiler.get()));
     if memory.is_null() || charge.is_none() {
         return 0;
     }
     // SAFETY: `memory` comes from SQLite's allocator.
     let size = unsafe { (original.size)(memory) };
     match charge {
-        Some(Charge::Values { large, .. }) if bytes_of(size) < large => 0,
+        Some(Charge::Values { large, .. }) if bytes_of(size) < large && !counts_compiler => 0,
         Some(Charge::Values { .. }) => {
             let is_charged = VALUES.with_borrow_mut(|values| values.remove(&memory.addr()));
             if is_charged { size } else { 0 }
@@ -462,8 +481,8 @@ unsafe fn charged_size(original: &OriginalAllocator, memory: *mut c_void) -> c_i
 fn record_large_value(memory: *mut c_void, bytes: c_int) {
     if !memory.is_null()
         && let Some(Charge::Values { large, .. }) = LEDGER.with(|ledger| ledger.charge.get())
-        && bytes_of(bytes) >= large
-        && !LEDGER.with(|ledger| ledger.is_benign.get())
+        && bytes > 0
+        && LEDGER.with(|ledger| ledger.counts_value(bytes_of(bytes), large))
     {
         VALUES.with_borrow_mut(|values| values.insert(memory.addr()));
         LEDGER.with(|ledger| ledger.has_values.set(true));
@@ -475,7 +494,9 @@ fn charge(old: c_int, new: c_int) -> bool {
     LEDGER.with(|ledger| match ledger.charge.get() {
         None => true,
         Some(charge @ Charge::Values { large, overhead, .. }) => {
-            let is_counted = bytes_of(new) >= large && !ledger.is_benign.get();
+            let is_counted = ledger.counts_value(bytes_of(new), large);
+            let overhead =
+                if ledger.counts_compiler.get() { ALLOCATION_OVERHEAD_BYTES } else { overhead };
             let cost = |size| if size > 0 { bytes_of(size) + overhead } else { 0 };
             ledger.charge(charge, cost(old), if is_counted { cost(new) } else { 0 })
         }

@@ -23,6 +23,7 @@ unsafe extern "C" {
     safe fn rq_set_meter(rules: u32, slack: i64) -> u32;
     safe fn rq_metered_work() -> i64;
     safe fn rq_meter_has_stopped() -> c_int;
+    safe fn rq_is_compiling() -> c_int;
     fn rq_reset_views(database: *mut ffi::sqlite3);
 }
 
@@ -42,10 +43,7 @@ impl Meter {
     pub(crate) fn start(writer: &Connection, rules: u32, slack: u64) -> Self {
         // A view whose columns are cached needs less depth, work and memory, and the cache differs between nodes.
         if rules >= RULES_5 {
-            // SAFETY: the handle is used only for the next call while the connection is borrowed.
-            let database = unsafe { writer.handle() };
-            // SAFETY: the connection is alive and used by this thread. Only the compiler reads the columns of views.
-            unsafe { rq_reset_views(database) };
+            reset_views(writer);
         }
         Self { rules, outer_rules: rq_set_meter(rules, slack.cast_signed()) }
     }
@@ -65,4 +63,17 @@ impl Drop for Meter {
 /// Whether a limit stopped this thread's last call into SQLite.
 pub(crate) fn has_stopped() -> bool {
     rq_meter_has_stopped() != 0
+}
+
+/// Whether this thread is inside SQLite's compiler, other than to load the schema.
+pub(crate) fn is_compiling() -> bool {
+    rq_is_compiling() != 0
+}
+
+/// Frees the cached columns of all views, which can be far larger than their definitions.
+pub(crate) fn reset_views(connection: &Connection) {
+    // SAFETY: the handle is used only for the next call while the connection is borrowed.
+    let database = unsafe { connection.handle() };
+    // SAFETY: the connection is alive and used by this thread. Only the compiler reads the columns of views.
+    unsafe { rq_reset_views(database) };
 }

@@ -14,6 +14,7 @@
 typedef struct {
   int depth;
   int is_parsing;
+  int is_compiling; /* Unlike is_parsing, not set in a statement that the compiler runs */
 } RqScope;
 
 typedef struct {

@@ -51,6 +51,11 @@ int rq_meter_has_stopped(void){
   return rq_meter.has_stopped;
 }
 
+/* Whether this thread is compiling anything but the definitions of the schema. */
+int rq_is_compiling(void){
+  return rq_meter.scope.is_compiling && !rq_meter.is_unlimited;
+}
+
 /* Returns and clears rq_needs_rollback. */
 int rq_take_needs_rollback(void){
   int needs_rollback = rq_needs_rollback;

@@ -387,7 +387,8 @@ impl<'a> Execution<'a> {
         }
         if statement.facts.reads_column_names
             && !prepared.is_read_only()
-            && let Some(view) = column_names::view_with_random_name(self.session.connection())?
+            && let Some(view) =
+                self.session.view_with_random_name(&statement.facts, self.values_memory)?
         {
             return Ok(Err(column_names::random_names_in_view_error(&view)));
         }
@@ -545,8 +546,10 @@ impl<'a> Execution<'a> {
         let changes_before = self.session.connection().total_changes();
         // Charged in pages of the default size, regardless of the database's page size.
         let spill = Allowance::of(budget.pages.saturating_mul(SPILL_PAGE_BYTES));
-        let charge = self.session.values_charge(self.values_memory);
-        let guards = (self.session.make_random_deterministic(), memory::Account::open(charge));
+        let guards = (
+            self.session.make_random_deterministic(),
+            self.session.open_account(facts, self.values_memory),
+        );
         let meter = Meter::start(self.session.connection(), self.session.rules(), 0);
         let collected = self
             .session

@@ -525,6 +525,7 @@ impl Drop for PooledConnection<'_> {
     fn drop(&mut self) {
         let Some(mut reader) = self.reader.take() else { return };
         let control = Arc::clone(&reader.control);
+        crate::meter::reset_views(&reader.connection);
         let is_reset = match self.snapshot {
             Some(_) => !control.is_revoked() && !reader.connection.is_autocommit(),
             None => reader.reset(),

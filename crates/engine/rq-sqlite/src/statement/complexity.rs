@@ -27,7 +27,7 @@ const COMPILE_BYTES_FOR_SQL_MAX: u64 = 896 << 20;
 const COMPILE_BYTES_MIN: u64 = 64 << 20;
 
 /// What an allocation costs beyond its size. A list of values consists of very small allocations.
-const ALLOCATION_OVERHEAD_BYTES: usize = 64;
+pub(crate) const ALLOCATION_OVERHEAD_BYTES: usize = 64;
 
 /// The memory that the writer's compiler may request.
 #[derive(Clone, Copy, Debug)]

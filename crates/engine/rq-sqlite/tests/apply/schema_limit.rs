@@ -96,3 +96,21 @@ fn the_commit_of_a_mount_cannot_exceed_the_limit() {
         engine.execute(&["INSERT INTO t SELECT * FROM first"]);
     }
 }
+
+#[test]
+fn a_running_statement_is_charged_for_the_views_that_it_expands() {
+    let mut engine = Engine::new();
+    let columns: Vec<_> = (0..20).map(|number| format!("c{number}{}", "x".repeat(4000))).collect();
+    let mut schema = vec![format!("CREATE TABLE t (n); CREATE TABLE wide ({})", columns.join(","))];
+    schema.extend((0..150).map(|number| format!("CREATE VIEW v{number} AS SELECT * FROM wide")));
+    engine.apply(&Item::requests(vec![execute(&[&schema.join(";")])]));
+    for source in ["pragma_table_list", "pragma_table_info('t')"] {
+        for (memory, is_refused) in [(MEMORY, true), (0, false)] {
+            let sql = format!("INSERT INTO t SELECT count(*) FROM {source}");
+            let mut item = Item::requests(vec![execute(&[&sql])]);
+            item.settings.budget.memory = memory;
+            let applied = format!("{:?}", engine.apply(&item));
+            assert_eq!(applied.contains("out of memory"), is_refused, "{sql}: {applied}");
+        }
+    }
+}

@@ -11,14 +11,15 @@ use crate::{
     apply::budget::STEP_QUANTUM,
     apply::facts::{Pragma, Schema, StatementFacts},
     apply::statements::{ClientStatement, CompileError},
-    apply::virtual_tables,
+    apply::{column_names, virtual_tables},
     cost,
     error::SqliteError,
     functions::ChargedPatterns,
     hooks, ids,
-    memory::{self, Charge},
+    memory::{self, Account, Charge},
+    meter,
     prng::DeterministicRandom,
-    rules::RULES_6,
+    rules::{RULES_6, RULES_8},
     statement::complexity::CompileLimit,
     statement::prepared::PreparedStatement,
     statement::text::SqlText,
@@ -129,9 +130,27 @@ impl WriterConnection {
         Ok(())
     }
 
-    /// How a running statement is charged for memory, up to `max_bytes` bytes.
-    pub(crate) fn values_charge(&self, max_bytes: u64) -> Charge {
-        Charge::values(self.page_size as usize, max_bytes)
+    /// Charges a running statement for memory, up to `max_bytes` bytes.
+    pub(crate) fn open_account(&self, facts: &StatementFacts, max_bytes: u64) -> Account {
+        // The tables of PRAGMAs and ALTER TABLE expand views while they run.
+        let compiles = facts.uses_virtual_tables || facts.alters;
+        Account::open(Charge::values(self.page_size as usize, max_bytes))
+            .with_compiler(compiles && self.rules >= RULES_8)
+    }
+
+    /// Calls [`column_names::view_with_random_name`] within the memory limit of a statement.
+    pub(crate) fn view_with_random_name(
+        &self,
+        facts: &StatementFacts,
+        max_bytes: u64,
+    ) -> Result<Option<String>, SqliteError> {
+        if self.rules < RULES_8 {
+            return column_names::view_with_random_name(&self.connection);
+        }
+        meter::reset_views(&self.connection);
+        let _account = self.open_account(facts, max_bytes);
+        let view = column_names::view_with_random_name(&self.connection);
+        if memory::has_refused() { Err(memory::refused()) } else { view }
     }
 
     /// Makes SQLite's internal random numbers depend only on the entry, until the returned guard is dropped.
