@@ -19,6 +19,10 @@ use crate::{
     transcript::Transcript,
 };
 
+/// A group takes no further member once its statements have this cost, which is that of storing
+/// 8 MiB. Short statements can change large rows, and change capture has a limit for each entry.
+const GROUP_COST_MAX: u64 = 64 << 20;
+
 /// The result of validating one member of a group.
 #[derive(Debug)]
 pub enum GroupVerdict {
@@ -33,7 +37,7 @@ pub enum GroupVerdict {
 impl Writer {
     /// Validates transcripts in order, each within `steps_max` VM steps. The database is unchanged.
     ///
-    /// A member that ends the writer's transaction ends the group, and the members after it get no
+    /// If the group is full, or a member ends the writer's transaction, the later members get no
     /// verdict. Only the floors of the transcripts are changed.
     ///
     /// # Errors
@@ -71,6 +75,9 @@ impl Writer {
             if ends_group {
                 self.session.abandon()?;
                 return Ok(verdicts);
+            }
+            if self.session.entry_cost >= GROUP_COST_MAX {
+                break;
             }
         }
         if let Some(GroupVerdict::Accepted(last)) = verdicts.last() {

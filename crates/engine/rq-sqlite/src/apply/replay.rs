@@ -97,9 +97,12 @@ pub(super) fn replay(
             return Err(mismatch(ConflictKind::Result));
         }
         match (record.rowid, rowid(&result)) {
-            // An upsert has become an update.
-            (Some(_), None) => return Err(mismatch(ConflictKind::Result)),
-            (Some(old), Some(new)) if old != new => {
+            // An upsert has become an update. That only moves a hidden rowid, so concurrent
+            // transactions can add to a counter that does not exist yet.
+            (Some(_), None) if !transcript.reserves_ids || !execution.inserts_hidden_rowid(sql) => {
+                return Err(mismatch(ConflictKind::Result));
+            }
+            (Some(old), new) if Some(old) != new => {
                 if record.step.uses_rowids() || !execution.inserts_hidden_rowid(sql) {
                     return Err(mismatch(ConflictKind::Rowid));
                 }

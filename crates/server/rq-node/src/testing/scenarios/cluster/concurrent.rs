@@ -251,3 +251,27 @@ async fn a_transaction_takes_the_lock_until_all_members_know_groups() {
         cluster.close().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn upserts_of_a_new_counter_conflict_only_if_they_have_shown_an_id() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    for (id, codes, sum) in [("id", [0, 0], 2), ("id INTEGER PRIMARY KEY", [0, BUSY_SNAPSHOT], 1)] {
+        done(&leader, &[&format!("DROP TABLE t; CREATE TABLE t ({id}, name UNIQUE, n)")]).await;
+        let add = "INSERT INTO t (name, n) VALUES ('a', 1) ON CONFLICT DO UPDATE SET n = n + 1";
+        let mut clients = [begin(&leader, &[add]).await, begin(&leader, &[add]).await];
+        assert_eq!(commit_together(&leader, &mut clients).await, codes);
+        assert_eq!(value(&leader, "SELECT n FROM t").await, Value::Integer(sum));
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_stores_much_ends_its_group() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    let large = "INSERT INTO other VALUES (hex(zeroblob(5000000)))";
+    let mut clients = [begin(&leader, &[large]).await, begin(&leader, &[INSERT]).await];
+    let scope = ClientScope::new(Some(Origin::default()));
+    assert_eq!(scope.run(commit_together(&leader, &mut clients)).await, [0; 2]);
+    assert_ne!(scope.writes()[0].index, scope.writes()[1].index);
+    cluster.close().await;
+}
