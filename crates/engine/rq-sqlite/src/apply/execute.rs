@@ -546,15 +546,13 @@ impl<'a> Execution<'a> {
         let changes_before = self.session.connection().total_changes();
         // Charged in pages of the default size, regardless of the database's page size.
         let spill = Allowance::of(budget.pages.saturating_mul(SPILL_PAGE_BYTES));
-        let guards = (
-            self.session.make_random_deterministic(),
-            self.session.open_account(facts, self.values_memory),
-        );
+        let random = self.session.make_random_deterministic();
+        let account = self.session.open_account(facts, self.values_memory);
         let meter = Meter::start(self.session.connection(), self.session.rules(), 0);
         let collected = self
             .session
             .with_ids(facts, || collect(prepared, step_mode, self.collector.as_deref_mut()));
-        drop((spill, guards, meter));
+        drop((spill, random, account, meter));
         self.has_partial_changes =
             collected.as_ref().is_err_and(|error| prepared.may_leave_partial_changes(error));
         let is_undone =

@@ -230,8 +230,8 @@ impl Writer {
         self.applied
     }
 
-    /// What the last entry was charged for the work within its steps, which must be equal on all nodes.
-    #[cfg(feature = "testing")]
+    /// What the last entry or dry run was charged for the work within its steps. An entry has the
+    /// same cost on all nodes.
     pub fn last_cost(&self) -> u64 {
         self.session.entry_cost
     }

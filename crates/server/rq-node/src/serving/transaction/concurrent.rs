@@ -24,8 +24,12 @@ use crate::Error;
 /// A transaction whose statements need more VM steps together continues under the write lock.
 pub(super) const STEPS_MAX: u64 = 250_000;
 
-/// A call that occupies the writer for this long is preempted, because single steps can be slow.
-const TIME_MAX: Duration = Duration::from_millis(100);
+/// The same limit for the work within steps. This is the cost of storing 8 MiB.
+const COST_MAX: u64 = 64 << 20;
+
+/// A call that occupies the writer for this long is preempted. A lower limit would send
+/// transactions to the lock whenever the machine is busy.
+const TIME_MAX: Duration = Duration::from_millis(500);
 
 /// How many calls may be queued for the writer, where they delay the next entry.
 pub(crate) const QUEUED_CALLS_MAX: usize = 4;
@@ -83,7 +87,12 @@ impl Transactions {
                 return Ok(WriterOutcome::NeedsTurn);
             }
             start.get_or_init(Instant::now);
-            writer.with_step_allowance(STEPS_MAX, |writer| advance(writer, call, &context))
+            let outcome =
+                writer.with_step_allowance(STEPS_MAX, |writer| advance(writer, call, &context))?;
+            if matches!(outcome, WriterOutcome::Reply(_)) && writer.last_cost() > COST_MAX {
+                return Err(DryRunError::Yielded);
+            }
+            Ok(outcome)
         };
         let preemption = async {
             while started_at.get().is_none_or(|start| start.elapsed() < TIME_MAX) {

@@ -191,7 +191,14 @@ async fn a_large_transaction_or_a_schema_change_continues_under_the_lock() {
     let slow =
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT sum(i) FROM n";
     let long = format!("SELECT 1 -- {}", "x".repeat(300_000));
-    let causes = [vec!["CREATE TABLE new (a)"], vec!["SELECT 1"; 100], vec![slow], vec![&long]];
+    let costly = "INSERT INTO other VALUES (hex(zeroblob(5000000)))";
+    let causes = [
+        vec!["CREATE TABLE new (a)"],
+        vec!["SELECT 1"; 100],
+        vec![slow],
+        vec![costly],
+        vec![&long],
+    ];
     for (number, statements) in (1..).zip(causes) {
         let mut client = begin(&follower, &[INSERT]).await;
         let mut other = begin(&leader, &[INSERT]).await;
@@ -201,7 +208,7 @@ async fn a_large_transaction_or_a_schema_change_continues_under_the_lock() {
         client.run(&[INSERT, "COMMIT"]).await;
         other.run(&["COMMIT"]).await;
     }
-    assert_eq!(count(&follower, Level::Linearizable).await, Ok(12));
+    assert_eq!(count(&follower, Level::Linearizable).await, Ok(15));
     cluster.close().await;
 }
 
@@ -266,12 +273,13 @@ async fn upserts_of_a_new_counter_conflict_only_if_they_have_shown_an_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_stores_much_ends_its_group() {
+async fn members_that_store_much_end_their_group() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
-    let large = "INSERT INTO other VALUES (hex(zeroblob(5000000)))";
-    let mut clients = [begin(&leader, &[large]).await, begin(&leader, &[INSERT]).await];
+    let large = "INSERT INTO other VALUES (hex(zeroblob(1500000)))";
+    let mut clients = join_all((0..4).map(async |_| begin(&leader, &[large]).await)).await;
     let scope = ClientScope::new(Some(Origin::default()));
-    assert_eq!(scope.run(commit_together(&leader, &mut clients)).await, [0; 2]);
-    assert_ne!(scope.writes()[0].index, scope.writes()[1].index);
+    assert_eq!(scope.run(commit_together(&leader, &mut clients)).await, [0; 4]);
+    assert_ne!(scope.writes()[0].index, scope.writes()[3].index);
+    assert_eq!(leader.transaction_counters().lock_fallbacks.get(), 0);
     cluster.close().await;
 }
