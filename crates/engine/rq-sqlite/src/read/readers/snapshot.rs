@@ -29,9 +29,6 @@ use crate::{
     vfs::Vfs,
 };
 
-/// How many connections without a snapshot are kept for later transactions.
-const SPARE_MAX: usize = 8;
-
 /// One state of the database, for the reads of a transaction.
 #[derive(Debug)]
 pub struct Snapshot {
@@ -247,8 +244,9 @@ impl Drop for Snapshot {
         else {
             return;
         };
-        let spare_max = SPARE_MAX.min(self.readers.pool.schema_gauge.affordable_readers() / 2);
-        if reader.reset() && state.parked.spare.len() < spare_max {
+        let pool = &self.readers.pool;
+        let limit = pool.snapshots_max.min(pool.schema_gauge.affordable_readers());
+        if reader.reset() && state.parked.spare.len() + state.parked.snapshots.len() < limit {
             state.parked.spare.push((Instant::now(), reader));
         }
     }
