@@ -3,7 +3,7 @@
 //! Execution is deterministic, so a transcript can be run again on a later state of the database. If all digests are
 //! equal, the client cannot tell the difference, and the transaction continues there. This is called *revalidation*.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rq_sql::{
     Column, End, Outcome, ResultSink, Rows, SinkError, Value, ValueRef,
@@ -35,7 +35,8 @@ pub struct Transcript {
     pub reserves_ids: bool,
     /// The floors with which the statements last ran. Lowering them would change generated IDs.
     pub floors: Vec<IdFloor>,
-    steps: Vec<RecordedStep>,
+    /// Shared, because every call of a concurrent transaction passes its transcript on.
+    steps: Arc<Vec<RecordedStep>>,
     fingerprint: u64,
 }
 
@@ -61,7 +62,7 @@ impl Transcript {
             hides_rowids,
             reserves_ids: false,
             floors: Vec::new(),
-            steps: Vec::new(),
+            steps: Arc::default(),
             fingerprint: id,
         }
     }
@@ -71,7 +72,7 @@ impl Transcript {
         let (seed, _) = recorded.step.seed.as_chunks::<8>();
         let parts = seed.iter().map(|half| u64::from_le_bytes(*half)).chain(recorded.digest);
         self.fingerprint = parts.fold(self.fingerprint, |sum, part| mix(sum ^ part));
-        self.steps.push(recorded);
+        Arc::make_mut(&mut self.steps).push(recorded);
     }
 
     /// The statements, in order.
