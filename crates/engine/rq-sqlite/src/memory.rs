@@ -39,11 +39,13 @@ use crate::{
     large_blocks::release_if_large,
     large_writes::{self, LargeWrite, available_to_reads},
     meter,
-    statement::complexity::ALLOCATION_OVERHEAD_BYTES,
 };
 
 /// An upper bound on the page cache's overhead for each page, in bytes.
 const PAGE_OVERHEAD_BYTES: usize = 4096;
+
+/// What an allocation costs beyond its size. A list of values consists of very small allocations.
+pub(crate) const ALLOCATION_OVERHEAD_BYTES: usize = 64;
 
 /// The default limit, in bytes, for the large values that a running statement of the writer holds together: eight of
 /// the longest values. An entry may set a lower one.

@@ -5,7 +5,7 @@ use rusqlite::ffi;
 
 use crate::{
     error::SqliteError,
-    memory::{Charge, DEFAULT_MEMORY},
+    memory::{ALLOCATION_OVERHEAD_BYTES, Charge, DEFAULT_MEMORY},
     rules::RULES_8,
     statement::text::SqlText,
 };
@@ -25,9 +25,6 @@ const COMPILE_BYTES_FOR_SQL_MAX: u64 = 896 << 20;
 /// The least that an entry's limit leaves to the compiler. A cached statement is not charged, and
 /// needs far less.
 const COMPILE_BYTES_MIN: u64 = 64 << 20;
-
-/// What an allocation costs beyond its size. A list of values consists of very small allocations.
-pub(crate) const ALLOCATION_OVERHEAD_BYTES: usize = 64;
 
 /// The memory that the writer's compiler may request.
 #[derive(Clone, Copy, Debug)]
