@@ -53,7 +53,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("rq-history", &["rq-sql"]),
     ("rq-sqlite", &["rq-history", "rq-sql", "rq-text", "rq-sqlite-source"]),
     ("rq-sqlite-source", &[]),
-    ("rq-transport", &["rq-resolver", "rq-security"]),
+    ("rq-transport", &["rq-resolver", "rq-security", "rq-text"]),
     (
         "rq-node",
         &[

@@ -68,7 +68,9 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
         }
         Command::Transaction(command) => transaction::run(context, &command).await,
         Command::History(args) => history::run(context, &args).await,
-        Command::Undo(args) => history::undo(context, &args).await.map(drop),
+        Command::Undo(args) => {
+            history::undo(context, &args).await.map(drop).map_err(|error| error.failure)
+        }
         Command::Diff(args) => diff::run(context, &args).await,
         Command::Rehearse(args) => Box::pin(rehearse::run(context, &args)).await,
         Command::Top { once } => Box::pin(top::run(context, once)).await,

@@ -65,15 +65,18 @@ pub(super) fn undo(shell: &mut Shell, arguments: &Arguments<'_>) -> Result<(), F
     }
     let is_dry_run = flags.dry_run;
     let mut outcome = UndoOutcome::Refused;
+    let mut is_irreversible = false;
     let mut result = execute(shell, flags, Effect::Changes, async |context| {
-        outcome = history::undo(context, &args).await?;
+        let result = history::undo(context, &args).await;
+        is_irreversible = result.as_ref().is_err_and(|error| error.is_irreversible);
+        outcome = result.map_err(|error| error.failure)?;
         Ok(())
     });
     // The next `.undo` reverts the write before, and not this undo.
     shell.connection.client().take_write_ids();
     if let Err(failure) = &mut result
         && undoes_last
-        && failure.message.contains("cannot be undone")
+        && is_irreversible
     {
         failure
             .message

@@ -31,5 +31,6 @@ pub mod status;
 
 pub mod abort_notice;
 pub mod error;
+pub mod messages;
 
 pub use rq_text::duration;

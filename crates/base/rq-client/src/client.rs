@@ -11,12 +11,12 @@ use std::{
 use reqwest::{Method, StatusCode, redirect};
 use rq_api::{
     bodies::{MemberId, OpenTransactions, Reaped},
+    messages::Removal,
     nodes::{self, Contact, Node},
     params::{NodesVersion, Params},
     paths,
     results::Received,
     statement,
-    status::REMOVED,
 };
 use rq_security::CertificateFacts;
 use rq_sql::Statement;
@@ -394,7 +394,7 @@ impl Client {
     async fn was_removed(&self, timeout: Duration) -> bool {
         let params = Params { timeout: timeout.into(), ..Params::default() };
         let readiness = self.is_ready(&params).await;
-        readiness.is_ok_and(|it| it.checks.last().is_some_and(|check| check.contains(REMOVED)))
+        readiness.is_ok_and(|it| it.checks.last().is_some_and(|check| Removal::matches(check)))
     }
 
     /// Returns the leader.

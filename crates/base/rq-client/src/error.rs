@@ -122,6 +122,18 @@ pub struct Miss {
     pub reason: String,
 }
 
+/// The reason of a [`Miss`] whose host has a certificate that no trusted CA has signed.
+#[derive(Debug, thiserror::Error)]
+#[error("its certificate is not signed by a trusted CA; specify the CA certificate file")]
+pub(crate) struct UntrustedCertificate;
+
+impl Miss {
+    /// Whether no trusted CA has signed the host's certificate.
+    pub fn is_untrusted(&self) -> bool {
+        self.reason.contains(&UntrustedCertificate.to_string())
+    }
+}
+
 impl Error {
     /// Whether the failed call may have had an effect.
     pub fn outcome(&self) -> Outcome {
@@ -182,4 +194,16 @@ fn unauthorized(host: &str, user: Option<&str>) -> String {
 /// Formats a timeout for a message.
 pub(crate) fn seconds(limit: Duration) -> String {
     format!("{} s", limit.as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_untrusted_certificate_is_recognized() {
+        let miss = |reason| Miss { host: "db1:4001".to_owned(), reason };
+        assert!(miss(UntrustedCertificate.to_string()).is_untrusted());
+        assert!(!miss("it requires a client certificate".to_owned()).is_untrusted());
+    }
 }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Effect, Error, Host, Request, Response, Upload,
     client::Client,
-    error::seconds,
+    error::{UntrustedCertificate, seconds},
     options::Deadline,
     request::{Progress, Sending},
 };
@@ -190,22 +190,24 @@ fn classify(client: &Client, url: &Url, error: &reqwest::Error, progress: &Progr
     if !error.is_connect() {
         return Failure::Lost(last);
     }
+    let is_closed = causes(error)
+        .filter_map(<dyn StdError>::downcast_ref::<io::Error>)
+        .any(|cause| cause.kind() == io::ErrorKind::UnexpectedEof);
     Failure::NotDone(match tls {
         Some(TlsError::InvalidMessage(_)) => "it does not use TLS; use http://".to_owned(),
         Some(TlsError::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            "its certificate is not signed by a trusted CA; specify the CA certificate file"
-                .to_owned()
+            UntrustedCertificate.to_string()
         }
-        Some(TlsError::InvalidCertificate(CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. })) => format!("{last}; also check this machine's clock"),
-// A self-signed certificate.
-        Some(TlsError::InvalidCertificate(CertificateError::Other(other)))
-            if format!("{other:?}").contains("CaUsedAsEndEntity") =>
-        {
-            "its certificate is not signed by a trusted CA; specify the CA certificate file, or the certificate itself"
-                .to_owned()
+        Some(TlsError::InvalidCertificate(
+            CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. },
+        )) => format!("{last}; also check this machine's clock"),
+        // A self-signed certificate.
+        Some(TlsError::InvalidCertificate(reason)) if rq_security::is_ca_certificate(reason) => {
+            format!("{UntrustedCertificate}, or the certificate itself")
         }
-        None if last == "tls handshake eof" => {
-            "it closed the connection during the TLS handshake; if it does not use TLS, use http://".to_owned()
+        None if is_closed => {
+            "it closed the connection during the TLS handshake; if it does not use TLS, use http://"
+                .to_owned()
         }
         None if error.is_timeout() => {
             format!("no connection within {}", seconds(client.options.limits.connect))

@@ -8,7 +8,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::{Either, select};
 use reqwest::StatusCode;
-use rq_api::{error::RELAY_FAILURE, headers, paths};
+use rq_api::{headers, messages::RelayFailure, paths};
 use rq_sync::lock;
 use tokio::{sync::OnceCell, time::timeout};
 
@@ -146,7 +146,7 @@ impl Recipient {
                 // Status 503 can come from the member, or from a node that has found the member unavailable.
                 let has_relayed = matches!(
                     &error,
-                    Error::Refused { message, .. } if message.starts_with(RELAY_FAILURE)
+                    Error::Refused { message, .. } if RelayFailure::matches(message)
                 );
                 Err(ProbeFailure { error, may_be_member: !(is_other_node || has_relayed) })
             }

@@ -5,13 +5,11 @@ use rq_api::{
     nodes::{Contact, Node},
     status::{Archive, Release, Status},
 };
+use rq_text::peer::PeerErrorKind;
 
 use serde_json::{Value, json};
 
 use crate::{Impairment, ImpairmentKind};
-
-/// The error text by which a node reports that a member belongs to another cluster.
-const FOREIGN_CLUSTER: &str = " answers as a node of cluster ";
 
 /// The members of a cluster.
 #[derive(Clone, Debug)]
@@ -255,7 +253,12 @@ impl Member {
 
     /// Whether it belongs to another cluster, after a recovery or a fresh start on its own.
     pub fn is_in_other_cluster(&self) -> bool {
-        matches!(&self.node.contact, Contact::Failed { error } if error.contains(FOREIGN_CLUSTER))
+        self.has_contact_error(PeerErrorKind::OtherCluster)
+    }
+
+    /// Whether the cluster cannot reach the member because of this kind of error.
+    pub(crate) fn has_contact_error(&self, kind: PeerErrorKind) -> bool {
+        matches!(&self.node.contact, Contact::Failed { error } if kind.is_in(error))
     }
 
     /// Its details as JSON.

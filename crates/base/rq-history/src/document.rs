@@ -303,6 +303,19 @@ impl Refusal {
         format!("{subject}{}it {obstacle}", Self::BEFORE_CAUSE)
     }
 
+    /// The message for writes that are only a part of a table's rebuild.
+    pub(crate) fn describe_partial_rebuild(table: &str, writes: &str) -> String {
+        format!(
+            "a part of a completed rebuild cannot be undone: the rebuild of {table} consists of \
+             the writes {writes}"
+        )
+    }
+
+    /// Whether the obstacle is in the chosen writes, and not in the other options of the request.
+    pub fn is_irreversible(&self) -> bool {
+        self.message.contains("cannot be undone")
+    }
+
     /// The message without the name of the refused write.
     pub fn cause(&self) -> &str {
         self.message.split_once(Self::BEFORE_CAUSE).map_or(&self.message, |(_, cause)| cause)
@@ -537,4 +550,19 @@ pub(crate) fn key_text(key: &RowKey<'_>) -> String {
     };
     let parts = key.iter().map(|(_, value)| part(*value));
     parts.reduce(|text, next| text + "," + &next).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_of_the_writes_themselves_is_recognized() {
+        let refusal = |message| Refusal { message, ..Refusal::default() };
+        let obstacle = refusal(Refusal::describe("write 5.1", "is too large"));
+        assert!(obstacle.is_irreversible());
+        assert_eq!(obstacle.cause(), "it is too large");
+        assert!(refusal(Refusal::describe_partial_rebuild("users", "5.1, 6.1")).is_irreversible());
+        assert!(!refusal("the name is reserved".to_owned()).is_irreversible());
+    }
 }

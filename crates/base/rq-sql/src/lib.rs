@@ -12,6 +12,7 @@
 //! - [`access`]: whether a statement writes.
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`literal`]: values as SQL expressions.
+//! - [`messages`]: errors that another process recognizes by their text.
 //! - [`schema`]: the description of a table, and the comparison of two schemas.
 //! - [`tables`]: queries that list the contents of a database, on a node or in a file.
 
@@ -28,6 +29,7 @@ pub mod access;
 pub mod classify;
 pub mod export;
 pub mod literal;
+pub mod messages;
 pub mod schema;
 pub mod split;
 

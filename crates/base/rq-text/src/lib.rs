@@ -4,6 +4,7 @@
 //! - [`json`] reads configuration files by the rules of Go's `encoding/json`.
 //! - [`duration`] parses and prints durations in Go's notation.
 //! - [`size`] parses sizes with units.
+//! - [`peer`] and [`recover`] write and recognize what nodes report only as text.
 //! - [`expand()`] replaces references to environment variables.
 //! - [`without_credentials`] redacts secrets before text is logged or displayed.
 
@@ -11,6 +12,8 @@ mod credentials;
 pub mod duration;
 mod expand;
 pub mod json;
+pub mod peer;
+pub mod recover;
 pub mod size;
 mod words;
 

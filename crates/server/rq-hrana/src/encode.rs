@@ -6,7 +6,7 @@ use base64::Engine as _;
 use bytes::Bytes;
 use rq_api::results::Share;
 use rq_node::StatementOutput;
-use rq_sql::{Column, ValueRef};
+use rq_sql::{Column, ValueRef, messages::LoggedError};
 use serde::Serialize;
 
 use crate::{
@@ -99,7 +99,7 @@ impl Json {
     /// Writes an error. Its message may quote SQL, so it is shortened if it does not fit.
     pub(crate) fn failure(&mut self, failure: &HranaError) -> &mut Self {
         // `rqctl rehearse` reads this message.
-        tracing::debug!(component = "http", "statement failed: {}", failure.message);
+        tracing::debug!(component = "http", "{}", LoggedError(&failure.message));
         let whole = self.attempt(|json| {
             json.put(failure);
             Ok(())

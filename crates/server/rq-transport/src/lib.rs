@@ -104,11 +104,6 @@ pub enum Lane {
     Bulk,
 }
 
-/// Part of the error text when a peer rejects this node's handshake.
-pub const REJECTED_BY_PEER: &str = "the peer rejected this node";
-/// Part of the error text when a peer has no handler yet, because it is still starting.
-pub const PEER_IS_STARTING: &str = "the peer is still starting";
-
 /// Why a call failed. The text starts with the peer's address.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum CallError {

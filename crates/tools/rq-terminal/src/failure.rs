@@ -1,7 +1,7 @@
 //! A command's failure, and its exit code. This is the only place that maps errors to exit codes.
 
 use rq_api::error::{Code, Outcome};
-use rq_client::Error;
+use rq_client::{Error, Miss};
 
 /// The exit codes. Their meanings never change; scripts should treat an unknown code as a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,9 +91,7 @@ impl From<Error> for Failure {
 fn flag_hint(error: &Error) -> &'static str {
     match error {
         Error::Unauthorized { user: None, .. } => " (use --user)",
-        Error::Unreachable(_) if error.to_string().contains("not signed by a trusted CA") => {
-            " (use --ca)"
-        }
+        Error::Unreachable(misses) if misses.iter().any(Miss::is_untrusted) => " (use --ca)",
         _ => "",
     }
 }

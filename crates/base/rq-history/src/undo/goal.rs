@@ -7,7 +7,7 @@ use rq_sql::schema::{ObjectKind, is_migration_journal};
 use super::selection::Selection;
 use crate::{
     Definition, NoteKind, SchemaEvent, Write, WriteId,
-    document::UndoReport,
+    document::{Refusal, UndoReport},
     has_name,
     migration::{
         MigratedTable, Migration, Storage, Survey, definitions::mentioned_names, survey::rebuilds,
@@ -140,10 +140,9 @@ impl Selection {
                     || !self.request.writes.tables.is_empty())
                 && !has_name(&self.tables, &rebuild.table);
             if !parts.is_empty() && parts.len() < rebuild.writes.len() && !is_harmless {
-                refusal = Err(format!(
-                    "a part of a completed rebuild cannot be undone: the rebuild of {} consists of the writes {}",
-                    rebuild.table,
-                    WriteId::list(&rebuild.writes)
+                refusal = Err(Refusal::describe_partial_rebuild(
+                    &rebuild.table,
+                    &WriteId::list(&rebuild.writes),
                 ));
                 whole.extend(rebuild.writes);
             }

@@ -35,20 +35,24 @@ pub fn explain_certificate(error: &CertificateError) -> String {
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
             "its key type is not supported; use P-256, P-384, Ed25519 or RSA"
         }
-        CertificateError::Other(other) => {
-            // rustls has no variants for these errors of webpki, so match on their names.
-            let name = format!("{other:?}");
-            if name.contains("CaUsedAsEndEntity") {
+        CertificateError::Other(other) => match other.0.downcast_ref::<webpki::Error>() {
+            Some(webpki::Error::CaUsedAsEndEntity) => {
                 "it is a CA certificate; add it to the CA file, or issue a separate certificate for the node"
-            } else if name.contains("UnsupportedCertVersion") {
-                "it is an X.509 version 1 certificate; issue a version 3 one, for example with `openssl req -x509 -newkey …`"
-            } else {
-                return other.to_string();
             }
-        }
+            Some(webpki::Error::UnsupportedCertVersion) => {
+                "it is an X.509 version 1 certificate; issue a version 3 one, for example with `openssl req -x509 -newkey …`"
+            }
+            _ => return other.to_string(),
+        },
         other => return other.to_string(),
     };
     reason.to_owned()
+}
+
+/// Whether a certificate was rejected as that of a CA, as a self-signed certificate often is.
+pub fn is_ca_certificate(error: &CertificateError) -> bool {
+    let CertificateError::Other(other) = error else { return false };
+    matches!(other.0.downcast_ref::<webpki::Error>(), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
 #[cfg(test)]
@@ -63,5 +67,23 @@ mod tests {
         ] {
             assert_eq!(explain(&Error::InvalidCertificate(error)), expected);
         }
+    }
+
+    #[test]
+    fn a_ca_certificate_is_recognized_in_the_error_of_rustls() {
+        let mut params = rcgen::CertificateParams::default();
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+        let result = rustls::client::verify_server_cert_signed_by_trust_anchor(
+            &certificate.der().try_into().unwrap(),
+            &rustls::RootCertStore::empty(),
+            &[],
+            rustls::pki_types::UnixTime::now(),
+            &[],
+        );
+        let Err(Error::InvalidCertificate(error)) = result else { panic!("{result:?}") };
+        assert!(is_ca_certificate(&error), "{error}");
+        assert!(explain_certificate(&error).starts_with("it is a CA certificate"));
+        assert!(!is_ca_certificate(&CertificateError::UnknownIssuer));
     }
 }

@@ -41,7 +41,7 @@ use rustls::{
 use self::reload::Reloads;
 pub use self::{
     client::{ClientTls, ClientTlsOptions, PairFiles, ServerCertificates},
-    explain::{INVALID_AT_PEERS_TIME, explain, explain_certificate},
+    explain::{INVALID_AT_PEERS_TIME, explain, explain_certificate, is_ca_certificate},
     outbound::{OutboundTls, PresentedChain, ServerTrust},
     pem::Pem,
     reload::server_verifier,

@@ -78,6 +78,14 @@ pub enum ScriptError {
 }
 
 impl ScriptError {
+    /// Whether an error in a node's response is the text of [`Self::Statement`].
+    pub fn is_statement_failure(message: &str) -> bool {
+        let place = message.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
+        place.is_some_and(|(line, _)| line.parse::<usize>().is_ok())
+    }
+}
+
+impl ScriptError {
     /// Whether the cause is a lack of disk space.
     pub fn is_disk_full(&self) -> bool {
         match self {
@@ -414,5 +422,17 @@ mod tests {
             let error = run(text).1.unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn the_failure_of_a_statement_is_recognized_by_its_text() {
+        let message = "line items need an order";
+        let error = ScriptError::Statement {
+            line: 3,
+            message: message.to_owned(),
+            excerpt: "INSERT".to_owned(),
+        };
+        assert!(ScriptError::is_statement_failure(&error.to_string()));
+        assert!(!ScriptError::is_statement_failure(message));
     }
 }

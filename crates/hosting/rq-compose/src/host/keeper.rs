@@ -13,7 +13,9 @@ use rustix::process::{Signal, set_parent_process_death_signal};
 
 use super::{
     networks::KnownNetworks,
-    ports, readiness,
+    ports,
+    pulling::StillPulling,
+    readiness,
     rehearsal::Rehearsal,
     reports::{
         DeploymentSummary, HostSettings, READINESS, Readiness, Revisions, SETTINGS, WANTED,
@@ -31,8 +33,6 @@ use crate::{
 
 /// The first argument of the keeper's process. The application's name follows.
 pub(super) const ROLE: &str = "--compose-keeper";
-/// Begins the fault of a host that is only waiting for a registry.
-pub const PULLING: &str = "it is still pulling";
 /// How often the supervisor's wishes are read, and how often Docker is checked without a reason.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
@@ -246,7 +246,7 @@ impl Keeper {
             pull.attempt = Some(thread::spawn(move || output(&mut command)));
         }
         Err(refusal(match &pull.failure {
-            None => format!("{PULLING} {tag}"),
+            None => StillPulling { tag }.to_string(),
             Some((cause, _)) => format!(
                 "{tag} cannot be pulled; check the registry and root's docker login, or {copy} ({cause})"
             ),

@@ -15,6 +15,7 @@ mod folder;
 mod keeper;
 mod networks;
 mod ports;
+mod pulling;
 mod readiness;
 mod rehearsal;
 mod reports;
@@ -43,7 +44,7 @@ use self::reports::{
     NO_VARIABLES, READINESS, RUN_REPORT, Readiness, SETTINGS, STARTED, WANTED, deployment_file,
 };
 pub use self::{
-    keeper::PULLING,
+    pulling::StillPulling,
     reports::{DeploymentSummary, HostSettings, Revisions, RunReport},
 };
 use crate::{

@@ -5,7 +5,7 @@ use std::{path::Path, process::Command, thread, time::Duration};
 use rq_supervisor::{mounting, procfs};
 use rq_terminal::{failure::Failure, terminal::warn};
 
-use super::{folder, keeper::PULLING, readiness, reports::NO_VARIABLES};
+use super::{folder, pulling::StillPulling, readiness, reports::NO_VARIABLES};
 use crate::{
     docker::{self, failed_at, output, refusal, while_trying},
     engine::{Engine, encode},
@@ -45,7 +45,7 @@ impl ReadyProject {
         readiness::check(&engine, instance, &engine.containers()?)?;
         let mut pins = Pins::new();
         for (service, image) in &instance.deployment.pins {
-            let missing = || refusal(format!("{PULLING} {}", image.tag));
+            let missing = || refusal(StillPulling { tag: &image.tag }.to_string());
             pins.insert(service.clone(), image.keep(&engine, &instance.name)?.ok_or_else(missing)?);
         }
         Ok(Self {

@@ -13,6 +13,24 @@ use crate::{
 /// Holds the replicated volumes.
 const VOLUMES: &str = "./.rq/volumes";
 
+/// Why a volume stays on its host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReasonToStay {
+    External,
+    OwnDriver,
+    Requested,
+}
+
+impl ReasonToStay {
+    fn label(self) -> &'static str {
+        match self {
+            Self::External => "external",
+            Self::OwnDriver => "has its own driver",
+            Self::Requested => "--keep-on-host",
+        }
+    }
+}
+
 fn has_local_driver(definition: &Value) -> bool {
     ["", "local"].contains(&text(&definition["driver"]))
 }
@@ -47,8 +65,8 @@ impl Planner<'_> {
         self.unmatched.remove(&name);
         if let Some(reason) = self.reason_to_stay(&source, definition) {
             // Compose creates a missing volume, which is right only if the volume's driver provides the data.
-            usage.is_active &= !key.is_empty() && reason != "has its own driver";
-            self.record(source, Place::Host(reason.to_owned()), usage);
+            usage.is_active &= !key.is_empty() && reason != ReasonToStay::OwnDriver;
+            self.record(source, Place::Host(reason.label().to_owned()), usage);
             return Ok(());
         }
         if key.is_empty() {
@@ -66,17 +84,17 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn reason_to_stay(&self, source: &Source, definition: &Value) -> Option<&'static str> {
+    fn reason_to_stay(&self, source: &Source, definition: &Value) -> Option<ReasonToStay> {
         if self.plan.history.replicates(source) {
             None
         } else if definition["external"] == true {
-            Some("external")
+            Some(ReasonToStay::External)
         } else if !has_local_driver(definition)
             || members(&definition["driver_opts"]).next().is_some()
         {
-            Some("has its own driver")
+            Some(ReasonToStay::OwnDriver)
         } else {
-            self.plan.history.kept.contains(&source.to_string()).then_some("--keep-on-host")
+            self.plan.history.kept.contains(&source.to_string()).then_some(ReasonToStay::Requested)
         }
     }
 

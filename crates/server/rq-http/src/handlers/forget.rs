@@ -1,7 +1,7 @@
 //! `/db/history/forget`: removes old writes from the history of all members.
 
 use http::StatusCode;
-use rq_api::error::Code;
+use rq_api::{error::Code, messages::UnknownParameter};
 use rq_history::document::ForgetRequest;
 use rq_node::Error;
 
@@ -16,7 +16,7 @@ async fn try_forget(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
     // An ignored `?dry_run` would erase the writes.
     let mut names = call.query.split('&').filter_map(|pair| pair.split('=').next());
     if let Some(name) = names.find(|name| !["", "timeout", "redirect", "retries"].contains(name)) {
-        return Err(error::bad_request(&format!("unknown parameter {name:?}")));
+        return Err(error::bad_request(&UnknownParameter(name).to_string()));
     }
     let body = call.read_control_body().await?;
     let request: ForgetRequest = serde_json::from_slice(&body).map_err(|problem| {

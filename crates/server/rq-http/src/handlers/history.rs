@@ -5,7 +5,7 @@ use std::{fmt::Display, str::FromStr, time::Duration};
 
 use http::StatusCode;
 use percent_encoding::percent_decode_str;
-use rq_api::error::Code;
+use rq_api::{error::Code, messages::UnknownParameter};
 use rq_history::document::{HistoryRequest, UndoOutcome, UndoRequest};
 use rq_node::Error;
 
@@ -52,7 +52,8 @@ async fn try_undo(call: &mut HttpCall<'_>) -> Result<Reply, Reply> {
         names.find(|name| !["", "pretty", "timeout", "redirect", "retries"].contains(name))
     {
         return Err(error::bad_request(&format!(
-            "unknown parameter {name:?}; the options of an undo belong in the body"
+            "{}; the options of an undo belong in the body",
+            UnknownParameter(name)
         )));
     }
     let request =
@@ -126,7 +127,9 @@ fn parse_query(query: &str) -> Result<HistoryRequest, String> {
             "" | "pretty" | "timeout" => {}
             _ => {
                 return Err(format!(
-                    "unknown parameter {name:?}; use id, since, until, table, by, min_rows, like, before, row, schema, limit or rows"
+                    "{}; use id, since, until, table, by, min_rows, like, before, row, schema, \
+                     limit or rows",
+                    UnknownParameter(name)
                 ));
             }
         }

@@ -15,12 +15,10 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rq_api::{
     duration::GoDuration,
-    status::{self as shown, REMOVED, VERIFIES_CLIENTS, friendly_bytes as friendly},
+    messages::Removal,
+    status::{self as shown, VERIFIES_CLIENTS, friendly_bytes as friendly},
 };
-use rq_health::{
-    Tone, Verdict,
-    warnings::{NO_PASSWORD, OPEN_ADDRESS},
-};
+use rq_health::{Tone, Verdict, warnings::Warning};
 use rq_node::{Member, Node, Role, Status, TransferStatus};
 use rq_security::{CertificateFacts, ClientCertificates, Credentials, ServerTls};
 use serde_json::{Map, Value, json};
@@ -249,18 +247,16 @@ fn http(service: &Service, status: Option<&Status>) -> shown::Http {
 fn warnings(service: &Service) -> Vec<String> {
     let is_open = !service.local_addr.ip().is_loopback();
     if is_open && !service.options.users.is_restricted() {
-        vec![format!("{OPEN_ADDRESS} can read and change the database: no -auth file is set")]
+        vec![Warning::OpenApi.to_string()]
     } else {
-        let warning = |user| format!("user {user:?} of the -auth file {NO_PASSWORD}");
+        let warning = |user: String| Warning::NoPassword(&user).to_string();
         service.options.users.without_password().into_iter().map(warning).collect()
     }
 }
 
 fn reload_warning(tls: &ServerTls) -> Option<String> {
     let reason = tls.reload_failure()?;
-    Some(format!(
-        "the changed certificate files could not be loaded; fix them before the next restart: {reason}"
-    ))
+    Some(Warning::CertificateNotLoaded(&reason).to_string())
 }
 
 fn tls(service: &Service) -> shown::Tls {
@@ -339,12 +335,11 @@ fn mux(service: &Service, status: &Status) -> shown::Mux {
     let refusal =
         cluster.network.as_ref().and_then(|it| it.refusal_by_peers(&status.member.raft_addr));
     // Without other members, no node verifies the certificate.
-    warnings.extend(refusal.filter(|_| status.members.len() > 1).map(|reason| {
-        format!(
-            "nodes with the same -node-ca-cert will refuse this node's certificate when they connect again, so restart none before \
-             it is fixed: {reason}"
-        )
-    }));
+    warnings.extend(
+        refusal
+            .filter(|_| status.members.len() > 1)
+            .map(|reason| Warning::CertificateRefused(&reason).to_string()),
+    );
     shown::Mux { tls, secret: cluster.secret, warnings, other }
 }
 
@@ -355,9 +350,7 @@ fn internode_warnings(cluster: &Cluster) -> Vec<String> {
     let verifies_clients =
         |tls: &Arc<ServerTls>| matches!(tls.options().clients, ClientCertificates::Required { .. });
     if is_open && !cluster.secret && !cluster.tls.as_ref().is_some_and(verifies_clients) {
-        vec![format!(
-            "{OPEN_ADDRESS} can impersonate a node of the cluster: neither -node-verify-client nor -cluster-secret-file is set"
-        )]
+        vec![Warning::OpenInternode.to_string()]
     } else {
         Vec::new()
     }
@@ -481,10 +474,7 @@ fn transfer(transfer: &TransferStatus) -> Value {
 
 /// The warning of a node that was removed from its cluster.
 pub(crate) fn removal_warning(at_ms: i64) -> String {
-    format!(
-        "{REMOVED}{}; to add it again, move its data directory aside, and start it with an empty data directory and -join",
-        time(at_ms)
-    )
+    Removal { time: &time(at_ms) }.to_string()
 }
 
 /// The voters, and which of them were reachable at the last probe. Contacts no node while there is a leader.

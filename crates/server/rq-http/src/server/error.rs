@@ -18,7 +18,7 @@ use rq_api::{
     statement::DecodeError,
 };
 use rq_node::{EffectKnown, Error};
-use rq_sql::{End, ErrorKind, Origin, ResultSink as _, SqlError};
+use rq_sql::{End, ErrorKind, Origin, ResultSink as _, SqlError, messages::NotAuthorized};
 
 use crate::{
     limits::Limits,
@@ -33,9 +33,7 @@ use crate::{
 pub(crate) fn code(error: &Error) -> Code {
     match error {
         // ATTACH and similar statements get the code of SQLite's "not authorized".
-        Error::Refused(reason) if reason.starts_with("not authorized") => {
-            Code::NotAuthorizedStatement
-        }
+        Error::Refused(reason) if NotAuthorized::matches(reason) => Code::NotAuthorizedStatement,
         Error::Refused(_) => Code::DisallowedPragma,
         Error::ReadOnly => Code::ReadOnly,
         Error::NotOpen => Code::StoreNotOpen,

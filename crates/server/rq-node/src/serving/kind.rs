@@ -5,7 +5,7 @@
 use std::sync::Mutex;
 
 use rq_mount_protocol::directory::APPLICATION_ID;
-use rq_sql::{Statement, classify, split::has_several};
+use rq_sql::{Statement, classify, messages::NotAuthorized, split::has_several};
 use rq_sqlite::{EntryId, PageHistory, PageReadError, Readers};
 use rq_sync::lock;
 use tokio::sync::RwLock;
@@ -90,10 +90,11 @@ impl KindCache {
         if !self.stores_directories() {
             return Ok(());
         }
-        Err(Error::Refused(
-            "not authorized: this cluster stores the directories of applications, which SQL writes and table restores \
-             would damage; use rqctl app, or another cluster for SQL".to_owned(),
-        ))
+        let refusal = NotAuthorized(
+            "this cluster stores the directories of applications, which SQL writes and table \
+             restores would damage; use rqctl app, or another cluster for SQL",
+        );
+        Err(Error::Refused(refusal.to_string()))
     }
 
     /// Checks a client's write. `VACUUM` changes no rows, and the tools write `SELECT 1` to wait for the archive.

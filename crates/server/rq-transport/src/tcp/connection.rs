@@ -16,6 +16,7 @@ use std::{
 };
 
 use rq_sync::lock;
+use rq_text::peer::PeerError;
 use tokio::{
     io::{AsyncRead, AsyncWrite, split},
     sync::{Notify, oneshot, watch},
@@ -211,7 +212,7 @@ impl Connection<'_> {
                 return None;
             }
             if is_stuck {
-                return Some(CloseReason::Dropped("too many requests got no response".to_owned()));
+                return Some(CloseReason::Dropped(PeerError::TooManyUnanswered.to_string()));
             }
             // Pings wake this loop regularly.
             if is_unused && last_call_at.elapsed() >= IDLE_TIMEOUT {

@@ -17,6 +17,7 @@ use futures_util::{
     FutureExt as _, StreamExt as _, TryFutureExt as _, future::BoxFuture, stream::FuturesUnordered,
 };
 use rq_resolver::guess::{self, Occupant};
+use rq_text::peer::PeerError;
 use thiserror::Error;
 use tokio::{
     net::TcpStream,
@@ -71,7 +72,7 @@ pub(crate) enum DialError {
     #[error("the address is not of the form host:port")]
     Address,
     /// The host name does not resolve.
-    #[error("cannot resolve the host name: {0}")]
+    #[error("{}: {}", PeerError::UnresolvedName, .0)]
     Name(io::Error),
     /// No address accepted the connection.
     #[error("{0}")]
@@ -115,7 +116,7 @@ pub(crate) fn resolve(
     let resolving = resolver.resolve(host, port);
     async move {
         match resolving.await {
-            Ok(addresses) if addresses.is_empty() => Err("the host name has no address".to_owned()),
+            Ok(addresses) if addresses.is_empty() => Err(PeerError::NoAddress.to_string()),
             Ok(_) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
@@ -245,7 +246,7 @@ async fn connect_any(mut addresses: Vec<SocketAddr>) -> io::Result<(TcpStream, S
             Err(error) => failure = failure.or(Some(error)),
         }
     }
-    Err(failure.unwrap_or_else(|| io::Error::other("the host name has no address")))
+    Err(failure.unwrap_or_else(|| io::Error::other(PeerError::NoAddress)))
 }
 
 /// Sets the socket options of an internode connection. They are optional, so errors are ignored.
@@ -261,6 +262,9 @@ pub(crate) fn prepare(socket: &TcpStream) {
 
 #[cfg(test)]
 mod tests {
+    use rq_text::peer::PeerErrorKind;
+    use tokio_rustls::rustls::{AlertDescription, CertificateError};
+
     use super::*;
 
     #[test]
@@ -315,6 +319,25 @@ mod tests {
         for (address, expected) in rows {
             let resolved = resolve(&Table, address).await.err().unwrap_or_default();
             assert_eq!(resolved, expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn errors_of_tls_and_the_system_are_recognized_by_their_text() {
+        let refused = DialError::Refused(rustix::io::Errno::CONNREFUSED.into());
+        for (error, kind) in [
+            (refused, PeerErrorKind::ConnectionRefused),
+            (HandshakeError::Tls.into(), PeerErrorKind::Tls),
+            (HandshakeError::Refused(handshake::Verdict::TlsRequired).into(), PeerErrorKind::Tls),
+            (TlsError::Closed.into(), PeerErrorKind::Tls),
+            (TlsError::Plain.into(), PeerErrorKind::Tls),
+            (TlsError::Certificate(CertificateError::UnknownIssuer).into(), PeerErrorKind::Tls),
+            (TlsError::Certificate(CertificateError::NotValidYet).into(), PeerErrorKind::Clock),
+            (TlsError::Alert(AlertDescription::UnknownCA).into(), PeerErrorKind::Tls),
+            (TlsError::Alert(AlertDescription::BadCertificate).into(), PeerErrorKind::Rejected),
+            (TlsError::Alert(AlertDescription::CertificateExpired).into(), PeerErrorKind::Clock),
+        ] {
+            assert!(kind.is_in(&error.to_string()), "{kind:?}: {error}");
         }
     }
 }

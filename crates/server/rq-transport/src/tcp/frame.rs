@@ -10,6 +10,7 @@
 use std::{collections::VecDeque, io, io::IoSlice};
 
 use bytes::{Buf, BufMut as _, Bytes, BytesMut};
+use rq_text::peer::PeerError;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -160,7 +161,7 @@ impl Frame {
         };
         let reason = String::from_utf8_lossy(self.payload.get(1..).unwrap_or_default());
         if reason == STARTING_REASON {
-            return (refusal, crate::PEER_IS_STARTING.to_owned());
+            return (refusal, PeerError::Starting.to_string());
         }
         (refusal, reason.chars().filter(|character| !character.is_control()).collect())
     }

@@ -17,12 +17,13 @@
 use std::{fmt, io};
 
 use rq_security::{PROOF_BYTES, Proof, SecretKeys};
+use rq_text::peer::PeerError;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio_rustls::rustls::AlertDescription;
 
 use super::tls;
-use crate::{Lane, REJECTED_BY_PEER};
+use crate::Lane;
 
 /// The first bytes of every connection. Neither TLS nor a text protocol starts with the byte 0xf1.
 pub(crate) const MAGIC: [u8; 8] = *b"\xf1rq-node";
@@ -61,7 +62,7 @@ pub(crate) enum Verdict {
 #[derive(Debug, Error)]
 pub(crate) enum HandshakeError {
     /// The server rejected the connection.
-    #[error("{}: {}", REJECTED_BY_PEER, refusal(*.0))]
+    #[error("{}", PeerError::Rejected(&refusal(*.0)))]
     Refused(Verdict),
     /// The server closed the connection without a reason.
     #[error("the peer closed the connection during the handshake")]
@@ -76,13 +77,13 @@ pub(crate) enum HandshakeError {
     #[error("the peer uses TLS, but this node does not (-node-cert)")]
     Tls,
     /// The server responded with HTTP.
-    #[error("the peer serves HTTP: this is not an internode address")]
+    #[error("{}", PeerError::ServesHttp)]
     Http,
     /// The server responded in an unknown protocol.
-    #[error("the peer does not speak the internode protocol")]
+    #[error("{}", PeerError::ForeignProtocol)]
     ForeignProtocol,
     /// The server's proof of the cluster secret is wrong.
-    #[error("the peer does not know the cluster secret")]
+    #[error("{}", PeerError::SecretUnproven)]
     WrongSecret,
 }
 
@@ -174,18 +175,16 @@ impl Verdict {
 }
 
 /// The client's error text for a rejection.
-fn refusal(verdict: Verdict) -> &'static str {
+fn refusal(verdict: Verdict) -> String {
     match verdict {
-        Verdict::Welcome => "no reason given",
-        Verdict::Version => "incompatible internode protocol versions",
-        Verdict::Lane => "unknown connection type",
-        Verdict::Busy => "it has too many connections",
-        Verdict::TlsRequired => "it requires TLS (-node-cert)",
-        Verdict::SecretRequired => "it requires a cluster secret (-cluster-secret-file)",
-        Verdict::SecretUnexpected => {
-            "it has no cluster secret, but this node has one (-cluster-secret-file)"
-        }
-        Verdict::SecretWrong => "the cluster secrets differ (-cluster-secret-file)",
+        Verdict::Welcome => "no reason given".to_owned(),
+        Verdict::Version => PeerError::ProtocolVersion.to_string(),
+        Verdict::Lane => "unknown connection type".to_owned(),
+        Verdict::Busy => PeerError::TooManyConnections.to_string(),
+        Verdict::TlsRequired => "it requires TLS (-node-cert)".to_owned(),
+        Verdict::SecretRequired => PeerError::SecretRequired.to_string(),
+        Verdict::SecretUnexpected => PeerError::SecretUnexpected.to_string(),
+        Verdict::SecretWrong => PeerError::SecretsDiffer.to_string(),
     }
 }
 

@@ -13,6 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use rq_sync::lock;
+use rq_text::peer::PeerError;
 use tokio::{
     sync::{Notify, oneshot, watch},
     time::{Instant, sleep_until, timeout_at},
@@ -116,7 +117,7 @@ impl Link {
         let is_full = state.waiting.len() >= WAITING_CALLS_MAX
             || state.waiting_bytes.saturating_add(request.len()) > WAITING_BYTES_MAX;
         if is_full && !state.waiting.is_empty() {
-            let reason = format!("{}: too many requests are queued", self.to);
+            let reason = format!("{}: {}", self.to, PeerError::TooManyQueued);
             return Err(CallError::NotSent(reason));
         }
         // ID zero is reserved for pings and pongs.

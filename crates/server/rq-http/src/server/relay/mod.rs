@@ -15,8 +15,9 @@ use std::io::{self, Write as _};
 use http::{HeaderMap, HeaderValue, StatusCode, Version, request::Parts};
 use percent_encoding::percent_decode_str;
 use rq_api::{
-    error::{Code, RELAY_FAILURE},
+    error::Code,
     headers::{CLUSTER, NODE, RECOVERED_FROM},
+    messages::RelayFailure,
     paths,
 };
 use rq_node::{Error, Node, RelayStep, RelayedChunk, RelayedRequest};
@@ -139,7 +140,7 @@ pub(super) async fn send(
         body,
         is_http_1_0: call.head.version == Version::HTTP_10,
     };
-    let prefix = format!("{RELAY_FAILURE} {id:?}: ");
+    let prefix = format!("{}: ", RelayFailure { id });
     match exchange(call.service, id, request).await {
         Ok(reply) => reply,
         Err(Error::Membership(reason)) => misdirected(&format!("{prefix}{reason}")),

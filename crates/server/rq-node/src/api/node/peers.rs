@@ -6,6 +6,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use rq_text::peer::{PeerError, PeerErrorKind};
 
 use crate::{
     Error, Latency, LatencyWarning, Member, Node, Route,
@@ -152,9 +153,10 @@ impl Node {
                 both.and_then(|(own, leader)| difference(&own.into(), &leader.into()));
             if let (Err(error), Some(refusal)) =
                 (&mut contact.reached, leader.refusals.get(&contact.member.id))
-                && !error.contains(" answers as ")
+                && !PeerErrorKind::OtherNode.is_in(error)
+                && !PeerErrorKind::OtherCluster.is_in(error)
             {
-                *error = format!("{error}; at its last contact with the leader: {refusal}");
+                *error = PeerError::EarlierRefusal { error, refusal }.to_string();
             }
             contact
         });
@@ -241,28 +243,27 @@ impl Inner {
         }
         let (mut reached, mut response) = (Err(String::new()), None);
         let prober = self.control.membership.prober();
+        let address = &member.raft_addr;
         for _ in 0..=retries {
             let began = Instant::now();
-            reached = match prober.probe(&member.id, &member.raft_addr, timeout).await {
+            reached = match prober.probe(&member.id, address, timeout).await {
                 Ok(metadata) if metadata.name != member.id => {
-                    Err(format!("{} answers as node {}", member.raft_addr, metadata.name))
+                    Err(PeerError::OtherNode { address, name: &metadata.name }.to_string())
                 }
                 // The peer has founded its own cluster, or was recovered without this node.
                 Ok(Metadata { cluster: Some(theirs), recovered_from, .. })
                     if !self.base.identity.is(&theirs) =>
                 {
-                    let descent =
+                    let cluster = &theirs;
+                    let error =
                         if recovered_from.iter().any(|earlier| self.base.identity.is(earlier)) {
-                            ", which was recovered from this cluster"
-                        } else if self.recovered_from().contains(&theirs) {
-                            ", from which this cluster was recovered"
+                            PeerError::Successor { address, cluster }
+                        } else if self.recovered_from().contains(cluster) {
+                            PeerError::Predecessor { address, cluster }
                         } else {
-                            ""
+                            PeerError::OtherCluster { address, cluster }
                         };
-                    Err(format!(
-                        "{} answers as a node of cluster {theirs}{descent}",
-                        member.raft_addr
-                    ))
+                    Err(error.to_string())
                 }
                 Ok(metadata) => {
                     response = Some(metadata.clone());

@@ -3,7 +3,7 @@
 use std::{fmt, ops::ControlFlow, time::Duration};
 
 use rq_security::Permission;
-use rq_sql::ResultSink;
+use rq_sql::{ResultSink, messages::NotAuthorized};
 
 use crate::{
     Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead, ServiceReport,
@@ -273,7 +273,7 @@ impl Inner {
     pub(crate) async fn permit_pages(&self, route: &Route) -> Result<(), Error> {
         match self.permit(route.credentials.as_ref(), Permission::Backup, "").await {
             Err(Error::Unauthorized(_)) => Err(Error::Refused(
-                "not authorized: sqlite_dbpage needs the permission backup".to_owned(),
+                NotAuthorized("sqlite_dbpage needs the permission backup").to_string(),
             )),
             result => result,
         }

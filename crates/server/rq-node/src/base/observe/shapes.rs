@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef};
+use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef, messages::LoggedError};
 use rq_sync::lock;
 
 use super::shape_text::without_values;
@@ -116,10 +116,10 @@ impl Shapes {
         shape.total_ns.fetch_add(nanoseconds, Ordering::Relaxed);
         shape.longest_ns.fetch_max(nanoseconds, Ordering::Relaxed);
         if let Some(error) = error {
-            // `rqctl rehearse` reads this message.
             tracing::debug!(
                 component = "db",
-                "statement failed: {error}, in: {}",
+                "{}, in: {}",
+                LoggedError(&error),
                 abbreviate(&shape.sql)
             );
         }

@@ -12,6 +12,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
+use rq_text::peer::PeerError;
 use tokio::time::Instant;
 
 use crate::{
@@ -446,11 +447,8 @@ fn check_newcomer(newcomer: &Newcomer, cluster: &str, rules: u32) -> Result<(), 
     if let Some(theirs) = &newcomer.cluster
         && theirs != cluster
     {
-        let name = &newcomer.name;
-        return Err(Error::Membership(format!(
-            "node {name} holds data of cluster {theirs}, but this is cluster {cluster}; list nodes of its own cluster \
-             in -join. Only if its data is no longer needed, move its data directory aside"
-        )));
+        let error = PeerError::ForeignData { name: &newcomer.name, theirs, ours: cluster };
+        return Err(Error::Membership(error.to_string()));
     }
     check_rules(newcomer, rules)
 }
@@ -483,11 +481,9 @@ pub(crate) fn check_rules(newcomer: &Newcomer, rules: u32) -> Result<(), Error> 
     if newcomer.rules >= rules {
         return Ok(());
     }
-    Err(Error::Membership(format!(
-        "node {} runs a version that is too old for this cluster (it supports apply rules up to {}, and the cluster \
-         uses {rules}): install the version of rqd that the other nodes run",
-        newcomer.name, newcomer.rules
-    )))
+    let error =
+        PeerError::OldRules { name: &newcomer.name, supported: newcomer.rules, required: rules };
+    Err(Error::Membership(error.to_string()))
 }
 
 /// How a voter ceases to contribute to the quorum.

@@ -31,6 +31,7 @@ use std::{
 
 use futures_util::{Stream, StreamExt as _};
 use rq_sqlite::Writer;
+use rq_text::recover::RecoverCommand;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::decision::{Report, Reports, SkipDecision, decide};
@@ -280,7 +281,7 @@ impl Case {
             let name = self.name_of(node, *id);
             return Explanation::with_remedy(
                 &format!("node {name} has applied it, but most voters have not"),
-                format!("To give all nodes its database: rqctl recover repair --from {name}"),
+                format!("To give all nodes its database: {}", RecoverCommand::RepairFrom(&name)),
             );
         }
         match (obstacle, skippable) {
@@ -308,7 +309,8 @@ impl Case {
         Explanation::with_remedy(
             &missing.collect::<Vec<_>>().join(", "),
             format!(
-                "To skip it and lose its writes, even if they were acknowledged: rqctl recover skip {index}"
+                "To skip it and lose its writes, even if they were acknowledged: {}",
+                RecoverCommand::Skip(*index)
             ),
         )
     }

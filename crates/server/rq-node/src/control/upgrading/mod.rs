@@ -22,6 +22,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, stream::FuturesUnordered};
 use rq_sync::lock;
+use rq_text::recover::RecoverCommand;
 use tokio::time::Instant;
 
 use crate::{
@@ -121,25 +122,25 @@ pub(crate) async fn advance(node: &Checks, parked: &ParkedEntry, version: Sqlite
         other.is_member && other.report.as_ref().is_none_or(|it| it.sqlite_version() != own)
     };
     let missing: Vec<_> = others.iter().filter(differs).map(|it| it.peer.name.as_str()).collect();
-    lock(&node.copies).status = if let Some(other) =
-        others.iter().find(|it| it.will_pass(index, version))
-    {
-        Explanation::new(format!("node {} cannot send one yet", other.peer.name))
-    } else if consensus.sqlite_of(node.base.identity.raft_id).is_none() {
-        Explanation::new("this node is not a member")
-    } else if missing.is_empty() {
-        run_anyway(node, index, committed, version, "no member has applied them");
-        Explanation::default()
-    } else {
-        let names = missing.join(" and node ");
-        Explanation::with_remedy(
-            &format!("no reachable node has applied that entry, so start node {names}"),
-            format!(
-                "To continue without that node, although acknowledged writes may get another effect: rqctl recover \
-                 apply {index}, then rqctl node remove"
-            ),
-        )
-    };
+    lock(&node.copies).status =
+        if let Some(other) = others.iter().find(|it| it.will_pass(index, version)) {
+            Explanation::new(format!("node {} cannot send one yet", other.peer.name))
+        } else if consensus.sqlite_of(node.base.identity.raft_id).is_none() {
+            Explanation::new("this node is not a member")
+        } else if missing.is_empty() {
+            run_anyway(node, index, committed, version, "no member has applied them");
+            Explanation::default()
+        } else {
+            let names = missing.join(" and node ");
+            Explanation::with_remedy(
+                &format!("no reachable node has applied that entry, so start node {names}"),
+                format!(
+                    "To continue without that node, although acknowledged writes may get another \
+                     effect: {}, then rqctl node remove",
+                    RecoverCommand::Apply(index)
+                ),
+            )
+        };
 }
 
 /// Runs the entry at which this node is parked, although an unreachable member may have acknowledged another effect.

@@ -7,6 +7,7 @@
 use std::{collections::BTreeMap, sync::Mutex};
 
 use rq_sync::lock;
+use rq_text::peer::PeerError;
 
 /// The last entry each member has acknowledged, by Raft id, with the leader's term at that time.
 #[derive(Debug, Default)]
@@ -30,9 +31,10 @@ impl Acknowledgements {
 /// The message for a member that is excluded because its log ends at `reach`, although it had acknowledged more.
 pub(crate) fn exclusion_reason(reach: u64, acknowledged: u64) -> String {
     format!(
-        "it has lost entries that it had acknowledged: its log ends at index {reach}, but it had acknowledged index \
-         {acknowledged}. Its data directory was restored from an older copy, or its disk has lost data. Restore the \
-         newest data directory, or move this one aside, and let the node join with an empty one"
+        "{}: its log ends at index {reach}, but it had acknowledged index {acknowledged}. Its data \
+         directory was restored from an older copy, or its disk has lost data. Restore the newest \
+         data directory, or move this one aside, and let the node join with an empty one",
+        PeerError::LostEntries
     )
 }
 

@@ -20,6 +20,7 @@ use openraft::{
     rt::WatchReceiver as _,
     type_config::alias::EntryOf,
 };
+use rq_text::peer::PeerError;
 
 use rq_storage::{Log, RECORD_HEADER_BYTES};
 
@@ -27,7 +28,7 @@ use super::{
     Raft, TypeConfig,
     acknowledged::exclusion_reason,
     divergence,
-    wire::{AppendResponse, Header, RAFT_NOT_RUNNING, RaftRequest, RaftResponse, RawRequest},
+    wire::{AppendResponse, Header, RaftRequest, RaftResponse, RawRequest},
 };
 use crate::{
     base::{disk_state::DiskState, identity::LocalIdentity, log_limit::LogLimit},
@@ -95,16 +96,16 @@ impl RaftHandler {
         };
         match request {
             RaftRequest::Append(request) if self.is_diverged_from(&request) => {
-                RaftResponse::Refused("it has diverged from the cluster".to_owned())
+                RaftResponse::Refused(PeerError::Diverged.to_string())
             }
             RaftRequest::Append(request) if self.has_lost_entries(&request, acknowledged) => {
-                RaftResponse::Refused("it has lost entries that it had acknowledged".to_owned())
+                RaftResponse::Refused(PeerError::LostEntries.to_string())
             }
             RaftRequest::Append(request)
                 if !has_capacity(&self.log, client_bytes(&request)).await =>
             {
                 self.progress.record_rejected_entries(request.leader_commit.map(|id| id.index()));
-                RaftResponse::Refused("its disk is full".to_owned())
+                RaftResponse::Refused(PeerError::DiskFull.to_string())
             }
             RaftRequest::Append(request) => {
                 let entries_last = request.entries.last().map(|entry| entry.log_id.index());
@@ -142,7 +143,7 @@ impl RaftHandler {
             RaftRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
             {
                 Ok(result) => RaftResponse::Transfer(result.map_err(|error| error.to_string())),
-                Err(fatal) => RaftResponse::Refused(format!("{RAFT_NOT_RUNNING}: {fatal}")),
+                Err(fatal) => RaftResponse::Refused(format!("{}: {fatal}", PeerError::RaftStopped)),
             },
         }
     }
@@ -267,10 +268,8 @@ pub(crate) fn earlier_incarnation(name: &str, cluster: &str) -> String {
 pub(crate) fn admit(own: &LocalIdentity, header: &Header) -> Result<(), String> {
     let Header { cluster, to, .. } = header;
     if *to != own.raft_id {
-        return Err(format!(
-            "the request is for Raft ID {to:016x}, but this is node {} with Raft ID {:016x}",
-            own.name, own.raft_id
-        ));
+        let error = PeerError::WrongRaftId { name: &own.name, requested: *to, actual: own.raft_id };
+        return Err(error.to_string());
     }
     // Make the cluster ID final first, because from here on Raft may vote or store entries for that cluster.
     if own.settle_if_matches(cluster) {
@@ -300,5 +299,5 @@ fn client_bytes(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
 
 #[expect(clippy::needless_pass_by_value, reason = "used as a function on errors")]
 fn refusal_response(error: RaftError<TypeConfig, Infallible>) -> RaftResponse {
-    RaftResponse::Refused(format!("{RAFT_NOT_RUNNING}: {error}"))
+    RaftResponse::Refused(format!("{}: {error}", PeerError::RaftStopped))
 }

@@ -32,6 +32,7 @@ use openraft::{
     },
     type_config::alias::{EntryOf, SnapshotOf, VoteOf},
 };
+use rq_text::peer::PeerErrorKind;
 
 use rq_sqlite::WalSize;
 use rq_transport::{Call, CallError, Lane, Network};
@@ -43,10 +44,7 @@ use super::{
     latency::Latencies,
     refusals::Refusals,
     state_machine::DurableFile,
-    wire::{
-        AppendResponse, Header, RAFT_NOT_RUNNING, RaftRequest, RaftResponse, decode_vote,
-        encode_vote,
-    },
+    wire::{AppendResponse, Header, RaftRequest, RaftResponse, decode_vote, encode_vote},
 };
 use crate::{
     base::{identity::LocalIdentity, log_limit::LogLimit},
@@ -233,7 +231,8 @@ impl Connection {
             let response = response.await.map(RaftResponse::decode);
             match &response {
                 // A member says this during every shutdown, also one that an earlier refusal has caused.
-                Ok(Ok(RaftResponse::Refused(reason))) if reason.starts_with(RAFT_NOT_RUNNING) => {}
+                Ok(Ok(RaftResponse::Refused(reason)))
+                    if PeerErrorKind::RaftStopped.is_in(reason) => {}
                 Ok(Ok(RaftResponse::Refused(reason))) => refusals.record(member, reason),
                 Ok(Ok(
                     RaftResponse::AppendedUnread | RaftResponse::Append(AppendResponse::Success),

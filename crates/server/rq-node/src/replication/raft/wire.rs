@@ -31,9 +31,6 @@ use crate::base::{
 
 type Vote = VoteOf<TypeConfig>;
 
-/// Begins the refusal of a node whose Raft has stopped.
-pub(super) const RAFT_NOT_RUNNING: &str = "Raft is not running on that node";
-
 /// The greatest valid term or index. No cluster ever comes near it.
 const NUMBER_MAX: u64 = u64::MAX / 2;
 /// The maximum number of entries accepted in one append. Senders stay far below it (see [`super::timing`]).

@@ -4,10 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use rq_mount_protocol::Action;
 use rq_security::Credentials;
-use rq_transport::{
-    Call, CallError, IdentityProbe, Lane, Network, PEER_IS_STARTING, REJECTED_BY_PEER,
-    guess::Occupant,
-};
+use rq_text::peer::PeerErrorKind;
+use rq_transport::{Call, CallError, IdentityProbe, Lane, Network, guess::Occupant};
 
 use super::message::{Envelope, Metadata, RpcRequest, RpcResponse};
 use crate::{Error, base::identity::LocalIdentity};
@@ -215,7 +213,7 @@ pub(crate) fn is_from_a_node(error: &Error) -> bool {
     match error {
         Error::NotOpen => true,
         Error::Unreachable(reason) => {
-            [PEER_IS_STARTING, REJECTED_BY_PEER].iter().any(|words| reason.contains(words))
+            PeerErrorKind::Starting.is_in(reason) || PeerErrorKind::Rejected.is_in(reason)
         }
         _ => false,
     }

@@ -1,6 +1,7 @@
 //! Calls between two well-behaved networks: responses, ordering, lanes and shutdown.
 
 use futures_util::future::join_all;
+use rq_text::peer::PeerErrorKind;
 use tokio::time::timeout;
 
 use super::*;
@@ -57,7 +58,7 @@ async fn calls_count_as_not_sent_until_there_is_a_handler() {
         (network(TcpOptions::default()).await, network(TcpOptions::default()).await);
     let make = || client.call(call(server.local_addr(), Lane::Control, "x", LONG));
     let early = make().await;
-    assert!(not_sent(&early) && early.unwrap_err().to_string().ends_with(crate::PEER_IS_STARTING));
+    assert!(not_sent(&early) && PeerErrorKind::Starting.is_in(&early.unwrap_err().to_string()));
     let recorder = Recorder::new();
     server.listen(Some(Arc::new(Recording(Arc::clone(&recorder)))));
     assert_eq!(make().await, Ok(Bytes::from("x")));

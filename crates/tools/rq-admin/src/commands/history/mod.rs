@@ -9,5 +9,5 @@ mod undo;
 pub(crate) use self::{list::fetch as fetch_writes, undo::plan_undo};
 pub use self::{
     list::{list, run},
-    undo::undo,
+    undo::{UndoFailure, undo},
 };

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, fmt::Write as _};
 
 use jiff::{Timestamp, Zoned};
+use rq_api::messages::UnknownParameter;
 use rq_client::Error;
 use rq_history::{
     WriteId,
@@ -280,16 +281,12 @@ pub(super) fn request_failure(error: Error, permission: &str) -> Failure {
             "the history of writes needs rq 0.6.0 or later on the node",
         );
     }
-    let is_bad_request = matches!(error, Error::Refused { status: 400, .. });
-    let mut failure = Failure::from(error);
-    // Version 0.6.0 has no other way to say that it lacks an option.
-    if is_bad_request
-        && ["unknown field", "unknown parameter"]
-            .iter()
-            .any(|words| failure.message.contains(words))
+    if let Error::Refused { status: 400, message, .. } = &error
+        && UnknownParameter::matches(message)
     {
         return Failure::new(Exit::Incompatible, "this option needs rq 0.7.0 or later on the node");
     }
+    let mut failure = Failure::from(error);
     if failure.exit == Exit::Unauthorized {
         _ = write!(
             failure.message,

@@ -11,7 +11,7 @@ use rq_api::paths;
 use rq_client::{Client, Effect, Request, Response};
 use rq_history::{
     WriteId,
-    document::{UndoOutcome, UndoReport, UndoRequest},
+    document::{Refusal, UndoOutcome, UndoReport, UndoRequest},
     undo::advice::ways,
 };
 use rq_terminal::{
@@ -36,8 +36,23 @@ struct Received {
     response: Response,
 }
 
+/// Why `undo` has failed.
+#[derive(Debug)]
+pub struct UndoFailure {
+    /// The message and the exit code.
+    pub failure: Failure,
+    /// Whether the leader has found that the chosen writes cannot be undone.
+    pub is_irreversible: bool,
+}
+
+impl From<Failure> for UndoFailure {
+    fn from(failure: Failure) -> Self {
+        Self { failure, is_irreversible: false }
+    }
+}
+
 /// `undo`. Returns the outcome, which is `Planned` after a dry run.
-pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure> {
+pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFailure> {
     let mut request = first_request(context, args)?;
     let directory =
         args.skip_conflicts.then(|| skipped_directory(args.skipped_dir.as_deref())).transpose()?;
@@ -51,7 +66,7 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure
         }
         let danger = match report.outcome {
             UndoOutcome::Done => {
-                return finish(context, args, received, directory, is_plan_shown).await;
+                return Ok(finish(context, args, received, directory, is_plan_shown).await?);
             }
             UndoOutcome::Planned if request.dry_run => {
                 context.production.clone().map_or(Danger::Moderate, Danger::Severe)
@@ -59,7 +74,11 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure
             UndoOutcome::Unconfirmed if !request.confirm => {
                 Danger::Severe(report.newest.unwrap_or_default().to_string())
             }
-            _ => return stop(context, &client, &request, report).await,
+            _ => {
+                let is_irreversible = report.refusal.as_ref().is_some_and(Refusal::is_irreversible);
+                let result = stop(context, &client, &request, report).await;
+                return result.map_err(|failure| UndoFailure { failure, is_irreversible });
+            }
         };
         if context.global.dry_run || context.global.output == Format::Table {
             print(context, report, text::plan(report, args.copy.is_some()))?;
@@ -77,7 +96,8 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, Failure
             context.say(&format!(
                 "Nothing was changed; to continue, use {consent} instead of --dry-run"
             ));
-            return context.end_dry_run(true).map(|()| UndoOutcome::Planned);
+            context.end_dry_run(true)?;
+            return Ok(UndoOutcome::Planned);
         }
         context.consent.ask(&format!("This {}", summary(args, report)), &danger)?;
         // Writes that have come since the plan are not what the user agreed to.

@@ -6,6 +6,7 @@ use rq_terminal::{
     failure::{Exit, Failure},
     terminal::Danger,
 };
+use rq_text::recover::RecoverCommand;
 use serde_json::json;
 
 use crate::{
@@ -27,7 +28,7 @@ pub async fn skip(context: &Context, index: u64) -> Result<(), Failure> {
     )? {
         return Ok(());
     }
-    on_stopped_node(&client, &format!("rqctl recover skip {index}"), async |node| {
+    on_stopped_node(&client, RecoverCommand::Skip(index), async |node| {
         node.skip_entry(index).await
     })
     .await?;
@@ -46,7 +47,7 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
     if !context.agree(&change, Some(&Danger::Severe(name.clone())), &requests)? {
         return Ok(());
     }
-    on_stopped_node(&client, &format!("rqctl recover apply {index}"), async |node| {
+    on_stopped_node(&client, RecoverCommand::Apply(index), async |node| {
         node.apply_entry(index).await
     })
     .await?;
@@ -61,7 +62,7 @@ pub async fn apply(context: &Context, index: u64) -> Result<(), Failure> {
 /// behind one address, the operator cannot choose the node.
 async fn on_stopped_node(
     client: &Client,
-    command: &str,
+    command: RecoverCommand<'_>,
     decide: impl AsyncFn(&Client) -> Result<(), Error>,
 ) -> Result<(), Failure> {
     let refusal = match decide(client).await {
@@ -72,7 +73,7 @@ async fn on_stopped_node(
     let stopped = members.iter().find(|member| {
         let mut impairments = member.state.iter().flat_map(|state| &state.impairments);
         impairments.any(|impairment| {
-            impairment.remedy.as_ref().is_some_and(|remedy| remedy.contains(command))
+            impairment.remedy.as_ref().is_some_and(|remedy| command.is_in(remedy))
         })
     });
     Ok(decide(&stopped.ok_or(refusal)?.client(client)?).await?)

@@ -9,6 +9,7 @@ use rq_api::{
 };
 use rq_client::{Client, Error, Upload};
 use rq_health::history::History;
+use rq_sqlite::ScriptError;
 use rq_terminal::{
     failure::{Exit, Failure},
     progress::{Progress, WithProgress},
@@ -370,7 +371,7 @@ pub(crate) async fn send_script(
     for result in received.results {
         if let StatementResult::Error { message, .. } = result {
             // An error with a line number means that the server rolled back.
-            let stands = if message.starts_with("line ") {
+            let stands = if ScriptError::is_statement_failure(&message) {
                 "Nothing was changed"
             } else {
                 "Earlier statements were applied, unless the script is enclosed in BEGIN and COMMIT"

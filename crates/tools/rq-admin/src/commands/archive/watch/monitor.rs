@@ -201,9 +201,8 @@ fn findings(status: &Status) -> Vec<String> {
 
 /// The errors of a store vary with each attempt, so only another problem of the file itself counts as new.
 fn is_new_error(earlier: Option<&str>, error: &str) -> bool {
-    earlier.is_none_or(|earlier| {
-        earlier != error && error.contains(rq_sqlite::WatchedDatabase::OPERATION)
-    })
+    earlier
+        .is_none_or(|earlier| earlier != error && rq_sqlite::WatchedDatabase::is_file_error(error))
 }
 
 #[cfg(test)]

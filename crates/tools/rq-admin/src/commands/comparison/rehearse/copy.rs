@@ -8,6 +8,7 @@ use std::{
 
 use rq_api::{bodies::Statements, params::Params, paths, results::StatementResult};
 use rq_client::{Client, Request, Statement};
+use rq_sql::messages::LoggedError;
 use rq_terminal::failure::{Exit, Failure};
 use serde_json::Value;
 
@@ -24,8 +25,6 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 /// The empty write. The comment keeps it out of the statistics.
 const PROBE: &str = "/*rq*/SELECT 1";
 
-/// The beginning of the message with which a node logs a SQL error.
-const ERROR_PREFIX: &str = "statement failed: ";
 /// A missing column, whose error marks the end of the migration in the log.
 const END_MARKER: &str = "rq_end_of_rehearsal";
 /// How long to wait for the next line of the log. An older `rqd` never logs the marker.
@@ -101,7 +100,7 @@ pub(super) async fn sql_errors(node: &mut TemporaryNode) -> Result<Vec<String>, 
     while let Ok(Some(line)) = tokio::time::timeout(LOG_TIMEOUT, node.next_log_line()).await {
         let event: Value = serde_json::from_str(&line).unwrap_or_default();
         let message = event["message"].as_str().unwrap_or_default();
-        let Some(error) = message.strip_prefix(ERROR_PREFIX) else { continue };
+        let Some(LoggedError(error)) = LoggedError::parse(message) else { continue };
         if error.contains(END_MARKER) {
             break;
         }

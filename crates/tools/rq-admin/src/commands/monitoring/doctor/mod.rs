@@ -7,7 +7,7 @@ mod review;
 mod schema;
 
 use jiff::Timestamp;
-use rq_health::{Problem, history::History, warnings::OPEN_ADDRESS};
+use rq_health::{Problem, history::History, warnings::WarningKind};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::Report,
@@ -77,7 +77,8 @@ fn findings(
     now: Timestamp,
 ) -> Vec<Problem> {
     // The review reports these itself, with their remedies.
-    let is_reviewed = |problem: &Problem| problem.what.starts_with(OPEN_ADDRESS);
+    let is_reviewed =
+        |problem: &Problem| WarningKind::of(&problem.what) == Some(WarningKind::OpenAddress);
     let mut findings: Vec<_> = problems.into_iter().filter(|it| !is_reviewed(it)).collect();
     findings.extend(review::review(cluster, args.max_age, now));
     let failed: Vec<Check> =

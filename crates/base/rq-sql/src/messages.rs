@@ -1,0 +1,64 @@
+//! Messages about statements that reach another process only as text, each with its recognizer.
+//!
+//! Released versions send and expect the same prefixes, so those must not change.
+
+use std::fmt;
+
+/// The refusal of a statement, for this reason. The text begins like SQLite's own refusals.
+#[derive(Clone, Copy, Debug)]
+pub struct NotAuthorized<'a>(pub &'a str);
+
+impl NotAuthorized<'_> {
+    const PREFIX: &'static str = "not authorized";
+
+    /// Whether `message` is such a refusal.
+    pub fn matches(message: &str) -> bool {
+        message.starts_with(Self::PREFIX)
+    }
+}
+
+impl fmt::Display for NotAuthorized<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", Self::PREFIX, self.0)
+    }
+}
+
+/// The message with which a node logs this SQL error. `rqctl rehearse` reads the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoggedError<'a>(pub &'a str);
+
+impl<'a> LoggedError<'a> {
+    const PREFIX: &'static str = "statement failed: ";
+
+    /// Recognizes a message of the log.
+    pub fn parse(message: &'a str) -> Option<Self> {
+        message.strip_prefix(Self::PREFIX).map(Self)
+    }
+}
+
+impl fmt::Display for LoggedError<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", Self::PREFIX, self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::classify::refusal;
+
+    #[test]
+    fn unauthorized_statements_differ_from_disallowed_pragmas() {
+        assert!(NotAuthorized::matches(&NotAuthorized("a reason").to_string()));
+        assert!(NotAuthorized::matches(refusal("ATTACH 'a' AS a").unwrap()));
+        assert!(NotAuthorized::matches(refusal("VACUUM INTO 'a'").unwrap()));
+        assert!(!NotAuthorized::matches(refusal("PRAGMA journal_mode = DELETE").unwrap()));
+    }
+
+    #[test]
+    fn a_logged_error_is_read_back() {
+        let error = LoggedError("no such table: t");
+        assert_eq!(LoggedError::parse(&error.to_string()), Some(error));
+        assert_eq!(LoggedError::parse("slow statement"), None);
+    }
+}
