@@ -163,8 +163,7 @@ impl Replacer {
         checkpointer: &mut Option<Checkpointer>,
         arrival: &Arrival,
     ) -> Result<ReplaceReport, ReplaceError> {
-        // Retries must not hold up reads while another process keeps the file open. Only retries check for such a
-        // process in advance, because listing the system's locks is slow.
+        // Retries must not hold up reads while another process keeps the file open.
         if self.was_in_use.swap(false, Ordering::Relaxed) && self.readers.other_user().is_some() {
             return Err(self.in_use());
         }

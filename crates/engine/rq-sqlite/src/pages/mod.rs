@@ -12,5 +12,6 @@ pub(crate) mod mounted;
 pub(crate) mod replacement;
 pub(crate) mod tracker;
 pub(crate) mod usage;
+mod users;
 mod wal_index;
 pub(crate) mod watched;

@@ -210,6 +210,15 @@ impl WalIndex {
         self.is_locked_by_other(USERS_LOCK)
     }
 
+    /// The ID of another process that holds any lock on the index. The kernel reports no ID for a
+    /// process outside this PID namespace, or for an [`IndexPin`].
+    pub(super) fn other_user(&self) -> Option<u32> {
+        (WRITER_LOCK..=USERS_LOCK).find_map(|byte| {
+            let found = self.control_lock(libc::F_GETLK, libc::F_WRLCK, byte).filter(is_held)?;
+            u32::try_from(found.l_pid).ok().filter(|process| *process != 0)
+        })
+    }
+
     /// Whether another process is in a write transaction.
     pub(super) fn has_other_writer(&self) -> bool {
         self.is_locked_by_other(WRITER_LOCK)
@@ -235,22 +244,27 @@ impl WalIndex {
 
     /// With the query `F_OFD_GETLK`, the locks of this process's connections count too.
     fn is_locked(&self, query: libc::c_int, byte: libc::off_t) -> bool {
-        self.control_lock(query, libc::F_WRLCK, byte) != Some(i64::from(libc::F_UNLCK))
+        self.control_lock(query, libc::F_WRLCK, byte).as_ref().is_none_or(is_held)
     }
 
-    /// Runs a lock command on one byte. Returns the resulting type of lock, or `None` on failure.
+    /// Runs a lock command on one byte. Returns the resulting lock, or `None` on failure.
     fn control_lock(
         &self,
         command: libc::c_int,
         kind: impl Into<i64>,
         byte: libc::off_t,
-    ) -> Option<i64> {
+    ) -> Option<libc::flock> {
         // SAFETY: the structure consists of integers.
         let mut request: libc::flock = unsafe { std::mem::zeroed() };
         request.l_type = kind.into().try_into().expect("lock types are small");
         (request.l_start, request.l_len) = (byte, 1);
         // SAFETY: the descriptor is open, and the call writes only to `request`.
         let code = unsafe { libc::fcntl(self.0.as_raw_fd(), command, &raw mut request) };
-        (code == 0).then_some(i64::from(request.l_type))
+        (code == 0).then_some(request)
     }
+}
+
+/// Whether a query has found a conflicting lock.
+fn is_held(found: &libc::flock) -> bool {
+    i64::from(found.l_type) != i64::from(libc::F_UNLCK)
 }

@@ -3,4 +3,3 @@
 pub(crate) mod page_reader;
 pub(crate) mod query;
 pub(crate) mod readers;
-mod users;

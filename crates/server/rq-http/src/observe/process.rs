@@ -55,7 +55,7 @@ pub fn operating_system() -> &'static str {
 /// The `memstats` section of `/debug/vars`. Fields of Go's runtime that have no equivalent here are zero.
 pub(crate) fn memory() -> Value {
     let kilobytes = |key| number_in_status(key).saturating_mul(1024);
-    let resident = kilobytes("VmRSS:");
+    let resident = resident_bytes();
     let peak = kilobytes("VmHWM:");
     let heap = kilobytes("VmData:");
     json!({
@@ -108,11 +108,30 @@ pub(crate) struct Usage {
 pub(crate) fn usage() -> Usage {
     let descriptors = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
     Usage {
-        resident_bytes: number_in_status("VmRSS:").saturating_mul(1024),
+        resident_bytes: resident_bytes(),
         open_files: fs::read_dir(descriptors).map_or(0, Iterator::count),
         open_files_max: rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
         cpu: clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default(),
     }
+}
+
+#[cfg(not(target_os = "macos"))]
+fn resident_bytes() -> u64 {
+    number_in_status("VmRSS:").saturating_mul(1024)
+}
+
+#[cfg(target_os = "macos")]
+#[expect(unsafe_code, reason = "calls libproc, which rustix does not wrap")]
+fn resident_bytes() -> u64 {
+    // SAFETY: the structure consists of integers.
+    let mut task: libc::proc_taskinfo = unsafe { std::mem::zeroed() };
+    let size = libc::c_int::try_from(size_of_val(&task)).expect("the structure is small");
+    let process = rustix::process::getpid().as_raw_nonzero().get();
+    // SAFETY: the call writes at most `size` bytes, to `task`.
+    let written = unsafe {
+        libc::proc_pidinfo(process, libc::PROC_PIDTASKINFO, 0, (&raw mut task).cast(), size)
+    };
+    if written == size { task.pti_resident_size } else { 0 }
 }
 
 /// The `network` section of `/status`.
@@ -193,7 +212,8 @@ mod tests {
     }
 
     #[test]
-    fn cpu_time_and_open_files_are_counted() {
+    fn memory_cpu_time_and_open_files_are_counted() {
+        assert!(usage().resident_bytes > 1 << 20);
         assert!(usage().cpu > Duration::ZERO);
         assert!(usage().open_files > 0);
     }

@@ -29,10 +29,12 @@ use super::{
     frame::{Frame, FrameLimits, FrameReader, Kind, Outgoing, Side},
     handshake::{self, HandshakeError},
     limits::{
-        ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, URGENT_CONNECT_TIMEOUT,
+        ADDRESS_HEAD_START, ADDRESSES_MAX, BACKOFF_MAX, CONNECT_ROUND_TRIPS, TCP_USER_TIMEOUT,
+        URGENT_CONNECT_TIMEOUT,
     },
     meter::Meter,
     tls::{self, TlsError},
+    user_timeout,
 };
 use crate::Lane;
 
@@ -252,12 +254,7 @@ async fn connect_any(mut addresses: Vec<SocketAddr>) -> io::Result<(TcpStream, S
 /// Sets the socket options of an internode connection. They are optional, so errors are ignored.
 pub(crate) fn prepare(socket: &TcpStream) {
     drop(socket.set_nodelay(true));
-    #[cfg(target_os = "linux")]
-    {
-        let milliseconds =
-            u32::try_from(super::limits::TCP_USER_TIMEOUT.as_millis()).unwrap_or(u32::MAX);
-        let _unsupported = rustix::net::sockopt::set_tcp_user_timeout(socket, milliseconds);
-    }
+    drop(user_timeout::set(socket, TCP_USER_TIMEOUT));
 }
 
 #[cfg(test)]

@@ -28,8 +28,7 @@ pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const SERVER_READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Either side closes the connection if a write makes no progress for this long.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
-/// The connection breaks if sent data is unacknowledged for this long, on systems that support `TCP_USER_TIMEOUT`.
-#[cfg(target_os = "linux")]
+/// The connection breaks if sent data is unacknowledged for this long.
 pub(crate) const TCP_USER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a frame may take to arrive, plus one second per [`FRAME_BYTES_PER_SECOND_MIN`] bytes.
 pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(60);

@@ -31,6 +31,7 @@ mod limits;
 mod meter;
 mod options;
 mod peer_log;
+mod user_timeout;
 
 #[cfg(test)]
 mod tests;
