@@ -148,9 +148,10 @@ fn read_config_file(given: &cli::Cli) -> Result<ConfigFile, EarlyExit> {
     let invalid = |text: String| EarlyExit { text: text + "\n", code: 2 };
     let is_toml = |path: &&Path| path.extension().is_some_and(|it| it == "toml") && path.is_file();
     if let Some(file) = given.args.first().map(Path::new).filter(is_toml) {
-        let file = file.display();
+        let file = file.to_string_lossy();
+        let argument = rq_text::command_line(&[&file]);
         return Err(invalid(format!(
-            "{file} is not a data directory; did you mean -config {file}?"
+            "{file} is not a data directory; did you mean -config {argument}?"
         )));
     }
     if path.is_empty() {

@@ -14,6 +14,14 @@ use serde_json::json;
 
 use crate::cli::Profile;
 
+/// Says how to use a profile that was just saved.
+fn saved_message(name: &str) -> String {
+    let quoted = command_line(&[name]);
+    format!(
+        "profile {name} was saved; use it with --profile {quoted} or rqctl profile use {quoted}"
+    )
+}
+
 /// `profile`.
 pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
     let known = Profiles::load()?;
@@ -38,9 +46,7 @@ pub(super) fn run(context: &Context, command: Profile) -> Result<(), Failure> {
                 return Err(Failure::new(Exit::Usage, message));
             }
             refuse_credentials(&settings)?;
-            let done = format!(
-                "profile {name} was saved; use it with --profile {name} or rqctl profile use {name}"
-            );
+            let done = saved_message(&name);
             let settings = Settings {
                 password_file: settings.password_file.map(whole),
                 ca: settings.ca.map(whole),

@@ -141,7 +141,7 @@ pub enum Error {
     /// The path given as the data directory is a file.
     #[error(
         "{} is a file, but a node keeps its data in a directory: specify one that is empty or does not exist yet. If \
-         the file is a SQLite database, then load it with `rqctl boot {}`", path.display(), path.display()
+         the file is a SQLite database, then load it with `{}`", path.display(), boot_command(path)
     )]
     IsFile {
         /// The path of the file.
@@ -218,6 +218,10 @@ fn holder(pid: Option<u32>, host: Option<&str>) -> String {
     host.map_or_else(|| process.clone(), |host| format!("{process} on {host}"))
 }
 
+fn boot_command(database: &Path) -> String {
+    rq_text::command_line(&["rqctl", "boot", &database.to_string_lossy()])
+}
+
 /// Tells the operator how to import the data that was found.
 fn import_advice(found: &ForeignData) -> String {
     match found {
@@ -226,7 +230,18 @@ fn import_advice(found: &ForeignData) -> String {
              `rqctl boot data.sqlite` with the new one"
                 .to_owned()
         }
-        ForeignData::Sqlite { path } => format!(", and load the file with `rqctl boot {}`", path.display()),
+        ForeignData::Sqlite { path } => format!(", and load the file with `{}`", boot_command(path)),
         ForeignData::Other { .. } => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advised_command_quotes_the_path() {
+        let advice = import_advice(&ForeignData::Sqlite { path: "my data/app.db".into() });
+        assert!(advice.contains("`rqctl boot 'my data/app.db'`"), "{advice}");
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn find(hosts: &[Host], user: &str) -> Result<Option<String>, Failure
     if data.permissions().mode() & 0o077 != 0 {
         let advice = format!(
             "it is readable by other users, so it was not used: chmod 600 {}",
-            path.display()
+            rq_text::command_line(&[path.to_string_lossy()])
         );
         return Err(wrong(advice));
     }

@@ -63,7 +63,8 @@ impl Consent {
                     Some(typed) => typed.clone(),
                     None if !can_ask => {
                         return Err(refused(format!(
-                            "{change}: not done without --confirm={name}"
+                            "{change}: not done without --confirm={}",
+                            rq_text::command_line(&[name])
                         )));
                     }
                     None => question(&format!("{change}. Type {name} to continue: "))?,

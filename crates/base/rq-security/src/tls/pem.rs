@@ -83,7 +83,7 @@ impl Pem {
             return Err(invalid(format!(
                 "the key is encrypted with a password, which is not supported; decrypt it with \
                  `openssl pkey -in {} -out …`",
-                self.origin.display()
+                rq_text::command_line(&[self.origin.to_string_lossy()])
             )));
         }
         let key = PrivateKeyDer::from_pem_slice(rq_text::without_mark(&self.text))

@@ -205,7 +205,8 @@ impl Planner<'_> {
                     ));
                 } else if !is_inside && origin.starts_with(&facts.resolved) {
                     return Err(format!(
-                        "the service {name} writes to {shown}, which contains the project's folder; use --keep-on-host {shown}, or bind less"
+                        "the service {name} writes to {shown}, which contains the project's folder; use --keep-on-host {}, or bind less",
+                        rq_text::command_line(&[source.to_string_lossy()])
                     ));
                 }
                 chosen.extend((!is_inside).then_some(facts.resolved));

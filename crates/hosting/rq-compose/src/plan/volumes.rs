@@ -72,7 +72,8 @@ impl Planner<'_> {
         if key.is_empty() {
             if replicas(project.service(service)) > 1 {
                 return Err(format!(
-                    "has several replicas, each with its own anonymous volume; give the volume a name, or use --keep-on-host {name}"
+                    "has several replicas, each with its own anonymous volume; give the volume a name, or use --keep-on-host {}",
+                    rq_text::command_line(&[&name])
                 ));
             }
             key = format!("{}-{}", slug(&name), short_hash(&name));

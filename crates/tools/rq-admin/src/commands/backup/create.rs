@@ -246,7 +246,8 @@ async fn with_advice(client: &Client, failure: Failure) -> Failure {
     let Some(member) = there.filter(|_| cluster.leader().is_none()) else { return failure };
     let message = format!(
         "{}. You can still back up one node's data, which may be out of date: --node {}",
-        failure.message, member.node.id
+        failure.message,
+        crate::command_line(&[&member.node.id])
     );
     Failure { message, ..failure }
 }

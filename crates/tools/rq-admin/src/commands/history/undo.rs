@@ -89,7 +89,7 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
         }
         if context.global.dry_run {
             let consent = if let Danger::Severe(name) = danger {
-                format!("--confirm={name}")
+                format!("--confirm={}", crate::command_line(&[name]))
             } else {
                 "--yes".to_owned()
             };

@@ -255,7 +255,8 @@ fn obstacle(cluster: &Cluster, request: &DrainRequest<'_>) -> Option<String> {
     {
         return Some(format!(
             "node {name} is already drained until {until:.0}. If nothing else is restarting it, run rqctl node \
-             resume {name}"
+             resume {}",
+            crate::command_line(&[name])
         ));
     }
     missing_quorum(cluster, name)

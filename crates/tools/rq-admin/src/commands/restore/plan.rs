@@ -175,6 +175,7 @@ fn append_changes(
 /// Describes in one sentence what `restore run` would do.
 fn effect(coverage: &Coverage, nodes: usize, tables: usize, confirm: &str) -> String {
     let on = if nodes == 1 { "the only node".to_owned() } else { format!("all {nodes} nodes") };
+    let confirm = crate::command_line(&[confirm]);
     match (coverage, tables) {
         (Coverage::Database, 0) => format!("A restore would fill the empty database on {on}"),
         (Coverage::Database, _) => format!(

@@ -120,7 +120,10 @@ impl LeaseTable {
                 "it runs on {own}, so its Docker network does not reach {} on {target}",
                 residents.join(", ")
             ),
-            format!("{preparation}run rqctl app handover {name} --to {target}"),
+            format!(
+                "{preparation}run rqctl app handover {name} --to {}",
+                rq_text::command_line(&[&target])
+            ),
         ))
     }
 }
