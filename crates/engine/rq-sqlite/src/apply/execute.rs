@@ -11,26 +11,25 @@
 mod failure;
 pub(crate) mod interactive;
 mod migration;
+mod outcome;
 mod schema_limit;
 
 use std::time::{Duration, Instant};
 
-use rq_sql::{Column, ErrorKind, Origin, Outcome, Rows, SqlError, Statement, Value};
+use rq_sql::{ErrorKind, Origin, Outcome, SqlError, Statement};
 use rusqlite::ffi;
 
 use self::failure::{StatementFailure, not_authorized};
 use crate::{
     apply::facts::{Pragma, Schema, StatementFacts},
     apply::plan::{Plan, Stop},
-    apply::rows::{CollectedRows, Collector},
-    apply::session::{InsertProbe, WriterConnection},
+    apply::rows::Collector,
+    apply::session::WriterConnection,
     apply::statements::{ClientStatement, is_blank},
     apply::step_mode::{StepMode, collect},
     apply::transaction::{self, ClientTransaction, ControlOutcome},
     apply::{budget, column_names, compiling_1},
-    entry::{
-        Details, EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome,
-    },
+    entry::{EntryRequest, Mode, RESULTS_TOO_LARGE, RequestOutcome, Settings, TimedOutcome},
     error::SqliteError,
     large_writes::{self, LargeWrite},
     memory,
@@ -39,7 +38,6 @@ use crate::{
     statement::bind::Arguments,
     statement::complexity::{copied_bytes, values_memory_limit},
     statement::pragma::{self, Setting},
-    statement::prepared::PreparedStatement,
     statement::text::SqlText,
     vfs::disk_full::{self, Allowance},
 };
@@ -327,15 +325,6 @@ impl<'a> Execution<'a> {
         Ok(())
     }
 
-    /// The result of a string that ends in a comment or a lone `;`.
-    fn blank_outcome(&self, begins_with_read: bool) -> Outcome {
-        if self.request.mode != Mode::Execute && begins_with_read {
-            Outcome::Empty
-        } else {
-            Outcome::Done { last_insert_id: None, rows_affected: None }
-        }
-    }
-
     /// Runs one statement, as a unit of its own unless it belongs to a larger one.
     fn run_statement(
         &mut self,
@@ -597,37 +586,6 @@ impl<'a> Execution<'a> {
         self.classify_failure(failure, ordinal)
     }
 
-    /// The outcome of a statement that has just run to its end.
-    fn success_outcome(
-        &mut self,
-        rows: CollectedRows,
-        facts: &StatementFacts,
-        probe: Option<&InsertProbe>,
-    ) -> Outcome {
-        let counters =
-            self.counters(facts, |rowid| probe.is_none_or(|probe| probe.is_last_insert(rowid)));
-        match rows {
-            CollectedRows::Nothing => counters,
-            CollectedRows::Rows(outcome) => {
-                self.returning = Some(counters);
-                outcome
-            }
-        }
-    }
-
-    /// The counters of a statement that has just run.
-    fn counters(&self, facts: &StatementFacts, inserted: impl Fn(i64) -> bool) -> Outcome {
-        if !facts.counts_rows() {
-            return Outcome::Done { last_insert_id: None, rows_affected: None };
-        }
-        let connection = self.session.connection();
-        let changes = connection.changes();
-        let rowid = connection.last_insert_rowid();
-        let has_rowid = facts.insert.as_ref().is_some_and(|insert| insert.has_rowids);
-        let last_insert_id = (has_rowid && changes > 0 && inserted(rowid)).then_some(rowid);
-        Outcome::Done { last_insert_id, rows_affected: Some(changes) }
-    }
-
     fn set(&mut self, setting: Setting) -> Result<(), Stop> {
         match setting {
             // As in SQLite, it has no effect in a transaction.
@@ -653,48 +611,6 @@ impl<'a> Execution<'a> {
             self.transaction.lose(self.session)?;
         }
         Ok(())
-    }
-
-    /// The result of a PRAGMA that is accepted and ignored.
-    fn echo_outcome(&self, name: &str, number: i64) -> Outcome {
-        if self.request.mode == Mode::Execute {
-            return Outcome::Done { last_insert_id: None, rows_affected: None };
-        }
-        let column = Column { name: name.to_owned(), declared_type: None, table: None };
-        Outcome::Rows(Rows { columns: vec![column], rows: vec![vec![Value::Integer(number)]] })
-    }
-
-    fn origin(&self, prepared: &PreparedStatement) -> Origin {
-        if self.request.mode != Mode::Execute && prepared.is_read_only() {
-            Origin::Read
-        } else {
-            Origin::Write
-        }
-    }
-
-    fn timed_outcome(&mut self, ran: StatementResult, elapsed: Duration) -> TimedOutcome {
-        let failed_at = if ran.is_err() { self.statement_offset } else { 0 };
-        let outcome = ran.unwrap_or_else(Outcome::Error);
-        let (rows_affected, last_insert_id) = match (&outcome, &self.returning.take()) {
-            (Outcome::Done { rows_affected, last_insert_id }, _)
-            | (Outcome::Rows(_), Some(Outcome::Done { rows_affected, last_insert_id })) => {
-                (rows_affected.unwrap_or_default(), *last_insert_id)
-            }
-            _ => (0, None),
-        };
-        let details = matches!(self.request.mode, Mode::Session(_)).then(|| Details {
-            code: self.error_code,
-            rows_affected,
-            last_insert_id,
-            counters: self.session.counters(),
-        });
-        TimedOutcome { outcome, elapsed, scanned_rows: self.scanned_rows, failed_at, details }
-    }
-
-    /// The result of a statement that reports nothing.
-    #[expect(clippy::unused_self, reason = "reads as the other results do")]
-    fn done_result(&self) -> StatementResult {
-        Ok(Outcome::Done { last_insert_id: None, rows_affected: None })
     }
 }
 
