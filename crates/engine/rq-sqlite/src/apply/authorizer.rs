@@ -29,7 +29,7 @@ use crate::{
     file::state::TABLE as STATE_TABLE,
     functions::DENIED_FUNCTIONS,
     hooks,
-    rules::{PLAIN_SQL, RULES_5},
+    rules::{PLAIN_SQL, RULES_5, RULES_8},
     statement::pragma::{self, DatabaseSettings, Verdict},
 };
 
@@ -54,6 +54,9 @@ const NODE_LOCAL_TABLES: &[&str] = &["dbstat", "sqlite_dbpage", "sqlite_stmt", "
 
 /// Virtual tables that expose column names, including those of views.
 const COLUMN_NAME_TABLES: &[&str] = &["pragma_table_info", "pragma_table_xinfo"];
+
+const HIDDEN_SCHEMA_EDIT: &str =
+    "writing sqlite_schema from a trigger on a shadow table: drop that trigger";
 
 /// The authorizer's state, shared with the writer.
 #[derive(Debug)]
@@ -143,6 +146,16 @@ impl Authorizer {
 
     fn decide(&self, context: &AuthContext<'_>) -> Authorization {
         let phase = self.phase.load(Ordering::Relaxed);
+        // A virtual table compiles the triggers of its shadow tables while it runs or commits, too
+        // late for the check of the schema's size.
+        if phase != Phase::Compile as u8
+            && context.accessor.is_some()
+            && writes_schema_table(&context.action)
+            && self.rules() >= RULES_8
+        {
+            self.observations().refusal.get_or_insert_with(|| HIDDEN_SCHEMA_EDIT.to_owned());
+            return Authorization::Deny;
+        }
         if phase == Phase::Internal as u8 {
             return Authorization::Allow;
         }
@@ -413,9 +426,7 @@ fn describe_drop(context: &AuthContext<'_>, facts: &mut StatementFacts) {
 /// Records changes to the schema, or to the statistics that a connection caches with it.
 fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
     facts.alters |= matches!(action, AuthAction::AlterTable { .. });
-    if let AuthAction::Insert { table_name } | AuthAction::Update { table_name, .. } = action {
-        facts.writes_schema_table |= is_among(&["sqlite_master", "sqlite_temp_master"], table_name);
-    }
+    facts.writes_schema_table |= writes_schema_table(action);
     if let AuthAction::AlterTable { table_name, .. }
     | AuthAction::DropTable { table_name }
     | AuthAction::DropVtable { table_name, .. } = action
@@ -452,6 +463,15 @@ fn describe_schema(action: &AuthAction<'_>, facts: &mut StatementFacts) {
             facts.record_schema_effect(Schema::Statistics);
         }
         _ => {}
+    }
+}
+
+fn writes_schema_table(action: &AuthAction<'_>) -> bool {
+    match action {
+        AuthAction::Insert { table_name } | AuthAction::Update { table_name, .. } => {
+            is_among(&["sqlite_master", "sqlite_temp_master"], table_name)
+        }
+        _ => false,
     }
 }
 
