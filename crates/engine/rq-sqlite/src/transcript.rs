@@ -93,12 +93,10 @@ impl TransactionStep {
         begins_with(sql, &["pragma", "explain"]) && mentions(sql, "pragma")
     }
 
-    /// Whether the statement may name the rowid of a table that has no column for it.
-    pub(crate) fn uses_rowids(&self) -> bool {
+    /// Whether the statement has one of these names, quoted or not.
+    pub(crate) fn has_name(&self, candidates: &[&str]) -> bool {
         let mut names = tokens(&self.statement.sql).filter_map(|token| token.name());
-        names.any(|name| {
-            ["rowid", "_rowid_", "oid"].iter().any(|alias| name.eq_ignore_ascii_case(alias))
-        })
+        names.any(|name| candidates.iter().any(|candidate| name.eq_ignore_ascii_case(candidate)))
     }
 }
 

@@ -306,6 +306,13 @@ fn check_client(
     }
     describe_schema(&context.action, facts);
     describe_drop(context, facts);
+    if let AuthAction::Read { column_name, .. } | AuthAction::Update { column_name, .. } =
+        context.action
+    {
+        // SQLite reports all names of a hidden rowid in this spelling.
+        facts.uses_hidden_rowid |= column_name == "ROWID";
+        facts.uses_oid_column |= column_name.eq_ignore_ascii_case("oid");
+    }
     Ok(Authorization::Allow)
 }
 

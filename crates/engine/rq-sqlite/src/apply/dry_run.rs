@@ -172,7 +172,11 @@ impl Writer {
         step: TransactionStep,
         cancel: &CancelFlag,
     ) -> Result<StepResult, DryRunError> {
-        if self.dry_run.as_ref().is_some_and(|run| run.has_moved_rows) && step.uses_rowids() {
+        if let Some(run) = self.dry_run.take_if(|run| run.has_moved_rows)
+            && self.continue_dry_run(run, false, cancel, |execution| {
+                Ok(execution.uses_rowids(&step))
+            })?
+        {
             self.end_dry_run().map_err(DryRunError::Local)?;
             return Err(ConflictKind::Rowid.at(&step));
         }

@@ -46,6 +46,10 @@ pub(crate) struct StatementFacts {
     pub(crate) reads_column_names: bool,
     /// Whether the statement, or a trigger or view that it uses, uses a virtual table from the schema.
     pub(crate) uses_virtual_tables: bool,
+    /// Whether the statement reads or updates a rowid that is not a column of its table.
+    pub(crate) uses_hidden_rowid: bool,
+    /// Whether the statement reads or updates an ordinary column named `oid`.
+    pub(crate) uses_oid_column: bool,
     /// The kind of PRAGMA, if the statement is one.
     pub(crate) pragma: Option<Pragma>,
 }

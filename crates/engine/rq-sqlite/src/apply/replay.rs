@@ -69,7 +69,7 @@ pub(super) fn replay(
         if compares && record.is_unrepeatable() {
             return Err(mismatch(ConflictKind::Result));
         }
-        if has_moved_rows && record.step.uses_rowids() {
+        if has_moved_rows && execution.uses_rowids(&record.step) {
             return Err(mismatch(ConflictKind::Rowid));
         }
         let expected =
@@ -103,7 +103,7 @@ pub(super) fn replay(
                 return Err(mismatch(ConflictKind::Result));
             }
             (Some(old), new) if Some(old) != new => {
-                if record.step.uses_rowids() || !execution.inserts_hidden_rowid(sql) {
+                if execution.uses_rowids(&record.step) || !execution.inserts_hidden_rowid(sql) {
                     return Err(mismatch(ConflictKind::Rowid));
                 }
                 has_moved_rows = true;

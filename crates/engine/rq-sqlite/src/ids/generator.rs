@@ -1,14 +1,22 @@
 //! Chooses the IDs of the statement that the writer runs.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::RangeInclusive,
+    sync::Arc,
+};
 
 use super::{IdFloor, IdRange, reservations::IdReservations};
 
 /// No higher ID is reserved, so that a floor never exhausts the IDs of its table.
 const RESERVED_ID_MAX: i64 = i64::MAX - (1 << 32);
 
-/// The most ranges that one statement records. Its further IDs are not reserved.
-const RANGES_MAX: usize = 256;
+/// The size of the ranges that one statement may record. Its further IDs are not reserved. Such a
+/// statement is too long for a concurrent transaction, and so runs under the write lock.
+const RANGE_BYTES_MAX: usize = 2 << 20;
+
+/// The ranges of IDs of each table, in the order of their use.
+type RangesByTable = BTreeMap<String, VecDeque<RangeInclusive<i64>>>;
 
 /// The state from which the writer generates IDs.
 #[derive(Debug, Default)]
@@ -20,9 +28,10 @@ pub(crate) struct IdGenerator {
     /// Only a dry run may depend on the reservations, which differ between nodes.
     is_dry_run: bool,
     /// The recorded IDs that the statement has not used yet.
-    recorded: Vec<IdRange>,
+    recorded: RangesByTable,
     /// The IDs that the statement has generated, if they are to be reserved.
-    drawn: Option<Vec<IdRange>>,
+    drawn: Option<RangesByTable>,
+    drawn_bytes: usize,
     has_lost_id: bool,
 }
 
@@ -47,17 +56,30 @@ impl IdGenerator {
 
     /// Begins a statement of a transaction, with the IDs that its first run has recorded.
     pub(crate) fn begin_step(&mut self, recorded: &[IdRange]) {
-        recorded.clone_into(&mut self.recorded);
+        self.recorded.clear();
+        for range in recorded {
+            self.recorded
+                .entry(range.table.clone())
+                .or_default()
+                .push_back(range.first..=range.last);
+        }
         self.has_lost_id = false;
     }
 
     /// Takes new IDs above all reserved ones, until [`Self::finish_recording`].
     pub(crate) fn start_recording(&mut self) {
-        self.drawn = Some(Vec::new());
+        self.drawn = Some(RangesByTable::new());
+        self.drawn_bytes = 0;
     }
 
     pub(crate) fn finish_recording(&mut self) -> Vec<IdRange> {
-        self.drawn.take().unwrap_or_default()
+        let mut ids = Vec::new();
+        for (table, ranges) in self.drawn.take().unwrap_or_default() {
+            for (first, last) in ranges.into_iter().map(RangeInclusive::into_inner) {
+                ids.push(IdRange { table: table.clone(), first, last });
+            }
+        }
+        ids
     }
 
     /// Whether the last statement could not use a recorded ID. Its effect must be discarded.
@@ -102,23 +124,21 @@ impl IdGenerator {
     }
 
     fn next_recorded(&mut self, table: &str) -> Option<i64> {
-        let position = self.recorded.iter().position(|range| range.table == table)?;
-        let range = &mut self.recorded[position];
-        let id = range.first;
-        if id < range.last {
-            range.first += 1;
-        } else {
-            self.recorded.remove(position);
-        }
-        Some(id)
+        let ranges = self.recorded.get_mut(table)?;
+        let id = ranges.front_mut()?.next();
+        ranges.pop_front_if(|range| RangeInclusive::is_empty(range));
+        id
     }
 
     /// Takes and records an ID of at least `minimum`; `None` if the ID is not to be reserved.
     fn draw(&mut self, table: &str, minimum: i64) -> Option<i64> {
-        let drawn = self.drawn.as_mut().filter(|drawn| drawn.len() < RANGES_MAX)?;
-        let previous = drawn.iter_mut().rfind(|range| range.table == table);
+        if self.drawn_bytes >= RANGE_BYTES_MAX {
+            return None;
+        }
+        let drawn = self.drawn.as_mut()?;
+        let previous = drawn.get_mut(table).and_then(VecDeque::back_mut);
         let highest = match &previous {
-            Some(range) => Some(range.last),
+            Some(range) => Some(*range.end()),
             None => self.reservations.highest(table),
         };
         let id = above(highest, minimum);
@@ -126,8 +146,11 @@ impl IdGenerator {
             return None;
         }
         match previous {
-            Some(range) if range.last + 1 == id => range.last = id,
-            _ => drawn.push(IdRange { table: table.to_owned(), first: id, last: id }),
+            Some(range) if range.end() + 1 == id => *range = *range.start()..=id,
+            _ => {
+                drawn.entry(table.to_owned()).or_default().push_back(id..=id);
+                self.drawn_bytes += size_of::<IdRange>() + table.len();
+            }
         }
         Some(id)
     }

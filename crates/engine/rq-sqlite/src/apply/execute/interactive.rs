@@ -167,6 +167,38 @@ impl Execution<'_> {
         is_hidden
     }
 
+    /// Whether a statement may name the rowid of a table that has no column for it. The name `oid`
+    /// does not count if it is that of an ordinary column.
+    pub(crate) fn uses_rowids(&mut self, step: &TransactionStep) -> bool {
+        if step.has_name(&["rowid", "_rowid_"]) {
+            return true;
+        }
+        // A PRAGMA can take effect when it is compiled.
+        step.has_name(&["oid"])
+            && (step.may_be_pragma() || !self.has_oid_column(&step.statement.sql))
+    }
+
+    /// Whether `oid` is an ordinary column in a statement, which then uses no hidden rowid.
+    fn has_oid_column(&mut self, sql: &str) -> bool {
+        let memory = self.settings.budget.memory;
+        let Ok(statement) = self.session.compile_within(&mut SqlText::new(sql), memory) else {
+            return false;
+        };
+        let facts = &statement.facts;
+        let mut has_column = facts.uses_oid_column;
+        // SQLite does not report the columns of an insert to the authorizer.
+        if let Some(insert) = facts.insert.as_ref().filter(|_| !has_column) {
+            let query = format!("SELECT * FROM {}", rq_sql::quote_identifier(&insert.table));
+            let query = self.session.connection().prepare(&query);
+            has_column = query.is_ok_and(|query| query.column_index("oid").is_ok());
+        }
+        has_column &= !facts.uses_hidden_rowid;
+        if facts.schema == Schema::Untouched {
+            self.session.return_to_cache(statement, sql);
+        }
+        has_column
+    }
+
     pub(crate) fn ids(&mut self) -> &mut IdGenerator {
         self.session.ids.get_mut()
     }

@@ -83,6 +83,43 @@ async fn inserts_and_additions_share_one_entry_and_keep_their_ids() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_ordinary_column_named_oid_causes_no_conflict() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    done(&leader, &["CREATE TABLE lines (oid, item)"]).await;
+    let insert = "INSERT INTO lines (oid, item) VALUES (7, 1)";
+    for (sql, code) in [
+        (insert, 0),
+        ("INSERT INTO other SELECT max(OID) FROM lines", 0),
+        ("DELETE FROM other WHERE oid = -1", BUSY_SNAPSHOT),
+        ("REPLACE INTO other (oid) VALUES (100)", BUSY_SNAPSHOT),
+        ("INSERT INTO lines (oid) SELECT max(oid) FROM other", BUSY_SNAPSHOT),
+    ] {
+        let mut client = begin(&leader, &[insert]).await;
+        done(&leader, &[insert]).await;
+        client.run(&[insert]).await;
+        let mut clients = [client, begin(&leader, &[insert, sql]).await];
+        assert_eq!(commit_together(&leader, &mut clients).await, [0, code], "{sql}");
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_statement_can_mix_many_explicit_and_generated_ids() {
+    let (cluster, [leader, follower, _]) = three_nodes(|_| {}).await;
+    for (rows, fallbacks) in [(2000, 0), (110_000, 1)] {
+        let mixed = format!(
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {rows}) \
+             INSERT INTO t SELECT iif(i % 2, 10 * i, NULL) FROM n"
+        );
+        begin(&follower, &[&mixed, INSERT, "COMMIT"]).await;
+        assert_eq!(count(&leader, Level::Linearizable).await, Ok(rows + 1));
+        assert_eq!(follower.transaction_counters().lock_fallbacks.get(), fallbacks);
+        done(&leader, &["DELETE FROM t"]).await;
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_fails_is_left_out_of_its_group() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
     done(&leader, &["CREATE TABLE child (n REFERENCES t DEFERRABLE INITIALLY DEFERRED)"]).await;
