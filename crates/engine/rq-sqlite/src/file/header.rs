@@ -63,6 +63,15 @@ impl Mark {
         Ok(Self::from_bytes(bytes_at(MARK_BYTES, connection)?))
     }
 
+    /// Like [`Self::read`], and keeps the statement compiled. The connection must not be the writer.
+    ///
+    /// # Errors
+    /// SQLite reports an error.
+    pub(crate) fn read_cached(connection: &Connection) -> Result<Self, SqliteError> {
+        let mut statement = connection.prepare_cached(&query_for(MARK_BYTES))?;
+        Ok(Self::from_bytes(bytes_from(&mut statement)?))
+    }
+
     /// Decodes the mark from page 1, given from its first byte on.
     pub fn from_page(page: &[u8]) -> Self {
         let bytes = page.get(80..).and_then(|bytes| bytes.first_chunk());
@@ -128,8 +137,16 @@ pub(crate) fn change_counter(connection: &Connection) -> Result<u32, SqliteError
 
 /// Bytes of page 1; zeros if there is none.
 fn bytes_at<const N: usize>(place: &str, connection: &Connection) -> Result<[u8; N], SqliteError> {
-    let sql = format!("SELECT {place} FROM sqlite_dbpage WHERE pgno = 1");
-    let mut statement = connection.prepare(&sql)?;
+    bytes_from(&mut connection.prepare(&query_for(place))?)
+}
+
+fn query_for(place: &str) -> String {
+    format!("SELECT {place} FROM sqlite_dbpage WHERE pgno = 1")
+}
+
+fn bytes_from<const N: usize>(
+    statement: &mut rusqlite::Statement<'_>,
+) -> Result<[u8; N], SqliteError> {
     let bytes: Option<Vec<u8>> = statement.query_row([], |row| row.get(0)).optional()?;
     Ok(bytes.and_then(|bytes| bytes.try_into().ok()).unwrap_or([0; N]))
 }

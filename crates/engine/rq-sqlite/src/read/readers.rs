@@ -79,6 +79,9 @@ pub enum QueryError {
     /// The pool has closed the connection of a [`Snapshot`](snapshot::Snapshot).
     #[error("the transaction's snapshot was closed")]
     SnapshotClosed,
+    /// A read on a snapshot would exceed its step allowance, or would have to wait.
+    #[error("the read must be repeated without a step allowance")]
+    Yielded,
     /// No connection could be opened.
     #[error(transparent)]
     Local(#[from] LocalError),

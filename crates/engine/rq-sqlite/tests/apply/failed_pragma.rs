@@ -29,7 +29,8 @@ fn it_takes_effect_only_in_entries_before_rules_6_and_never_in_a_revalidation() 
             engine.apply(&Item { rules, ..Item::requests(vec![unified(&[MALFORMED, READ])]) });
         assert_eq!(is_on(&applied.requests[0].results[1].outcome), rules == RULES_5);
 
-        let limits = ReadLimits { deadline: None, cancel: CancelFlag::default() };
+        let limits =
+            ReadLimits { deadline: None, cancel: CancelFlag::default(), step_allowance: None };
         let mut transcript = Transcript::new(1, SessionState::default(), false);
         let snapshot =
             engine.parts().readers.snapshot(&transcript, None, &limits).unwrap().unwrap();

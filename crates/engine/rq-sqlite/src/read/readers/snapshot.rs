@@ -22,9 +22,9 @@ use crate::{
     entry::{SessionState, TransactionStep},
     entry_context::EntryContext,
     error::SqliteError,
-    file::state,
+    file::{header::Mark, state},
     functions,
-    read::query::{Query, QueryControl},
+    read::query::{Query, QueryControl, QueryEnd},
     transcript::{Digester, RecordedStep, Transcript},
     vfs::Vfs,
 };
@@ -45,6 +45,9 @@ pub struct ReadLimits {
     pub deadline: Option<Instant>,
     /// See [`Query::cancel`].
     pub cancel: CancelFlag,
+    /// See [`Query::step_allowance`]. With an allowance, a read never blocks, but can fail with
+    /// [`QueryError::Yielded`].
+    pub step_allowance: Option<u64>,
 }
 
 /// The connections of snapshots that run no statement.
@@ -109,11 +112,13 @@ impl Readers {
         limits: &ReadLimits,
     ) -> Result<Option<Snapshot>, QueryError> {
         let mut loan = self.borrow_for_snapshot(None, limits)?;
-        let index = loan.reader().begin_snapshot(&self.pool).map_err(cannot_open)?;
         let id = loan.snapshot.map_or(0, |(id, _)| id);
-
-        let snapshot = Snapshot { readers: self.clone(), id, index, session: transcript.session };
-        let is_valid = snapshot.replay(&mut loan, transcript, valid_at != Some(index), limits);
+        let mut snapshot =
+            Snapshot { readers: self.clone(), id, index: 0, session: transcript.session };
+        let is_valid = loan.reader().begin_snapshot(&self.pool, limits).and_then(|index| {
+            snapshot.index = index;
+            snapshot.replay(&mut loan, transcript, valid_at != Some(index), limits)
+        });
         // Park the connection first, so that dropping `snapshot` finds it.
         drop(loan);
         Ok(is_valid?.then_some(snapshot))
@@ -125,9 +130,14 @@ impl Readers {
         id: Option<u64>,
         limits: &ReadLimits,
     ) -> Result<PooledConnection<'_>, QueryError> {
-        let timeout = limits.deadline.map_or(WaitLimit::Forever, WaitLimit::Until);
+        let may_block = limits.step_allowance.is_none();
+        let timeout = if may_block {
+            limits.deadline.map_or(WaitLimit::Forever, WaitLimit::Until)
+        } else {
+            WaitLimit::None
+        };
         let state = self.wait_for_capacity(timeout, Some(&limits.cancel))?;
-        let mut state = state.ok_or(QueryError::NoConnectionInTime)?;
+        let mut state = state.ok_or(QueryError::Yielded)?;
         let parked = &mut state.parked;
         let (id, began, reader) = if let Some(id) = id {
             let found = parked.snapshots.remove(&id).ok_or(QueryError::SnapshotClosed)?;
@@ -141,7 +151,8 @@ impl Readers {
                 state.busy.push((began, Arc::clone(&reader.control)));
                 PooledConnection { pool: &self.pool, reader: Some(reader), snapshot: None }
             }
-            None => self.pool.open(state, Reader::open_for_snapshots)?,
+            None if may_block => self.pool.open(state, Reader::open_for_snapshots)?,
+            None => return Err(QueryError::Yielded),
         };
         loan.snapshot = Some((id, began));
         Ok(loan)
@@ -230,9 +241,13 @@ impl Snapshot {
             cancel: Some(limits.cancel.clone()),
             session: Some(self.session),
             describes,
+            step_allowance: limits.step_allowance,
             ..Query::default()
         };
-        self.readers.run_on(reader, &query, sink).map(drop)
+        match self.readers.run_on(reader, &query, sink)? {
+            QueryEnd::Done => Ok(()),
+            QueryEnd::Yielded => Err(QueryError::Yielded),
+        }
     }
 }
 
@@ -267,12 +282,22 @@ impl Reader {
     }
 
     /// Begins a read transaction, and returns the index of the last entry that it sees.
-    fn begin_snapshot(&self, pool: &Pool) -> Result<u64, SqliteError> {
-        let state = state::retry_until_marked(|| {
-            let is_open = !self.connection.is_autocommit();
-            self.connection.execute_batch(if is_open { "ROLLBACK; BEGIN" } else { "BEGIN" })?;
-            state::read(&self.connection, &pool.metadata)
-        })?;
+    fn begin_snapshot(&mut self, pool: &Pool, limits: &ReadLimits) -> Result<u64, QueryError> {
+        let began = self.begin.step();
+        self.begin.reset();
+        began.map_err(cannot_open)?;
+        let mark = Mark::read_cached(&self.connection).map_err(cannot_open)?;
+        let state = if !mark.is_cleared() {
+            pool.metadata.state(mark.index)
+        } else if limits.step_allowance.is_some() {
+            return Err(QueryError::Yielded);
+        } else {
+            let read_again = || {
+                self.connection.execute_batch("ROLLBACK; BEGIN")?;
+                state::read(&self.connection, &pool.metadata)
+            };
+            state::retry_until_marked(read_again).map_err(cannot_open)?
+        };
         Ok(state.applied.map_or(0, |id| id.index))
     }
 }

@@ -448,6 +448,7 @@ fn read_error(error: QueryError) -> Error {
         QueryError::TransactionOver => Error::ReadTransactionExpired,
         error @ (QueryError::Cancelled
         | QueryError::SnapshotClosed
+        | QueryError::Yielded
         | QueryError::Transaction(_)
         | QueryError::Local(_)) => Error::Request(error.to_string()),
     }

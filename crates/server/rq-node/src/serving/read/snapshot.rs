@@ -1,4 +1,6 @@
 //! Runs the reads of an interactive transaction on its snapshot.
+//!
+//! Like other reads, they start on the async worker, and start over on a thread if they take long.
 
 use std::sync::Arc;
 
@@ -9,7 +11,13 @@ use rq_sqlite::{
 use rq_storage::Execution;
 
 use super::{Reads, long::CancelOnDrop, read_error};
-use crate::{Error, Level, Request, base::observe::shapes::CountingSink};
+use crate::{
+    Error, Level, Request,
+    base::{
+        observe::shapes::{CountingSink, Shapes},
+        worker_permits::PERMIT_STEPS,
+    },
+};
 
 /// How a statement on a snapshot has ended.
 pub(crate) enum SnapshotRead {
@@ -30,34 +38,66 @@ impl Reads {
     ) -> Result<Option<Snapshot>, Error> {
         let readers = self.state.engine.readers.clone();
         let begin = move |limits: &ReadLimits| readers.snapshot(&transcript, valid_at, limits);
+        // A revalidation runs any number of statements.
+        if valid_at.is_none()
+            && let Some(snapshot) = self.run_here(&begin).await?
+        {
+            return snapshot.map_err(read_error);
+        }
         self.run_blocking(Vec::new(), begin).await?.map_err(read_error)
     }
 
-    /// Runs a statement on a snapshot, or only `describes` it, and returns `sink`.
+    /// Runs a statement on a snapshot, or only `describes` it, and returns `sink`. A sink that
+    /// `is_stream` may block, and cannot be reset.
     pub(crate) async fn read_snapshot<S: ResultSink + Send + 'static>(
         &self,
         snapshot: Arc<Snapshot>,
         step: TransactionStep,
         describes: bool,
         mut sink: S,
+        is_stream: bool,
     ) -> Result<(S, SnapshotRead), Error> {
+        if !is_stream {
+            let read = |limits: &ReadLimits| {
+                run_step(&snapshot, step.clone(), describes, &self.shapes, limits, &mut sink)
+            };
+            if let Some(read) = self.run_here(read).await? {
+                return Ok((sink, read.map_err(read_error)?));
+            }
+            sink.reset();
+        }
         let shapes = Arc::clone(&self.shapes);
         let text = Statement::new(&step.statement.sql);
         let read = move |limits: &ReadLimits| {
-            let read = if describes {
-                snapshot.describe(&step, limits, &mut sink).map(|()| SnapshotRead::Described)
-            } else {
-                let statement = std::slice::from_ref(&step.statement);
-                let mut counting = CountingSink::new(&shapes, statement, &mut sink);
-                let read = snapshot.query(step, limits, &mut counting);
-                counting.finish();
-                read.map(SnapshotRead::Ran)
-            };
+            let read = run_step(&snapshot, step, describes, &shapes, limits, &mut sink);
             (sink, read)
         };
-        match self.run_blocking(vec![text], read).await? {
-            (sink, Err(QueryError::SnapshotClosed)) => Ok((sink, SnapshotRead::Closed)),
-            (sink, read) => Ok((sink, read.map_err(read_error)?)),
+        let (sink, read) = self.run_blocking(vec![text], read).await?;
+        Ok((sink, read.map_err(read_error)?))
+    }
+
+    /// Runs `work` on this async worker; `None` if it must be repeated on a thread.
+    async fn run_here<T>(
+        &self,
+        work: impl FnOnce(&ReadLimits) -> Result<T, QueryError>,
+    ) -> Result<Option<Result<T, QueryError>>, Error> {
+        self.state.progress.admit_read()?;
+        self.state.progress.demand.record();
+        let _permit = match self.base.environment.execution {
+            Execution::Threads => match self.state.engine.permits.take().await {
+                None => return Ok(None),
+                permit => permit,
+            },
+            Execution::Inline => None,
+        };
+        let limits = ReadLimits {
+            deadline: self.deadline(&Request::query(Vec::new(), Level::Linearizable)),
+            cancel: CancelFlag::new(),
+            step_allowance: Some(PERMIT_STEPS),
+        };
+        match work(&limits) {
+            Err(QueryError::Yielded) => Ok(None),
+            result => Ok(Some(result)),
         }
     }
 
@@ -73,10 +113,34 @@ impl Reads {
         let read = Request::query(statements, Level::Linearizable);
         let cancel = CancelFlag::new();
         let _guards = (self.running.add(&read, &cancel), CancelOnDrop(cancel.clone()));
-        let limits = ReadLimits { deadline: self.deadline(&read), cancel };
+        let limits = ReadLimits { deadline: self.deadline(&read), cancel, step_allowance: None };
         if self.base.environment.execution == Execution::Inline {
             return Ok(work(&limits));
         }
         tokio::task::spawn_blocking(move || work(&limits)).await.map_err(|_| Error::ShuttingDown)
+    }
+}
+
+fn run_step(
+    snapshot: &Snapshot,
+    step: TransactionStep,
+    describes: bool,
+    shapes: &Shapes,
+    limits: &ReadLimits,
+    sink: &mut (dyn ResultSink + Send),
+) -> Result<SnapshotRead, QueryError> {
+    let read = if describes {
+        snapshot.describe(&step, limits, sink).map(|()| SnapshotRead::Described)
+    } else {
+        let mut counting = CountingSink::new(shapes, std::slice::from_ref(&step.statement), sink);
+        let read = snapshot.query(step, limits, &mut counting);
+        if !matches!(read, Err(QueryError::Yielded)) {
+            counting.finish();
+        }
+        read.map(SnapshotRead::Ran)
+    };
+    match read {
+        Err(QueryError::SnapshotClosed) => Ok(SnapshotRead::Closed),
+        read => read,
     }
 }

@@ -5,7 +5,7 @@
 //! while an ordinary write is in flight. A commit always waits for a turn (`group`).
 
 use std::{
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::Ordering},
     time::Duration,
 };
 
@@ -15,17 +15,18 @@ use tokio::time::{Instant, sleep};
 use super::{
     Transactions,
     error::SessionError,
-    leader::{WriterOutcome, advance},
+    leader::{WriterContext, WriterOutcome, advance},
     protocol::{Action, ConcurrentCall, LeaderCall, Reply},
+    short_calls,
     writer_use::InterruptOnDrop,
 };
-use crate::Error;
+use crate::{Error, base::observe::shapes::Shape};
 
 /// A transaction whose statements need more VM steps together continues under the write lock.
 pub(super) const STEPS_MAX: u64 = 250_000;
 
 /// The same limit for the work within steps. This is the cost of storing 8 MiB.
-const COST_MAX: u64 = 64 << 20;
+pub(super) const COST_MAX: u64 = 64 << 20;
 
 /// A call that occupies the writer for this long is preempted. A lower limit would send
 /// transactions to the lock whenever the machine is busy.
@@ -39,11 +40,14 @@ impl Transactions {
     pub(super) async fn serve_concurrent(
         self: &Arc<Self>,
         call: LeaderCall,
-        ConcurrentCall { is_first, tag }: ConcurrentCall,
+        ConcurrentCall { needs_confirmation, tag }: ConcurrentCall,
+        shape: Option<&Shape>,
     ) -> Result<Reply, SessionError> {
         self.writes.leases.wait_until_reconnected().await;
         let applied = self.state.progress.applied();
-        if is_first || applied.term != self.replication.consensus.term() {
+        // A follower can apply an entry before the leader does.
+        let is_behind = call.valid_at.is_some_and(|index| index > applied.index);
+        if needs_confirmation || is_behind || applied.term != self.replication.consensus.term() {
             self.confirm_leadership().await?;
         }
         if call.action == Action::Commit {
@@ -54,10 +58,10 @@ impl Transactions {
             };
             return self.commit_in_group(transcript, tag).await;
         }
-        let mut outcome = self.advance_without_lock(call.clone()).await?;
+        let mut outcome = self.advance_without_lock(&call, shape).await?;
         if matches!(outcome, Ok(WriterOutcome::NeedsTurn | WriterOutcome::Unprepared)) {
             let _turn = self.wait_for_turn().await?;
-            outcome = self.advance_without_lock(call).await?;
+            outcome = self.advance_without_lock(&call, shape).await?;
             if matches!(outcome, Ok(WriterOutcome::Unprepared)) {
                 return self.reply_to(outcome).await;
             }
@@ -68,16 +72,45 @@ impl Transactions {
         }
     }
 
+    /// Executes a short call on this async worker; `None` if it must go to the applier's thread.
+    fn advance_short_call(
+        &self,
+        call: &LeaderCall,
+        shape: Option<&Shape>,
+        context: &WriterContext,
+    ) -> Option<Result<WriterOutcome, DryRunError>> {
+        // No call overtakes a queued one, so the workers cannot keep the writer from the applier.
+        let has_queue = self.writer_queue.available_permits() < QUEUED_CALLS_MAX;
+        if has_queue || !short_calls::is_short_without_lock(call, shape) {
+            return None;
+        }
+        let outcome = self.try_advance(call, context, |writer| {
+            !self.lock.is_held_outside_turns() && short_calls::is_dry_run_small(writer)
+        })?;
+        if let Err(DryRunError::Yielded) = outcome {
+            shape?.is_long.store(true, Ordering::Relaxed);
+            return None;
+        }
+        Some(outcome)
+    }
+
     async fn advance_without_lock(
         &self,
-        call: LeaderCall,
+        call: &LeaderCall,
+        shape: Option<&Shape>,
     ) -> Result<Result<WriterOutcome, DryRunError>, Error> {
         if self.lock.is_held_outside_turns() {
             return Ok(Ok(WriterOutcome::NeedsTurn));
         }
-        let place = Arc::clone(&self.writer_queue).acquire_owned().await;
+        // A request with many short statements must not keep its async worker.
+        tokio::task::coop::consume_budget().await;
         let interrupter = InterruptOnDrop(CancelFlag::new());
         let context = self.writer_context(&interrupter);
+        if let Some(outcome) = self.advance_short_call(call, shape, &context) {
+            return Ok(outcome);
+        }
+        let place = Arc::clone(&self.writer_queue).acquire_owned().await;
+        let call = call.clone();
         let started_at = Arc::new(OnceLock::new());
         let start = Arc::clone(&started_at);
         let work = move |writer: &mut Writer| {
@@ -87,12 +120,7 @@ impl Transactions {
                 return Ok(WriterOutcome::NeedsTurn);
             }
             start.get_or_init(Instant::now);
-            let outcome =
-                writer.with_step_allowance(STEPS_MAX, |writer| advance(writer, call, &context))?;
-            if matches!(outcome, WriterOutcome::Reply(_)) && writer.last_cost() > COST_MAX {
-                return Err(DryRunError::Yielded);
-            }
-            Ok(outcome)
+            writer.with_step_allowance(STEPS_MAX, |writer| advance(writer, call, &context))
         };
         let preemption = async {
             while started_at.get().is_none_or(|start| start.elapsed() < TIME_MAX) {

@@ -97,6 +97,8 @@ pub(crate) struct Coordinator {
     is_concurrent: bool,
     /// Whether the transaction has stopped being concurrent since its last successful call.
     has_yet_to_lock: bool,
+    /// Whether the transaction has read every write that was acknowledged before it began.
+    has_fresh_snapshot: bool,
     commit: CommitState,
     /// The names of the open savepoints, outermost first.
     pub(crate) savepoints: Vec<String>,
@@ -110,10 +112,10 @@ pub(crate) struct Coordinator {
 enum Phase {
     /// Statements run on a snapshot of this node.
     Reading,
-    /// The write lock was requested, but no response has arrived.
-    Locking,
+    /// The leader was called, but no response has arrived.
+    Calling,
     /// Statements run on the leader.
-    Locked,
+    OnLeader,
     /// A statement has written.
     Written,
 }
@@ -140,6 +142,7 @@ impl Coordinator {
             transcript,
             is_concurrent,
             has_yet_to_lock: false,
+            has_fresh_snapshot: false,
             bytes: 0,
             parameters: 0,
             memory_bytes: 0,
@@ -208,7 +211,7 @@ impl Coordinator {
             let message = "attempt to write a readonly database: the transaction is READONLY";
             return Err(SessionError::statement(ErrorKind::ReadOnly, message));
         }
-        let on_leader = writes || self.phase >= Phase::Locked;
+        let on_leader = writes || self.phase >= Phase::OnLeader;
         let state = if on_leader { TransactionState::Writing } else { TransactionState::Reading };
         let listing = Arc::clone(&self.listing);
         listing.begin_statement(&statement.sql, state);
@@ -237,7 +240,7 @@ impl Coordinator {
         sql: &str,
         caller: &Caller,
     ) -> Result<StatementOutput, SessionError> {
-        if self.phase < Phase::Locked {
+        if self.phase < Phase::OnLeader {
             return self.read(Statement::new(sql), true, caller, None).await;
         }
         self.call_for_result(Action::Describe(sql.to_owned()), caller).await?.result.try_into()
@@ -356,9 +359,10 @@ impl Coordinator {
         caller: &Caller,
     ) -> Result<Option<StepResult>, SessionError> {
         debug_assert_eq!(self.commit, CommitState::NoneOutstanding);
-        let is_first = self.phase < Phase::Locked;
+        let is_first = self.phase < Phase::OnLeader;
+        let needs_confirmation = is_first && !self.has_fresh_snapshot;
         let mut sends_transcript = is_first || self.is_concurrent;
-        self.phase = self.phase.max(Phase::Locking);
+        self.phase = self.phase.max(Phase::Calling);
         for _ in 0..ATTEMPTS_MAX {
             let call = LeaderCall {
                 id: self.transcript.id,
@@ -368,7 +372,9 @@ impl Coordinator {
                 valid_at: self.valid_at,
                 releases_lock: self.transcript.hides_rowids,
                 accepts_stamp: true,
-                concurrent: self.is_concurrent.then_some(ConcurrentCall { is_first, tag: None }),
+                concurrent: self
+                    .is_concurrent
+                    .then_some(ConcurrentCall { needs_confirmation, tag: None }),
                 action: action.clone(),
             };
             let reply = match action {
@@ -432,7 +438,7 @@ impl Coordinator {
 
     /// Whether the next call must acquire the write lock.
     fn may_wait(&self) -> bool {
-        self.phase < Phase::Locked
+        self.phase < Phase::OnLeader
             || self.transcript.hides_rowids
             || self.is_concurrent
             || self.has_yet_to_lock
@@ -444,7 +450,7 @@ impl Coordinator {
         self.has_yet_to_lock = false;
         self.valid_at = Some(base);
         self.counters = counters;
-        self.phase = self.phase.max(Phase::Locked);
+        self.phase = self.phase.max(Phase::OnLeader);
         lock(&self.listing.activity).snapshot = None;
     }
 
@@ -457,12 +463,14 @@ impl Coordinator {
         sink: Option<RowSink>,
     ) -> Result<StatementOutput, SessionError> {
         let step: TransactionStep = self.transactions.stamper.step(statement);
+        let is_stream = sink.is_some();
         let mut output = Output::new(0, &self.transactions.base, sink);
         for _ in 0..ATTEMPTS_MAX {
             let snapshot = self.snapshot(caller).await?;
             let reads = &self.transactions.reads;
             let read;
-            (output, read) = reads.read_snapshot(snapshot, step.clone(), describes, output).await?;
+            (output, read) =
+                reads.read_snapshot(snapshot, step.clone(), describes, output, is_stream).await?;
             match read {
                 SnapshotRead::Ran(step) => self.record(step),
                 SnapshotRead::Described => {}
@@ -482,6 +490,7 @@ impl Coordinator {
             return Ok(snapshot);
         }
         let reads = &self.transactions.reads;
+        let mut is_fresh = false;
         if self.valid_at.is_some() {
             self.transactions.base.metrics.transactions.revalidations.add(1);
         } else if caller.level != Level::None
@@ -490,10 +499,12 @@ impl Coordinator {
             let timeout = caller.route.timeout;
             let barrier = Request::query(Vec::new(), Level::Linearizable);
             reads.establish(&Request { linearizable_timeout: timeout, ..barrier }, timeout).await?;
+            is_fresh = true;
         }
         let snapshot = reads.snapshot(self.transcript.clone(), self.valid_at).await?;
         let snapshot = Arc::new(snapshot.ok_or_else(error::conflict)?);
         self.valid_at = Some(snapshot.index());
+        self.has_fresh_snapshot |= is_fresh;
         lock(&self.listing.activity).snapshot = Some(Arc::clone(&snapshot));
         Ok(snapshot)
     }

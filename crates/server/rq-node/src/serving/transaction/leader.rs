@@ -16,6 +16,7 @@ use rq_storage::Execution;
 
 use super::{
     Transactions,
+    concurrent::COST_MAX,
     error::{self, SessionError, StatementError},
     lock::{AbortReason, Claimant, LockUseGuard, WriteLock},
     protocol::{Action, DryRunPosition, LeaderCall, Reply, Stamp},
@@ -57,6 +58,8 @@ pub(super) struct WriterContext {
     rules: u32,
     /// A transaction that has been revalidated for this long in total is aborted instead of revalidated again.
     revalidation_max: Duration,
+    /// The free space of the disk when it was last polled.
+    polled_free_bytes: Option<u64>,
     writer_use: Arc<WriterUse>,
     stamper: Arc<Stamper>,
     metrics: Arc<Metrics>,
@@ -80,7 +83,10 @@ impl Transactions {
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
         };
         let reply = match call.concurrent {
-            Some(concurrent) => Box::pin(self.serve_concurrent(call, concurrent)).await,
+            Some(concurrent) => {
+                Box::pin(self.serve_concurrent(call, concurrent, shapes.first().map(Arc::as_ref)))
+                    .await
+            }
             None => self.serve_locking(call, credentials, shapes.first()).await,
         };
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
@@ -206,16 +212,26 @@ impl Transactions {
         shape: Option<&Shape>,
         context: &WriterContext,
     ) -> Option<Result<WriterOutcome, DryRunError>> {
-        let engine = &self.state.engine;
         if !self.short_calls.admit(call, shape) {
             return None;
         }
+        self.try_advance(call, context, |writer| short_calls::is_ready(writer, call))
+    }
+
+    /// Executes a call on this async worker, if the writer is free and `is_ready`.
+    pub(super) fn try_advance(
+        &self,
+        call: &LeaderCall,
+        context: &WriterContext,
+        is_ready: impl FnOnce(&Writer) -> bool,
+    ) -> Option<Result<WriterOutcome, DryRunError>> {
+        let engine = &self.state.engine;
         let _permit = match self.base.environment.execution {
             Execution::Threads => Some(engine.permits.try_take()?),
             Execution::Inline => None,
         };
         engine.applier.try_with_writer(|writer| {
-            short_calls::is_ready(writer, call).then(|| {
+            is_ready(writer).then(|| {
                 writer.with_step_allowance(0, |writer| advance(writer, call.clone(), context))
             })
         })?
@@ -262,6 +278,7 @@ impl Transactions {
             cancel: interrupter.0.clone(),
             rules: self.replication.consensus.rules(),
             revalidation_max: self.base.options.transactions.lock_hold,
+            polled_free_bytes: self.state.progress.free_bytes(),
             writer_use: Arc::clone(&self.writer_use),
             stamper: Arc::clone(&self.stamper),
             metrics: Arc::clone(&self.base.metrics),
@@ -362,8 +379,9 @@ pub(super) fn advance(
     call: LeaderCall,
     context: &WriterContext,
 ) -> Result<WriterOutcome, DryRunError> {
-    let WriterContext { lock, cancel, rules, revalidation_max, writer_use, stamper, metrics } =
-        context;
+    let WriterContext {
+        lock, cancel, rules, revalidation_max, writer_use, stamper, metrics, ..
+    } = context;
     if writer.dry_run().is_none_or(|open| open.fingerprint() != call.fingerprint) {
         if !writer.can_dry_run(*rules, versioned_extensions()) {
             return Ok(WriterOutcome::Unprepared);
@@ -377,7 +395,9 @@ pub(super) fn advance(
         }
         let revalidates = call.valid_at.is_some_and(|index| index != writer.base());
         metrics.transactions.revalidations.add(revalidates.into());
-        let settings = stamper.settings(stamper.free_bytes());
+        // The commit of a concurrent transaction is validated again, with the current free space.
+        let free_bytes = context.polled_free_bytes.filter(|_| call.concurrent.is_some());
+        let settings = stamper.settings(free_bytes.or_else(|| stamper.free_bytes()));
         let start = Instant::now();
         writer.begin_dry_run(transcript, call.valid_at, settings, cancel)?;
         if call.concurrent.is_none() {
@@ -412,6 +432,9 @@ pub(super) fn advance(
         Action::Commit => return Ok(WriterOutcome::Reply(Reply::Rebased(position(writer)))),
         Action::Lock => None,
     };
+    if call.concurrent.is_some() && writer.last_cost() > COST_MAX {
+        return Err(DryRunError::Yielded);
+    }
     Ok(WriterOutcome::Reply(Reply::Done(DryRunPosition { stamp, ..position(writer) }, result)))
 }
 

@@ -169,7 +169,8 @@ impl Transactions {
     ) -> Result<Reply, SessionError> {
         let consensus = &self.replication.consensus;
         let watched = self.state.engine.applier.attempts().watch(self.process, consensus.term());
-        call.concurrent = Some(ConcurrentCall { is_first: false, tag: Some(watched.tag) });
+        call.concurrent =
+            Some(ConcurrentCall { needs_confirmation: false, tag: Some(watched.tag) });
         let response = self.exchange(leader, call, true, route, attempt).await;
         if !matches!(response, Err(SessionError::Node(Error::OutcomeUnknown(_)))) {
             return response;

@@ -45,9 +45,9 @@ pub(crate) struct LeaderCall {
 /// The additional fields in the call of a concurrent transaction.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(crate) struct ConcurrentCall {
-    /// Whether no statement of the transaction has run on a leader yet.
+    /// Whether the transaction has yet to see all writes that were acknowledged before it began.
     #[prost(bool, tag = "1")]
-    pub(crate) is_first: bool,
+    pub(crate) needs_confirmation: bool,
     /// The identity of this attempt to commit.
     #[prost(message, optional, tag = "2")]
     pub(crate) tag: Option<Tag>,

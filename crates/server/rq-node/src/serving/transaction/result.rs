@@ -82,7 +82,8 @@ impl ResultSink for Output {
     }
 
     fn reset(&mut self) {
-        unreachable!("only reads with a step allowance are repeated");
+        debug_assert!(self.sink.is_none(), "streamed rows cannot be taken back");
+        self.collector.reset();
     }
 }
 

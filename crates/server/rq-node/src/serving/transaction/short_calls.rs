@@ -13,7 +13,10 @@ use rq_sql::{Statement, classify::begins_with};
 use rq_sqlite::Writer;
 use rq_sync::lock;
 
-use super::protocol::{Action, LeaderCall};
+use super::{
+    concurrent::COST_MAX,
+    protocol::{Action, LeaderCall},
+};
 use crate::base::{command::size, observe::shapes::Shape};
 
 /// Other statements, such as DROP TABLE, do their work in a few steps that cannot be interrupted.
@@ -25,6 +28,9 @@ const STATEMENT_BYTES_MAX: usize = 16 * 1024;
 
 /// A dry run with more statements may take long to roll back.
 const ROLLBACK_STATEMENTS_MAX: usize = 100;
+
+/// A concurrent transaction with more statements takes too long to revalidate.
+const REPEATED_STATEMENTS_MAX: usize = 16;
 
 /// A transaction stays on the applier's thread after its calls have taken this long. This bounds the work that an
 /// interruption can make the transaction repeat.
@@ -81,6 +87,26 @@ pub(super) fn is_ready(writer: &Writer, call: &LeaderCall) -> bool {
                 && (call.action != Action::Commit || open.steps().len() <= ROLLBACK_STATEMENTS_MAX)
         }
     }
+}
+
+/// Whether a call of a concurrent transaction is expected to be short, with its revalidation.
+pub(super) fn is_short_without_lock(call: &LeaderCall, shape: Option<&Shape>) -> bool {
+    let (Action::Run(step), Some(transcript), Some(shape)) =
+        (&call.action, &call.transcript, shape)
+    else {
+        return false;
+    };
+    let records = transcript.steps();
+    looks_short(&step.statement)
+        && !shape.is_long.load(Ordering::Relaxed)
+        && records.len() <= REPEATED_STATEMENTS_MAX
+        && records.iter().map(|record| size(&record.step.statement)).sum::<usize>()
+            <= STATEMENT_BYTES_MAX
+}
+
+/// Whether the open dry run, if there is one, is quickly rolled back.
+pub(super) fn is_dry_run_small(writer: &Writer) -> bool {
+    writer.dry_run().is_none() || writer.last_cost() <= COST_MAX
 }
 
 fn looks_short(statement: &Statement) -> bool {

@@ -120,6 +120,35 @@ async fn a_statement_can_mix_many_explicit_and_generated_ids() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_transaction_confirms_the_leadership_once() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    for name in ["b", "c"] {
+        cluster.board.set_round_trip(&address(name), Duration::from_millis(20));
+    }
+    for (reads, waits) in [(&[][..], true), (&["SELECT count(*) FROM other"], false)] {
+        let mut client = begin(&leader, reads).await;
+        let began = Instant::now();
+        client.run(&[INSERT]).await;
+        assert_eq!(!began.elapsed().is_zero(), waits, "in simulated time");
+        client.run(&["COMMIT"]).await;
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_that_starts_over_returns_each_row_once() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    let long = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) SELECT i FROM n";
+    let mut client = begin(&leader, &["SELECT count(*) FROM other"]).await;
+    assert_eq!(client.try_run(long).await.unwrap().rows.rows.len(), 5000);
+    done(&leader, &[INSERT]).await;
+    assert_eq!(client.value("SELECT count(*) < 5 FROM t").await, Value::Integer(1));
+    client.run(&[INSERT, "COMMIT"]).await;
+    assert_eq!(leader.transaction_counters().lock_fallbacks.get(), 0);
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_fails_is_left_out_of_its_group() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
     done(&leader, &["CREATE TABLE child (n REFERENCES t DEFERRABLE INITIALLY DEFERRED)"]).await;
