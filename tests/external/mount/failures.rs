@@ -216,7 +216,7 @@ pub(super) fn a_stop_hides_no_commit_and_resembles_no_corruption() {
     let uri = format!("file:{}?psow=0", database.display());
     let write_until_failure = || {
         let connection = rusqlite::Connection::open(&uri).unwrap();
-        connection.busy_timeout(Duration::from_secs(1)).unwrap();
+        connection.busy_timeout(Duration::from_secs(20)).unwrap();
         (0_u64..u64::MAX)
             .find_map(|count| Some((count, connection.execute_batch(INSERT).err()?)))
             .unwrap()
@@ -234,9 +234,7 @@ pub(super) fn a_stop_hides_no_commit_and_resembles_no_corruption() {
         });
         println!("after {acknowledged} commits: {error}");
         assert!(stored() == before + acknowledged || mount.log().contains("outcome is unknown"));
-        assert!(
-            !["malformed", "not a database"].iter().any(|text| error.to_string().contains(text))
-        );
+        assert_eq!(error.to_string(), "disk I/O error");
         for sql in [COUNT, INSERT] {
             assert_fails(idle.execute_batch(sql), "unable to open database");
         }

@@ -1,8 +1,13 @@
-//! The header that a stopped mount leaves in the WAL index.
+//! Makes the transactions that begin after a stop fail at once.
 //!
-//! A transaction begins with a lock, and SQLite takes every error of that lock for contention. Once
-//! the mount is gone, a statement would retry for ten seconds, or report "database is locked". But
-//! SQLite checks the version of the index before it locks, and fails at once with `SQLITE_CANTOPEN`.
+//! A transaction begins with a lock, and SQLite takes every error of that lock for contention. A
+//! statement would retry for ten seconds, or report "database is locked". The header of the WAL index
+//! is read before that lock, so two headers are stored there in turn:
+//!
+//! 1. While the file server runs, an invalid one. SQLite gets the locks to recover the index, cannot
+//!    get the size of the WAL, and fails with `SQLITE_IOERR`.
+//! 2. Before the file server exits, one of an unknown version. SQLite fails with `SQLITE_CANTOPEN`.
+//!    No path to `SQLITE_IOERR` remains once no lock can be granted.
 
 const HEADER_WORDS: usize = 12;
 /// The positions of the flag that marks the header as initialized, and of the checksum, in words.
@@ -23,9 +28,12 @@ pub(super) fn headers() -> Vec<u8> {
 }
 
 /// How far the file server has come with closing the index.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum IndexPhase {
     Open,
+    /// Waits for the end of a write transaction.
     Closing,
+    /// The WAL is unreadable.
+    Failing,
     Closed,
 }

@@ -18,6 +18,7 @@ use rq_sync::lock;
 
 use super::{
     FileServer,
+    closed_index::IndexPhase,
     rules::{
         self, Access, FileKind, LockRequest,
         locks::{self, Holder, LockKind},
@@ -79,6 +80,9 @@ impl FileState {
 
     fn attributes(&self, ino: INodeNo) -> Result<FileAttr, Errno> {
         let kind = FileKind::of(ino);
+        if kind == Some(FileKind::Wal) && self.index_phase >= IndexPhase::Failing {
+            return Err(Errno::EIO);
+        }
         let metadata =
             if kind == Some(FileKind::Wal) { &self.wal } else { &self.database }.metadata()?;
         let size = match kind {

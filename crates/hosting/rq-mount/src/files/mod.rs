@@ -40,6 +40,9 @@ const STOP_GRACE: Duration = Duration::from_secs(3);
 /// How long an application may then take to roll back its transaction.
 const ROLLBACK_GRACE: Duration = Duration::from_millis(500);
 
+/// How long open connections then get I/O errors. SQLite's busy handler retries within 100 ms.
+const FAILURE_GRACE: Duration = Duration::from_millis(500);
+
 /// A mounted file system; cheap to clone. Its threads run until the process exits.
 #[derive(Clone)]
 pub(crate) struct FileServer(Arc<Mutex<FileState>>);
@@ -106,10 +109,7 @@ impl FileServer {
     /// ended, or has been reported as unknown.
     pub(crate) fn stop(&self) {
         lock(&self.0).observe(Event::Stopping);
-        let deadline = clock::now() + STOP_GRACE;
-        while lock(&self.0).rules.has_unfinished_commit() && clock::now() < deadline {
-            thread::sleep(Duration::from_millis(2));
-        }
+        self.wait_until(STOP_GRACE, |state| !state.rules.has_unfinished_commit());
         lock(&self.0).observe(Event::Stopped);
     }
 
@@ -119,10 +119,36 @@ impl FileServer {
         state.index_phase = IndexPhase::Closing;
         state.timer.notify_one();
         drop(state);
-        let deadline = clock::now() + ROLLBACK_GRACE;
-        while lock(&self.0).index_phase != IndexPhase::Closed && clock::now() < deadline {
+        if self.wait_until(ROLLBACK_GRACE, |state| state.index_phase >= IndexPhase::Failing) {
+            self.wait_until(2 * FAILURE_GRACE, |state| state.index_phase == IndexPhase::Closed);
+        }
+    }
+
+    /// Returns whether the condition was met before the timeout.
+    fn wait_until(&self, timeout: Duration, condition: impl Fn(&FileState) -> bool) -> bool {
+        let deadline = clock::now() + timeout;
+        while !condition(&lock(&self.0)) {
+            if clock::now() >= deadline {
+                return false;
+            }
             thread::sleep(Duration::from_millis(2));
         }
+        true
+    }
+
+    /// Stores the two headers of `closed_index`. The notifications fail if no application has the
+    /// files open.
+    fn fail_connections(&self, notifier: &Notifier) {
+        let headers = closed_index::headers();
+        lock(&self.0).index_phase = IndexPhase::Failing;
+        // With a negative offset, the kernel drops only the attributes.
+        if notifier.inval_inode(FileKind::Wal.inode(), -1, 0).is_ok() {
+            drop(notifier.store(FileKind::Index.inode(), 0, &vec![0; headers.len()]));
+            lock(&self.0).observe(Event::WalUnreadable);
+            self.wait_until(FAILURE_GRACE, |state| !state.rules.has_open_files());
+        }
+        drop(notifier.store(FileKind::Index.inode(), 0, &headers));
+        lock(&self.0).index_phase = IndexPhase::Closed;
     }
 
     /// Enforces the timeouts, and changes the kernel's cached pages. The kernel may wait for the dispatch thread meanwhile,
@@ -135,10 +161,7 @@ impl FileServer {
             // A writer that rolls back would adopt the header without checking it.
             if state.index_phase == IndexPhase::Closing && !state.rules.has_transaction() {
                 drop(state);
-                // This fails if no application has the index open.
-                drop(notifier.store(FileKind::Index.inode(), 0, &closed_index::headers()));
-                lock(&self.0).index_phase = IndexPhase::Closed;
-                return;
+                return self.fail_connections(notifier);
             }
             let Some(task) = state.rules.next_cache_task() else {
                 let until_expiry =

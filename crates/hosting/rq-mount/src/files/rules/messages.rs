@@ -109,6 +109,8 @@ pub(crate) enum Event {
     /// The mount begins to stop. A commit in progress may finish until [`Self::Stopped`].
     Stopping,
     Stopped,
+    /// The agent has exited after a stop, and every recovery of the WAL index now fails.
+    WalUnreadable,
 }
 
 /// What the caller of the rules must do.

@@ -95,6 +95,7 @@ pub(super) struct Rules {
     lease_end: BootTime,
     epoch: u64,
     is_stopping: bool,
+    is_wal_unreadable: bool,
     /// Whether the agent has yet to act on a [`FileEvent::Recover`].
     awaits_recovery: bool,
     effects: Vec<Effect>,
@@ -174,6 +175,7 @@ impl Rules {
             Event::CommitNotStored => self.fail_after_commit(),
             Event::Stopping => self.stop(),
             Event::Stopped => self.abandon_commit(),
+            Event::WalUnreadable => self.is_wal_unreadable = true,
         }
         self.assert_invariants();
     }
@@ -185,6 +187,11 @@ impl Rules {
     /// Until when applications may begin to read.
     pub(super) fn lease_end(&self) -> BootTime {
         self.lease_end
+    }
+
+    /// Whether an application has a file open.
+    pub(super) fn has_open_files(&self) -> bool {
+        self.handles.values().any(|handle| !handle.is_agent)
     }
 
     fn open(&mut self, id: u64, file: FileKind, handle: Handle) -> Verdict {

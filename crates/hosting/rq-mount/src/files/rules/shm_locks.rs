@@ -56,6 +56,10 @@ impl Rules {
                 self.unlock_index(holder, bytes);
                 return Verdict::Grant;
             }
+            // These locks protect nothing any more, and lead SQLite to an I/O error.
+            _ if self.is_wal_unreadable && bytes & (READERS | PRESENCE) == 0 => {
+                return Verdict::Grant;
+            }
             LockKind::Exclusive if bytes & PRESENCE != 0 => false,
             _ if handle.is_agent => self.admits_agent(holder, bytes, kind),
             // SQLite never downgrades the writer's lock, and never shares the checkpointer's.
