@@ -251,33 +251,7 @@ fn check_client(
             });
         }
         AuthAction::Pragma { pragma_name, pragma_value } => {
-            facts.pragma = Some(Pragma::Plain);
-            // An integrity check reads virtual tables.
-            facts.uses_virtual_tables = true;
-            match pragma::decide(pragma_name, pragma_value, now) {
-                Verdict::Run => {}
-                Verdict::Shrinks => facts.pragma = Some(Pragma::Shrinks),
-                Verdict::Alters => facts.pragma = Some(Pragma::Alters),
-                Verdict::Optimizes => {
-                    facts.pragma = Some(Pragma::Optimizes);
-                    return Ok(Authorization::Ignore);
-                }
-                Verdict::Ignored(column) => {
-                    let number = pragma_value.and_then(|value| value.parse().ok());
-                    if let (Some(column), Some(number)) = (column, number) {
-                        facts.pragma = Some(Pragma::Echoes(column, number));
-                    }
-                    return Ok(Authorization::Ignore);
-                }
-                Verdict::UntilRequestEnds(setting) => {
-                    facts.setting = Some(setting);
-                    // SQLite then compiles a statement that does nothing.
-                    return Ok(Authorization::Ignore);
-                }
-                Verdict::Refused(reason) => {
-                    return Err(format!("PRAGMA {pragma_name}: {reason}"));
-                }
-            }
+            return check_pragma(pragma_name, pragma_value, facts, now);
         }
         AuthAction::Insert { table_name } if context.accessor.is_none() => {
             check_common(context, facts, now)?;
@@ -306,12 +280,43 @@ fn check_client(
     }
     describe_schema(&context.action, facts);
     describe_drop(context, facts);
-    if let AuthAction::Read { column_name, .. } | AuthAction::Update { column_name, .. } =
-        context.action
-    {
-        // SQLite reports all names of a hidden rowid in this spelling.
-        facts.uses_hidden_rowid |= column_name == "ROWID";
-        facts.uses_oid_column |= column_name.eq_ignore_ascii_case("oid");
+    describe_column(context, facts);
+    Ok(Authorization::Allow)
+}
+
+/// Checks and describes a client's PRAGMA.
+fn check_pragma(
+    pragma_name: &str,
+    pragma_value: Option<&str>,
+    facts: &mut StatementFacts,
+    now: &DatabaseSettings,
+) -> Result<Authorization, String> {
+    facts.pragma = Some(Pragma::Plain);
+    // An integrity check reads virtual tables.
+    facts.uses_virtual_tables = true;
+    match pragma::decide(pragma_name, pragma_value, now) {
+        Verdict::Run => {}
+        Verdict::Shrinks => facts.pragma = Some(Pragma::Shrinks),
+        Verdict::Alters => facts.pragma = Some(Pragma::Alters),
+        Verdict::Optimizes => {
+            facts.pragma = Some(Pragma::Optimizes);
+            return Ok(Authorization::Ignore);
+        }
+        Verdict::Ignored(column) => {
+            let number = pragma_value.and_then(|value| value.parse().ok());
+            if let (Some(column), Some(number)) = (column, number) {
+                facts.pragma = Some(Pragma::Echoes(column, number));
+            }
+            return Ok(Authorization::Ignore);
+        }
+        Verdict::UntilRequestEnds(setting) => {
+            facts.setting = Some(setting);
+            // SQLite then compiles a statement that does nothing.
+            return Ok(Authorization::Ignore);
+        }
+        Verdict::Refused(reason) => {
+            return Err(format!("PRAGMA {pragma_name}: {reason}"));
+        }
     }
     Ok(Authorization::Allow)
 }
@@ -409,6 +414,17 @@ fn check_function(function: &str, rules: u32) -> Result<(), String> {
     }
     let denied = DENIED_FUNCTIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(function));
     denied.map_or(Ok(()), |(name, reason)| Err(format!("function {name}(): {reason}")))
+}
+
+/// Records whether a column is a hidden rowid, or only has one of its names.
+fn describe_column(context: &AuthContext<'_>, facts: &mut StatementFacts) {
+    if let AuthAction::Read { column_name, .. } | AuthAction::Update { column_name, .. } =
+        context.action
+    {
+        // SQLite reports all names of a hidden rowid in this spelling.
+        facts.uses_hidden_rowid |= column_name == "ROWID";
+        facts.uses_oid_column |= column_name.eq_ignore_ascii_case("oid");
+    }
 }
 
 /// Records what a statement drops. SQLite names a table before its triggers.

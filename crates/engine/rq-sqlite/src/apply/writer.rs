@@ -47,7 +47,7 @@ use crate::{
     options::Options,
     page_commit::PageCommit,
     read::readers::Readers,
-    rules::{PLAIN_SQL, RULES_5},
+    rules::RULES_5,
     vfs::disk_full,
 };
 
