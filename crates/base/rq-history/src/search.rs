@@ -198,6 +198,7 @@ impl SegmentSummary {
     ) -> Result<Self, Damaged> {
         let mut summary = Self { page: Page { first, last, ..Page::default() }, ..Self::default() };
         let (mut table_names, mut users, mut keys) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let (mut descriptions, mut tables) = (Vec::new(), Vec::new());
         for write in writes {
             let write = write?;
             summary.page.observe(&write);
@@ -205,9 +206,18 @@ impl SegmentSummary {
             summary.has_notes |= !write.notes.is_empty();
             summary.has_unknown_tables |= write.notes.iter().any(Note::hides_all_rows);
             summary.has_other_keys |= !write.chunks.is_empty() || lacks_rows(&write);
-            table_names.extend(write.table_names().cloned());
+            for name in write.table_names() {
+                if !table_names.contains(name) {
+                    table_names.insert(name.clone());
+                }
+            }
             users.extend(write.user().map(str::to_owned));
-            let tables = write.described_tables()?;
+            // Consecutive writes often change the same tables.
+            let own_descriptions = write.tables.iter().map(|table| &table.description);
+            if own_descriptions.clone().ne(&descriptions) {
+                descriptions = own_descriptions.cloned().collect();
+                tables = write.described_tables()?;
+            }
             for change in row::changes(&write.rows, &tables) {
                 let change = change?;
                 let table = &tables[change.table];
