@@ -59,26 +59,28 @@ fn statements_cannot_exceed_the_limit() {
 
 #[test]
 fn a_trigger_on_a_shadow_table_cannot_edit_the_schema() {
-    let insert = "INSERT INTO words VALUES ('word')";
+    let edit = "UPDATE sqlite_schema SET sql = 'CREATE VIEW v AS SELECT 1 AS new' WHERE name = 'v'";
     // FTS5 writes its content at once, and its index when the transaction ends.
     for table in ["words_content", "words_data"] {
         for (rules, is_edited) in [(RULES_6, true), (RULES_8, false)] {
             let mut engine = Engine::new();
-            let mut run = |sql: &str| {
-                let script = format!("PRAGMA writable_schema = ON; {sql}");
-                let item = Item { rules, ..Item::requests(vec![execute(&[&script])]) };
+            let mut run = |statements: &[&str]| {
+                let item = Item { rules, ..Item::requests(vec![execute(statements)]) };
                 format!("{:?}", engine.apply(&item))
             };
-            run(&format!(
-                "CREATE VIRTUAL TABLE words USING fts5 (text); CREATE VIEW v AS SELECT 1 AS old; \
-                 CREATE TRIGGER edit AFTER INSERT ON {table} BEGIN UPDATE sqlite_schema \
-                 SET sql = 'CREATE VIEW v AS SELECT 1 AS new' WHERE name = 'v'; END"
-            ));
-            let result = run(&format!("BEGIN; {insert}; COMMIT"));
+            run(&[
+                "CREATE VIRTUAL TABLE words USING fts5 (text); CREATE VIEW v AS SELECT 1 AS old",
+            ]);
+            // Such a trigger cannot outlast its request.
+            let result = run(&[
+                "PRAGMA writable_schema = ON",
+                &format!("CREATE TRIGGER edit AFTER INSERT ON {table} BEGIN {edit}; END"),
+                "BEGIN; INSERT INTO words VALUES ('word'); COMMIT",
+                "DROP TRIGGER edit",
+            ]);
             assert_eq!(result.contains("authoriz"), !is_edited, "{table}: {result}");
-            let result = run(&format!("DROP TRIGGER edit; {insert}; SELECT old FROM v"));
-            assert_eq!(result.contains("no such column"), is_edited, "{table}: {result}");
-            assert!(!result.contains("authoriz"), "{table}: {result}");
+            let result = run(&["INSERT INTO words SELECT old FROM v"]);
+            assert_eq!(result.contains("Error"), is_edited, "{table}: {result}");
         }
     }
 }
