@@ -1,7 +1,9 @@
 //! Determines the origin of a request, for the history and the running reads, and reports the IDs of the request's writes.
 
+use std::fmt::Write as _;
+
 use http::header::USER_AGENT;
-use rq_history::{Origin, WriteId};
+use rq_history::Origin;
 use rq_node::ClientScope;
 use rq_security::{AccessDecision, Permission};
 
@@ -50,7 +52,13 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
 
 /// The value of `X-Rq-Write`, unless the request has committed nothing.
 pub(crate) fn write_ids(scope: &ClientScope) -> Option<String> {
-    scope.writes().iter().map(WriteId::to_string).reduce(|list, id| list + ", " + &id)
+    let mut header = None;
+    for id in scope.writes() {
+        let separator = if header.is_some() { ", " } else { "" };
+        let text = header.get_or_insert_with(|| String::with_capacity(32));
+        write!(text, "{separator}{id}").ok()?;
+    }
+    header
 }
 
 fn shortened(name: &str) -> String {

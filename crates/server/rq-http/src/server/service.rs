@@ -273,7 +273,8 @@ impl Service {
         let scope = attribution::scope(&call, route.endpoint).await;
         let reply = match head.extensions.get() {
             Some(recipient) => scope.run(Box::pin(relay::send(call, route, recipient))).await,
-            None => scope.run(dispatch(route.endpoint, call)).await,
+            // Pinned in place, because the scope would copy this large future.
+            None => scope.run(std::pin::pin!(dispatch(route.endpoint, call))).await,
         };
         let is_not_done =
             reply.error.as_deref().is_some_and(|error| read_header(error).1 == Outcome::NotDone);
