@@ -76,6 +76,7 @@ fn a_trigger_on_a_shadow_table_cannot_edit_the_schema() {
                 "PRAGMA writable_schema = ON",
                 &format!("CREATE TRIGGER edit AFTER INSERT ON {table} BEGIN {edit}; END"),
                 "BEGIN; INSERT INTO words VALUES ('word'); COMMIT",
+                "ROLLBACK",
                 "DROP TRIGGER edit",
             ]);
             assert_eq!(result.contains("authoriz"), !is_edited, "{table}: {result}");
