@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use rq_sql::{ErrorKind, Origin, Outcome, Rows, SqlError};
+use rq_sql::{ErrorKind, Origin, Outcome, Rows, SqlError, token::tokens};
 
 use super::Execution;
 use crate::{
@@ -187,7 +187,7 @@ impl Execution<'_> {
         let facts = &statement.facts;
         let mut has_column = facts.uses_oid_column;
         // SQLite does not report the columns of an insert to the authorizer.
-        if let Some(insert) = facts.insert.as_ref().filter(|_| !has_column) {
+        if let Some(insert) = facts.insert.as_ref().filter(|_| lists_oid(sql)) {
             let query = format!("SELECT * FROM {}", rq_sql::quote_identifier(&insert.table));
             let query = self.session.connection().prepare(&query);
             has_column = query.is_ok_and(|query| query.column_index("oid").is_ok());
@@ -270,6 +270,15 @@ impl Execution<'_> {
             (stop, _) => Interruption::Stop(stop),
         }
     }
+}
+
+/// Whether an insert names `oid` before its values.
+fn lists_oid(sql: &str) -> bool {
+    tokens(sql)
+        .skip_while(|token| !token.is_word("into"))
+        .take_while(|token| !token.is_word("values") && !token.is_word("select"))
+        .filter_map(|token| token.name())
+        .any(|name| name.eq_ignore_ascii_case("oid"))
 }
 
 fn abort_with(error: SqlError) -> Interruption {

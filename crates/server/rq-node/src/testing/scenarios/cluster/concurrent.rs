@@ -91,6 +91,7 @@ async fn an_ordinary_column_named_oid_causes_no_conflict() {
         (insert, 0),
         ("INSERT INTO other SELECT max(OID) FROM lines", 0),
         ("DELETE FROM other WHERE oid = -1", BUSY_SNAPSHOT),
+        ("REPLACE INTO other (oid, x) SELECT 100, max(oid) FROM lines", BUSY_SNAPSHOT),
         ("REPLACE INTO other (oid) VALUES (100)", BUSY_SNAPSHOT),
         ("INSERT INTO lines (oid) SELECT max(oid) FROM other", BUSY_SNAPSHOT),
     ] {
