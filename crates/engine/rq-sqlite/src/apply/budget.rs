@@ -59,6 +59,9 @@ pub(crate) struct StepBudget {
     has_yielded: AtomicBool,
 }
 
+/// The work within steps at which a statement with an allowance yields, in steps.
+const ALLOWANCE_COST: u64 = 1 << 20;
+
 impl StepBudget {
     /// Installs the progress handler of `writer`. Nothing is limited until [`arm`](Self::arm).
     ///
@@ -91,6 +94,18 @@ impl StepBudget {
     /// Whether a statement was interrupted because of [`Self::set_allowance`].
     pub(crate) fn has_yielded(&self) -> bool {
         self.has_yielded.load(Ordering::Relaxed)
+    }
+
+    /// The cost, in steps, at which a statement with this limit must be interrupted.
+    pub(crate) fn allowed_cost(&self, limit: u64) -> u64 {
+        if self.yields.load(Ordering::Relaxed) { limit.min(ALLOWANCE_COST) } else { limit }
+    }
+
+    /// Records the cost of a statement that has ended, in steps.
+    pub(crate) fn record_cost(&self, cost: u64) {
+        if cost > self.allowed_cost(u64::MAX) {
+            self.has_yielded.store(true, Ordering::Relaxed);
+        }
     }
 
     fn must_yield(&self) -> bool {

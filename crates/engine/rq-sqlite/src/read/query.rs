@@ -13,7 +13,7 @@ use std::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use rq_sql::{
@@ -45,6 +45,9 @@ const LONGEST_ALLOWED_TEXT: usize = 64 * 1024;
 
 /// The VM steps between two calls of the progress handler, as installed by the pool.
 const STEPS_PER_CHECK: u64 = 1000;
+
+/// A step allowance also ends after this time, because single steps can be expensive.
+const ALLOWANCE_TIME: Duration = Duration::from_millis(100);
 
 /// A read request.
 #[derive(Clone, Debug, Default)]
@@ -465,6 +468,8 @@ struct Limits {
     deadline: Option<Instant>,
     cancel: Option<CancelFlag>,
     allowance: Option<u64>,
+    /// When the progress handler was first called with an allowance.
+    first_check: Option<Instant>,
     stopped: Option<StopReason>,
     /// How many allocations of this thread had failed when the query began.
     failed_allocations: u64,
@@ -481,6 +486,7 @@ impl QueryControl {
             deadline: query.deadline,
             cancel: query.cancel.clone(),
             allowance: query.step_allowance,
+            first_check: None,
             stopped: None,
             failed_allocations: memory::failed_allocations(),
             refused_writes: disk_full::refused_writes(),
@@ -610,6 +616,11 @@ impl QueryControl {
 impl Limits {
     fn spend(&mut self, steps: u64) -> Option<StopReason> {
         let allowance = self.allowance.as_mut()?;
+        if steps == STEPS_PER_CHECK
+            && self.first_check.get_or_insert_with(Instant::now).elapsed() > ALLOWANCE_TIME
+        {
+            return Some(StopReason::Allowance);
+        }
         match allowance.checked_sub(steps) {
             Some(left) => {
                 *allowance = left;

@@ -124,7 +124,7 @@ impl WriterConnection {
             // The limit is rounded up like that of the steps.
             let limit = steps.div_ceil(STEP_QUANTUM).saturating_mul(STEP_QUANTUM);
             self.cost_limit = Some(limit);
-            cost::start(limit);
+            cost::start(self.steps.allowed_cost(limit));
             std::mem::take(&mut self.patterns).enter();
         }
         Ok(())
@@ -180,6 +180,7 @@ impl WriterConnection {
             let units = cost::finish();
             self.entry_cost = self.entry_cost.saturating_add(units);
             let cost = units.div_ceil(cost::UNITS_PER_STEP);
+            self.steps.record_cost(cost);
             steps_exceeded |= cost > limit;
             steps_used = steps_used.max(cost);
             self.patterns = ChargedPatterns::leave();

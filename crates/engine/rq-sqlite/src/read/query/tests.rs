@@ -463,3 +463,13 @@ fn statements_are_classified_by_asking_sqlite() {
         assert_eq!(found, Ok(expected), "{sql}");
     }
 }
+
+#[test]
+fn an_allowance_ends_when_its_steps_are_slow() {
+    let mut limits = Limits {
+        allowance: Some(u64::MAX),
+        first_check: Instant::now().checked_sub(2 * ALLOWANCE_TIME),
+        ..Limits::default()
+    };
+    assert!(matches!(limits.spend(STEPS_PER_CHECK), Some(StopReason::Allowance)));
+}
