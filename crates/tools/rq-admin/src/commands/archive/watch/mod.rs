@@ -175,7 +175,9 @@ async fn run(
     scratch.announce_started();
     // Each open database takes several descriptors. The command keeps the original limit.
     let files = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap_or_default();
+    // macOS reports no hard limit, yet can refuse more than 10,240 files.
+    let current = files.maximum.or(files.current.map(|limit| limit.max(10_240)));
+    setrlimit(Resource::Nofile, Rlimit { current, ..files }).unwrap_or_default();
     let monitor = Monitor::start(watcher, context.global.quiet, args.once);
     let code = tokio::select! {
         code = until_end(args, options, child, &monitor) => code?,
