@@ -592,7 +592,7 @@ module completions {
     --pull                    # Pull the newest image of each tag
     --build                   # Build the images of the services that have a build section
     --without-standby         # Do not wait until a standby can run the new deployment
-    --move-volumes            # Move the volumes of a project that rq 0.5.0 created out of its folder, to /var/lib/rq-compose/NAME
+    --move-volumes            # Move the volumes of an older project out of its folder, to /var/lib/rq-compose/NAME
     --keep-on-host: string    # Do not replicate this new bound path or volume. Each host must have it; may be repeated
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it

@@ -119,7 +119,7 @@ pub struct AppDeploy {
     /// Do not wait until a standby can run the new deployment
     #[arg(long)]
     pub without_standby: bool,
-    /// Move the volumes of a project that rq 0.5.0 created out of its folder, to /var/lib/rq-compose/NAME
+    /// Move the volumes of an older project out of its folder, to /var/lib/rq-compose/NAME
     #[arg(long)]
     pub move_volumes: bool,
     /// Do not replicate this new bound path or volume. Each host must have it; may be repeated
