@@ -303,8 +303,8 @@ fn large_write() {
         "{} {text}",
         response.status
     );
-    // A script with a savepoint runs on a copy of the database.
-    let response = node.post("/db/load", format!("SAVEPOINT s; {large}; RELEASE s;"));
+    // A script that commits an open savepoint runs on a copy of the database.
+    let response = node.post("/db/load", format!("BEGIN; SAVEPOINT s; {large}; COMMIT;"));
     assert!(response.status == 507 && response.text().contains("disk became full"), "{response:?}");
     rows.until_accepted(&node);
     rows.check(&node);
