@@ -74,7 +74,7 @@ pub fn count_rows(path: &Path) -> Result<Vec<TableRows>, AdoptError> {
     Ok(names.into_iter().map(count).collect())
 }
 
-/// Lists the objects in the schema, using the query [`LIST_DEFINITIONS`].
+/// Lists the objects in the schema.
 ///
 /// # Errors
 /// The file cannot be read.
