@@ -1,6 +1,6 @@
 //! Reads: results, errors, binding, multi-statement strings, limits.
 
-use std::{thread, time::Duration};
+use std::thread;
 
 use rq_sql::{Outcome, Parameter, Value};
 
