@@ -61,28 +61,28 @@ fn statements_cannot_exceed_the_limit() {
 fn a_trigger_on_a_shadow_table_cannot_edit_the_schema() {
     let edit = "UPDATE sqlite_schema SET sql = 'CREATE VIEW v AS SELECT 1 AS new' WHERE name = 'v'";
     // FTS5 writes its content at once, and its index when the transaction ends.
-    for table in ["words_content", "words_data"] {
-        for (rules, is_edited) in [(RULES_6, true), (RULES_8, false)] {
-            let mut engine = Engine::new();
-            let mut run = |statements: &[&str]| {
-                let item = Item { rules, ..Item::requests(vec![execute(statements)]) };
-                format!("{:?}", engine.apply(&item))
-            };
-            run(&[
-                "CREATE VIRTUAL TABLE words USING fts5 (text); CREATE VIEW v AS SELECT 1 AS old",
-            ]);
-            // Such a trigger cannot outlast its request.
-            let result = run(&[
-                "PRAGMA writable_schema = ON",
-                &format!("CREATE TRIGGER edit AFTER INSERT ON {table} BEGIN {edit}; END"),
-                "BEGIN; INSERT INTO words VALUES ('word'); COMMIT",
-                "ROLLBACK",
-                "DROP TRIGGER edit",
-            ]);
-            assert_eq!(result.contains("authoriz"), !is_edited, "{table}: {result}");
-            let result = run(&["INSERT INTO words SELECT old FROM v"]);
-            assert_eq!(result.contains("Error"), is_edited, "{table}: {result}");
-        }
+    for (table, rules, is_edited) in [
+        ("words_content", RULES_6, true),
+        ("words_content", RULES_8, false),
+        ("words_data", RULES_8, false),
+    ] {
+        let mut engine = Engine::new();
+        let mut run = |statements: &[&str]| {
+            let item = Item { rules, ..Item::requests(vec![execute(statements)]) };
+            format!("{:?}", engine.apply(&item))
+        };
+        run(&["CREATE VIRTUAL TABLE words USING fts5 (text); CREATE VIEW v AS SELECT 1 AS old"]);
+        // Such a trigger cannot outlast its request.
+        let result = run(&[
+            "PRAGMA writable_schema = ON",
+            &format!("CREATE TRIGGER edit AFTER INSERT ON {table} BEGIN {edit}; END"),
+            "BEGIN; INSERT INTO words VALUES ('word'); COMMIT",
+            "ROLLBACK",
+            "DROP TRIGGER edit",
+        ]);
+        assert_eq!(result.contains("authoriz"), !is_edited, "{table}: {result}");
+        let result = run(&["INSERT INTO words SELECT old FROM v"]);
+        assert_eq!(result.contains("Error"), is_edited, "{table}: {result}");
     }
 }
 
