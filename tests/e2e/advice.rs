@@ -274,7 +274,8 @@ fn every_restore_can_be_undone() {
             .flags(["-node-id", "1", "-archive", &archive, "-archive-interval", "1h"])
             .start();
         desk.connect(&node);
-        insert(&node, "old", "");
+        // Until the archive exists, a restore keeps a backup instead of a restore point.
+        insert(&node, "old", if has_archive { "archived=60s" } else { "" });
         desk.ok("rqctl backup create old.db");
         for command in [
             "restore run",

@@ -71,10 +71,7 @@ fn paused(relay: &str, command: &str, action: &str) -> String {
 fn a_signal_while_the_current_data_is_kept_ends_the_restore() {
     for has_archive in [false, true] {
         let mut desk = Desk::new();
-        let archive = if has_archive { desk.name("archive") } else { String::new() };
-        let node = Node::builder().flags(["-node-id", "1", "-archive", &archive]).start();
-        desk.connect(&node);
-        desk.ok("rqsh -c 'CREATE TABLE t (a)'; rqctl backup create old.db; rqsh -c 'INSERT INTO t VALUES (1)'");
+        let node = start_with_backup(&mut desk, has_archive);
         let relay = start_relay(&node, desk.path("pause"));
         for (command, signal, code) in [
             ("restore run", "TERM", 143),
