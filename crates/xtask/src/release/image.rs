@@ -1,7 +1,8 @@
 //! A container image, written as an OCI archive without a container engine.
 //!
 //! Besides the programs, it contains what rqlite's Helm chart expects: a shell, a few commands, and the entry point
-//! under rqlite's name. The shell (busybox) and the CA certificates come from Debian packages.
+//! under rqlite's name. The shell (busybox), the C library and the CA certificates come from
+//! Debian packages.
 
 use std::{
     fs,
@@ -17,7 +18,18 @@ use super::{PROGRAMS, VERSION, packages::copy, read, sha256, tool, write};
 use crate::{cli::Processor, failure::Failure};
 
 /// The Debian packages from which files are taken.
-const FROM_DEBIAN: [&str; 2] = ["busybox-static", "ca-certificates"];
+const FROM_DEBIAN: [&str; 3] = ["busybox-static", "ca-certificates", "libc6"];
+
+/// The package of GCC's runtime library, whose license is in a package with a versioned name.
+const GCC_RUNTIME: &str = "libgcc-s1";
+
+/// The libraries that the programs need, and the parts of glibc that older extensions link by name.
+const LIBRARIES: [&str; 6] =
+    ["libc.so.6", "libm.so.6", "libgcc_s.so.1", "libdl.so.2", "libpthread.so.0", "librt.so.1"];
+
+/// The licenses of the programs, busybox, the certificates, glibc and GCC's runtime library.
+const LICENSES: &str = "(MIT OR Apache-2.0) AND GPL-2.0-only AND MPL-2.0 AND LGPL-2.1-or-later \
+                        AND GPL-3.0-or-later WITH GCC-exception-3.1";
 
 /// The commands that the entry point, the Helm chart and people in a container use.
 const COMMANDS: [&str; 14] = [
@@ -35,7 +47,6 @@ pub(crate) fn make(
     let root = work.join("root");
     for program in PROGRAMS {
         copy(&programs.join(program), &root.join("bin").join(program), 0o755)?;
-        add_libraries(&programs.join(program), &root)?;
     }
     let entry = workspace_root().join("bins/rqd/package/docker-entrypoint.sh");
     copy(&entry, &root.join("bin/docker-entrypoint.sh"), 0o755)?;
@@ -86,23 +97,21 @@ pub(crate) fn make(
     Ok(path)
 }
 
-/// Adds the shared libraries that a program is linked with, if any. A dynamically linked program can load SQLite
-/// extensions.
-fn add_libraries(program: &Path, root: &Path) -> Result<(), Failure> {
-    // Parts of the C library that older extensions link by name.
-    const PARTS: [&str; 3] = ["libdl.so.2", "libpthread.so.0", "librt.so.1"];
-    let listed = Command::new("ldd").arg(program).output().map_err(Failure::system("ldd"))?;
-    let listed = String::from_utf8_lossy(&listed.stdout);
-    for library in listed.split_whitespace().filter_map(|word| word.strip_prefix('/')) {
-        let parts = PARTS.map(|part| Path::new(library).with_file_name(part));
-        for file in parts.into_iter().chain([library.into()]) {
-            let source = Path::new("/").join(&file);
-            if source.exists() {
-                copy(&source, &root.join(file), 0o755)?;
-            }
-        }
+/// Adds the dynamic loader and the shared libraries from the extracted packages.
+fn add_libraries(processor: Processor, debian: &Path, root: &Path) -> Result<(), Failure> {
+    let folder = format!("lib/{}-linux-gnu", processor.machine());
+    let source = |name: &str| find_extracted(debian, &format!("{folder}/{name}"));
+    for library in LIBRARIES {
+        copy(&source(library), &root.join(&folder).join(library), 0o755)?;
     }
-    Ok(())
+    let (loader_folder, loader) = match processor {
+        Processor::Amd64 => ("lib64", "ld-linux-x86-64.so.2"),
+        Processor::Arm64 => ("lib", "ld-linux-aarch64.so.1"),
+    };
+    copy(&source(loader), &root.join(loader_folder).join(loader), 0o755)?;
+    // This machine has the same package installed, because apt itself needs it.
+    let license = format!("usr/share/doc/{GCC_RUNTIME}/copyright");
+    copy(&Path::new("/").join(&license), &root.join(&license), 0o644)
 }
 
 /// The OCI image configuration.
@@ -122,7 +131,7 @@ fn config(processor: Processor, layer: &str) -> Value {
             "StopSignal": "SIGTERM",
             "Labels": {
                 "org.opencontainers.image.version": VERSION,
-                "org.opencontainers.image.licenses": "(MIT OR Apache-2.0) AND GPL-2.0-only AND MPL-2.0",
+                "org.opencontainers.image.licenses": LICENSES,
             },
         },
         "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{layer}")]},
@@ -172,10 +181,11 @@ fn link(target: &str, path: &Path) -> Result<(), Failure> {
     symlink(target, path).map_err(Failure::system(format!("linking {}", path.display())))
 }
 
-/// Adds busybox and the public CA certificates, with their licenses.
+/// Adds busybox, the shared libraries and the public CA certificates, with their licenses.
 fn add_from_debian(processor: Processor, work: &Path, root: &Path) -> Result<(), Failure> {
     let debian = download(processor, work)?;
-    copy(&busybox(&debian), &root.join("bin/busybox"), 0o755)?;
+    copy(&find_extracted(&debian, "bin/busybox"), &root.join("bin/busybox"), 0o755)?;
+    add_libraries(processor, &debian, root)?;
     for package in FROM_DEBIAN {
         let licence = format!("usr/share/doc/{package}/copyright");
         copy(&debian.join(&licence), &root.join(&licence), 0o644)?;
@@ -194,10 +204,10 @@ fn add_from_debian(processor: Processor, work: &Path, root: &Path) -> Result<(),
     copy(&bundle, &root.join("etc/ssl/certs/ca-certificates.crt"), 0o644)
 }
 
-/// Finds busybox in the extracted packages. It is in `usr/bin` since Debian 13 and Ubuntu 24.04.
-fn busybox(debian: &Path) -> PathBuf {
-    let merged = debian.join("usr/bin/busybox");
-    if merged.exists() { merged } else { debian.join("bin/busybox") }
+/// Finds a file of the extracted packages. Debian 13 and Ubuntu 24.04 moved them all into `usr`.
+fn find_extracted(debian: &Path, file: &str) -> PathBuf {
+    let merged = debian.join("usr").join(file);
+    if merged.exists() { merged } else { debian.join(file) }
 }
 
 /// Downloads and extracts the Debian packages for an architecture, which may differ from this machine's.
@@ -221,7 +231,7 @@ fn download(processor: Processor, work: &Path) -> Result<PathBuf, Failure> {
         tool::run(apt.arg("-q=2").args(words).current_dir(&state))
     };
     apt(&["update"])?;
-    apt(&[&["download"], &FROM_DEBIAN[..]].concat())?;
+    apt(&[&["download", GCC_RUNTIME], &FROM_DEBIAN[..]].concat())?;
     for entry in fs::read_dir(&state).map_err(Failure::system("reading what apt has brought"))? {
         let path = entry.map_err(Failure::system("reading what apt has brought"))?.path();
         if path.extension().is_some_and(|extension| extension == "deb") {
@@ -242,7 +252,7 @@ mod tests {
             let folder = debian.path().join(folder);
             fs::create_dir_all(&folder).unwrap();
             fs::write(folder.join("busybox"), "").unwrap();
-            assert_eq!(busybox(debian.path()), folder.join("busybox"));
+            assert_eq!(find_extracted(debian.path(), "bin/busybox"), folder.join("busybox"));
         }
     }
 }

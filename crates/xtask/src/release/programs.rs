@@ -18,20 +18,18 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Linkage {
     DynamicGlibc,
-    StaticGlibc,
     StaticMusl,
     Macos,
 }
 
 impl Linkage {
     /// Even a static glibc loads the name service modules that `/etc/nsswitch.conf` lists, and can crash in those of
-    /// another version. Only the image is known to have none.
+    /// another version. Extensions need dynamic linking.
     pub(crate) fn of(form: Form) -> Self {
         match form {
             Form::Archive if cfg!(target_os = "macos") => Self::Macos,
             Form::Archive => Self::StaticMusl,
-            Form::Deb | Form::Rpm => Self::DynamicGlibc,
-            Form::Image => Self::StaticGlibc,
+            Form::Deb | Form::Rpm | Form::Image => Self::DynamicGlibc,
         }
     }
 }
@@ -74,7 +72,7 @@ fn musl_compiler(processor: Processor) -> String {
 
 fn target(processor: Processor, linkage: Linkage) -> String {
     let system = match linkage {
-        Linkage::DynamicGlibc | Linkage::StaticGlibc => "unknown-linux-gnu",
+        Linkage::DynamicGlibc => "unknown-linux-gnu",
         Linkage::StaticMusl => "unknown-linux-musl",
         Linkage::Macos => "apple-darwin",
     };
@@ -86,9 +84,7 @@ pub(crate) fn build(processor: Processor, linkage: Linkage) -> Result<PathBuf, F
     // Each linkage has its own directory, so that neither build replaces the other.
     let (directory, flags) = match linkage {
         Linkage::DynamicGlibc | Linkage::Macos => ("target", "-C target-feature=-crt-static"),
-        Linkage::StaticGlibc | Linkage::StaticMusl => {
-            ("target/static", "-C target-feature=+crt-static")
-        }
+        Linkage::StaticMusl => ("target/static", "-C target-feature=+crt-static"),
     };
     let directory = workspace_root().join(directory);
     let target = target(processor, linkage);
