@@ -84,7 +84,8 @@ impl StepBudget {
     }
 
     /// Interrupts clients' statements once they have exceeded this many steps together. Only the
-    /// whole multiples of [`STEP_QUANTUM`] of each statement count.
+    /// whole multiples of [`STEP_QUANTUM`] of each statement count. Work within steps has its own
+    /// limit, [`ALLOWANCE_COST`].
     pub(crate) fn set_allowance(&self, steps: Option<u64>) {
         self.yields.store(steps.is_some(), Ordering::Relaxed);
         self.calls_before_yield.store(steps.unwrap_or(0) / STEP_QUANTUM, Ordering::Relaxed);

@@ -129,7 +129,8 @@ impl Writer {
 
     /// Runs `calls` of a dry run that must not occupy the writer for long. Once their statements
     /// exceed `steps`, the dry run ends with [`DryRunError::Yielded`]. Statements of less than a
-    /// thousand steps do not count.
+    /// thousand steps do not count. Costly work within steps also ends the dry run, at a fixed
+    /// limit.
     pub fn with_step_allowance<T>(&mut self, steps: u64, calls: impl FnOnce(&mut Self) -> T) -> T {
         self.session.steps.set_allowance(Some(steps));
         let result = calls(self);
