@@ -89,6 +89,19 @@ fn a_node_is_silent_while_its_archive_fails() {
 }
 
 #[test]
+fn a_node_is_silent_until_its_store_responds() {
+    let (url, requests) = monitor(200);
+    let silent_store = TcpListener::bind("127.0.0.1:0").unwrap();
+    let archive = format!("webdav://{}/archive", silent_store.local_addr().unwrap());
+    let mut node = Node::builder().errors_expected().start();
+    node.execute(r#"["CREATE TABLE t (v)"]"#);
+    node.stop();
+    node.restart_with(&["-heartbeat-url", &url, "-archive", &archive]);
+    assert!(requests.recv_timeout(Duration::from_secs(2)).is_err(), "{}", node.log());
+    node.kill();
+}
+
+#[test]
 fn a_heartbeat_to_an_unknown_check_gets_a_warning() {
     let desk = Desk::new();
     watcher::create(&desk, &["a.db"]);

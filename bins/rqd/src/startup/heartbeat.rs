@@ -27,7 +27,8 @@ pub(super) async fn run(running: &RunningNode) -> Infallible {
             (false, Ok(())) => tracing::info!(component = "heartbeat", "heartbeats resume"),
             _ => {}
         }
-        health.is_ok()
+        // An archive whose store has not responded yet reports no error either.
+        health.is_ok() && running.archive.as_ref().is_none_or(|archive| archive.status().writing)
     };
     heartbeat.run(is_well, |message| tracing::warn!(component = "heartbeat", "{message}")).await
 }
