@@ -1,4 +1,4 @@
-//! Counts the work within the VM steps of a write, from rules 6 on.
+//! Counts the work within the VM steps of a write, from rules 6 on, and of a read with an allowance.
 //!
 //! One step can copy, compare, parse or search megabytes. So the build adds charges to the places where SQLite does
 //! that (`build/charges.rs`), and our own functions call [`charge`]. A unit takes about as long as copying one byte.
@@ -12,6 +12,9 @@ use std::ffi::c_int;
 
 /// How many units count as one VM step.
 pub(crate) const UNITS_PER_STEP: u64 = 64;
+
+/// The work within steps at which a statement with an allowance yields, in steps.
+pub(crate) const ALLOWANCE_COST: u64 = 1 << 20;
 
 unsafe extern "C" {
     safe fn rq_restart_cost(limit: u64) -> u64;
@@ -27,6 +30,11 @@ pub(crate) fn start(steps: u64) {
 /// Removes the limit, and returns the cost since [`start`] in units.
 pub(crate) fn finish() -> u64 {
     rq_restart_cost(0)
+}
+
+/// Whether this thread has exceeded the limit of [`start`].
+pub(crate) fn is_exhausted() -> bool {
+    !charge(0)
 }
 
 /// Charges a function's work in advance. If this returns false, the function can omit the work, because its statement

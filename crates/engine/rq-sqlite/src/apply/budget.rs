@@ -22,7 +22,7 @@ use rq_sql::{ErrorKind, Origin, SqlError};
 use rq_sync::lock;
 use rusqlite::Connection;
 
-use crate::{error::SqliteError, read::readers::CancelFlag};
+use crate::{cost::ALLOWANCE_COST, error::SqliteError, read::readers::CancelFlag};
 
 /// Steps between two calls of the progress handler. A budget of steps takes effect at the first call after it is
 /// exceeded, so it is rounded up to the next multiple.
@@ -58,9 +58,6 @@ pub(crate) struct StepBudget {
     calls_before_yield: AtomicU64,
     has_yielded: AtomicBool,
 }
-
-/// The work within steps at which a statement with an allowance yields, in steps.
-const ALLOWANCE_COST: u64 = 1 << 20;
 
 impl StepBudget {
     /// Installs the progress handler of `writer`. Nothing is limited until [`arm`](Self::arm).

@@ -24,6 +24,7 @@ use rq_sync::lock;
 use rusqlite::{config::DbConfig, ffi};
 
 use crate::{
+    cost,
     entry::SessionState,
     error::SqliteError,
     functions,
@@ -46,7 +47,7 @@ const LONGEST_ALLOWED_TEXT: usize = 64 * 1024;
 /// The VM steps between two calls of the progress handler, as installed by the pool.
 const STEPS_PER_CHECK: u64 = 1000;
 
-/// A step allowance also ends after this time, because single steps can be expensive.
+/// A step allowance also ends after this time, because [`cost`] does not count all work.
 const ALLOWANCE_TIME: Duration = Duration::from_millis(100);
 
 /// A read request.
@@ -162,7 +163,11 @@ impl Readers {
         reader.control.start(query, self.temporary_bytes());
         let spill = Allowance::of(self.temporary_bytes());
         let account = Account::open(Charge::Held);
-        let end = reader.run(query, sink);
+        let end = if query.step_allowance.is_some() {
+            reader.run_with_cost_limit(query, sink)
+        } else {
+            reader.run(query, sink)
+        };
         drop((spill, account));
         foreign_keys_before.map(|on| reader.swap_foreign_keys(on)).transpose()?;
         memory::trim_heap();
@@ -202,6 +207,20 @@ impl Reader {
         swap().map_err(|error| QueryError::Transaction(error.to_string()))
     }
 
+    /// Like [`Self::run`], but also yields if the steps are expensive. The progress handler is
+    /// never called for a statement with few steps.
+    fn run_with_cost_limit(
+        &mut self,
+        query: &Query<'_>,
+        sink: &mut dyn ResultSink,
+    ) -> Result<(), QueryError> {
+        cost::start(cost::ALLOWANCE_COST);
+        let end = self.run(query, sink);
+        self.control.check_cost();
+        cost::finish();
+        end
+    }
+
     fn run(&mut self, query: &Query<'_>, sink: &mut dyn ResultSink) -> Result<(), QueryError> {
         if query.transaction {
             step_once(&mut self.begin)?;
@@ -216,6 +235,7 @@ impl Reader {
                 None if describes => self.describe(&statement.sql, sink).unwrap_or_else(End::Error),
                 None => self.run_string(statement, sink).unwrap_or_else(End::Error),
             };
+            self.control.check_cost();
             if self.control.stopped() == Some(StopReason::Allowance) {
                 return Ok(());
             }
@@ -518,6 +538,13 @@ impl QueryControl {
     /// Checks whether the next statement may start.
     fn check(&self) -> Option<StopReason> {
         self.check_limits(STEPS_PER_STATEMENT)
+    }
+
+    /// Ends the allowance if the work within steps has exceeded its limit.
+    fn check_cost(&self) {
+        if cost::is_exhausted() {
+            self.limits().stopped.get_or_insert(StopReason::Allowance);
+        }
     }
 
     fn stopped(&self) -> Option<StopReason> {

@@ -408,6 +408,11 @@ fn an_allowance_lets_short_queries_through_and_yields_long_ones() {
     assert_eq!(run("SELECT * FROM t", Some(20_000)), (QueryEnd::Done, 2));
     assert_eq!(run(&limited, Some(20_000)).0, QueryEnd::Yielded);
     assert_eq!(run(&limited, None), (QueryEnd::Done, 2));
+    // A few expensive steps use it up, and their limit does not outlast the query.
+    let expensive = "SELECT sum(length(hex(randomblob(4000000 + value)))) \
+                     FROM json_each('[1, 2, 3, 4, 5, 6, 7, 8]')";
+    assert_eq!(run(expensive, Some(20_000)), (QueryEnd::Yielded, 1));
+    assert_eq!(run(expensive, None), (QueryEnd::Done, 2));
     // Many short statements use it up as well.
     let many = vec![Statement::new("SELECT 1"); 200];
     let query = Query { statements: &many, step_allowance: Some(20_000), ..Query::default() };
