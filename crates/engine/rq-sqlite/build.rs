@@ -66,6 +66,7 @@ fn main() {
     println!("cargo::rerun-if-changed=src/history.c");
     println!("cargo::rerun-if-changed=src/ids.c");
     println!("cargo::rerun-if-changed=src/pages.c");
+    println!("cargo::rerun-if-changed=src/searches.c");
     println!("cargo::rerun-if-changed=src/wal_io.h");
     println!("cargo::rerun-if-changed=src/wal_io.c");
     println!("cargo::rerun-if-changed=build.rs");

@@ -39,6 +39,9 @@ const PROLOGUES: &[(&str, &str)] = &[
     // The authorizer sees every call and every scan, whatever part of the schema it comes from.
     ("sqlite3VdbeAddFunctionCall", "sqlite3AuthCheck(pParse, RQ_CALL, pFunc->zName, 0, 0);"),
     ("whereLoopAddVirtual", "if( rq_authorize_scan(pBuilder) ) return SQLITE_AUTH;"),
+    // The check of a foreign key is not a search (`src/searches.c`).
+    ("fkLookupParent", "RQ_COMPILES_CONSTRAINT;"),
+    ("fkScanChildren", "RQ_COMPILES_CONSTRAINT;"),
     // The variables of `WAL_IO`.
     ("walFrames", "RqFrameRun rq_run; rq_run.length = 0;"),
     ("walCheckpoint", "RqPageRun rq_run = {0};"),
@@ -105,6 +108,23 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "if( pIn1->u.i<pIn2->u.i){",
         "if( rq_id_hook ) rq_report_counted_id(db, pOp->p3, pIn2->u.i); if( pIn1->u.i<pIn2->u.i){",
     ),
+];
+
+/// Statements that are inserted after a text, to check the order of generated IDs (`src/ids`).
+const ID_ORDER: &[(&str, &str)] = &[
+    ("\ncase OP_Rewind: {", "RQ_CHECK_SEARCH(pOp, 0);"),
+    ("\ncase OP_Last: {", "RQ_CHECK_SEARCH(pOp, 0);"),
+    ("\ncase OP_Count: {", "RQ_CHECK_SEARCH(pOp, 0);"),
+    ("\ncase OP_Found: {", "RQ_CHECK_SEARCH(pOp, 0);"),
+    ("\ncase OP_SeekGT: {", "RQ_CHECK_SEARCH(pOp, 0);"),
+    ("\ncase OP_SeekScan: {", "RQ_CHECK_SEARCH(pOp + 1, 0);"),
+    ("\nnotExistsWithKey:", "RQ_CHECK_SEARCH(pOp, iKey);"),
+    ("(v, op, iIdxCur, addrMiss, regBase, nConstraint);", "rq_describe_seek(pParse, nEq);"),
+    ("\ncase OP_Insert: {", "RQ_REPORT_CHANGE;"),
+    ("\ncase OP_IdxInsert: {", "RQ_REPORT_CHANGE;"),
+    ("\ncase OP_Delete: {", "RQ_REPORT_CHANGE;"),
+    ("\ncase OP_Clear: {", "RQ_REPORT_CHANGE;"),
+    ("\ncase OP_VUpdate: {", "RQ_REPORT_CHANGE;"),
 ];
 
 /// Texts that are replaced, so that consecutive frames of the WAL share their system calls (`src/wal_io.c`).
@@ -238,6 +258,9 @@ pub(crate) fn apply(mut source: String) -> String {
     }
     for (text, statement) in charges::INSERTIONS {
         source.insert_str(offset_of(&source, text), &format!("{statement} "));
+    }
+    for (text, statement) in ID_ORDER {
+        source.insert_str(offset_of(&source, text) + text.len(), &format!(" {statement}"));
     }
     // A PRAGMA takes effect as it is parsed, so it must not be compiled if a syntax error follows.
     let pragma = "{sqlite3Pragma(";

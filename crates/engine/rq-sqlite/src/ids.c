@@ -6,6 +6,9 @@ struct RqIdHook {
   i64 (*choose)(void *generator, const char *table, i64 natural, _Bool has_counter);
   void (*report_taken)(void *generator);
   void (*report_counted)(void *generator, const char *table, i64 id);
+  void (*report_id)(void *generator, const char *table, Pgno root, i64 id, _Bool is_insert);
+  void (*report_key)(void *generator, Pgno root, i64 key, _Bool is_generated);
+  void (*report_unknown_rows)(void *generator);
 };
 
 /* The table that the running statement has inserted into last. */
@@ -67,6 +70,78 @@ static int rq_root_of_counter(Parse *parse, int counter){
 static void rq_report_counted_id(sqlite3 *db, int root, i64 id){
   Table *table = rq_table_with_ids(db, (Pgno)root);
   if( table ) rq_id_hook->report_counted(rq_id_hook->generator, table->zName, id);
+}
+
+/* Reports a row of a WITHOUT ROWID table by a hash of its key. `record` may be incomplete. */
+static void rq_report_record(const VdbeCursor *cursor, const u8 *record, u32 length){
+  u32 header_length = 0, offset = 0;
+  u64 end, hash = 0;
+  int fields = cursor->pKeyInfo->nKeyField;
+  if( length>0 ) offset = getVarint32(record, header_length);
+  for(end=header_length; fields>0 && offset<header_length && end<=length; fields--){
+    u32 type;
+    offset += getVarint32(record + offset, type);
+    end += sqlite3VdbeSerialTypeLen(type);
+    hash = hash*1000003 + type;
+  }
+  if( fields>0 || end>length ){
+    rq_id_hook->report_unknown_rows(rq_id_hook->generator);
+    return;
+  }
+  for(offset=header_length; offset<end; offset++) hash = hash*1000003 + record[offset];
+  rq_id_hook->report_key(rq_id_hook->generator, cursor->pgnoRoot, (i64)hash, 0);
+}
+
+/* Reports the row at a cursor. Only some nodes run this, and what a cursor has cached affects the
+** layout of pages, so the cell is parsed into a copy. */
+static void rq_report_current_row(const VdbeCursor *cursor){
+  const BtCursor *position = cursor->uc.pCursor;
+  CellInfo cell;
+  if( position->eState!=CURSOR_VALID || position->ix>=position->pPage->nCell ){
+    rq_id_hook->report_unknown_rows(rq_id_hook->generator);
+    return;
+  }
+  btreeParseCell(position->pPage, position->ix, &cell);
+  if( cursor->isTable ){
+    rq_id_hook->report_key(rq_id_hook->generator, cursor->pgnoRoot, cell.nKey, 0);
+  }else{
+    int is_intact = cell.pPayload + cell.nLocal<=position->pPage->aDataEnd;
+    rq_report_record(cursor, cell.pPayload, is_intact ? cell.nLocal : 0);
+  }
+}
+
+/* Reports the row that `op` is about to change, unless that row is an index entry or internal. */
+static void rq_report_change(Vdbe *program, const VdbeOp *op){
+  void *generator = rq_id_hook->generator;
+  const VdbeCursor *cursor;
+  if( program->db->nVdbeExec!=1 ) return;
+  if( op->opcode==OP_Clear ){
+    if( op->p2==0 ) rq_id_hook->report_unknown_rows(generator);
+    return;
+  }
+  if( op->opcode==OP_VUpdate ){
+    /* Virtual tables have no root page. The old rowid is NULL for an insert. */
+    const Mem *old_rowid = &program->aMem[op->p3];
+    if( old_rowid->flags & MEM_Int ) rq_id_hook->report_key(generator, 0, old_rowid->u.i, 0);
+    return;
+  }
+  cursor = program->apCsr[op->p1];
+  if( cursor->eCurType!=CURTYPE_BTREE || cursor->isEphemeral || cursor->iDb!=0 ) return;
+  if( op->opcode==OP_IdxInsert && (op->p5 & OPFLAG_NCHANGE) ){
+    const Mem *record = &program->aMem[op->p2];
+    rq_report_record(cursor, (const u8*)record->z, op->p5 & OPFLAG_PREFORMAT ? 0 : record->n);
+  }else if( op->opcode==OP_Delete && op->p4type==P4_TABLE ){
+    /* An update that keeps its rowid is reported by its OP_Insert. */
+    if( !cursor->isTable || !(op->p2 & OPFLAG_ISNOOP) ) rq_report_current_row(cursor);
+  }else if( op->opcode==OP_Insert && op->p4type==P4_TABLE && cursor->isTable ){
+    i64 rowid = program->aMem[op->p3].u.i;
+    int is_insert = (op->p5 & OPFLAG_ISUPDATE)==0;
+    if( op->p4.pTab->iPKey>=0 ){
+      rq_id_hook->report_id(generator, op->p4.pTab->zName, cursor->pgnoRoot, rowid, is_insert);
+    }else{
+      rq_id_hook->report_key(generator, cursor->pgnoRoot, rowid, is_insert);
+    }
+  }
 }
 
 /* Whether the main database has an ordinary table of this name without an INTEGER PRIMARY KEY. */

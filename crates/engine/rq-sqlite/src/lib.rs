@@ -167,6 +167,7 @@ pub use file::page_set::PageSet;
 pub use file::skips::Skips;
 pub use file::state::StoredState;
 pub use file::sums::{Sums, canonical, lock_page};
+pub use ids::order::OrderViolation;
 pub use ids::{IdFloor, IdRange, reservations::IdReservations};
 pub use large_blocks::ReleasingAllocator;
 pub use large_writes::{available_to_reads, set_large_write_bytes};

@@ -83,3 +83,24 @@ struct sqlite3_value;
 static int rq_choose_id(struct sqlite3 *db, struct VdbeCursor *cursor, struct sqlite3_value *counter, long long *id);
 static int rq_root_of_counter(struct Parse *parse, int counter);
 static void rq_report_counted_id(struct sqlite3 *db, int root, long long id);
+
+struct Vdbe;
+struct VdbeOp;
+static void rq_report_change(struct Vdbe *program, const struct VdbeOp *op);
+#define RQ_REPORT_CHANGE if( rq_id_hook ) rq_report_change(p, pOp)
+
+/* The hook for searches (searches.c); null unless the running transaction may be overtaken. */
+static _Thread_local const struct RqSearchHook *rq_search_hook;
+
+typedef struct {
+  struct Parse *parse;
+  int address;
+} RqCodeStart;
+
+static void rq_check_search(struct Vdbe *program, const struct VdbeOp *op, long long rowid);
+static void rq_describe_seek(struct Parse *parse, int equality_terms);
+static RqCodeStart rq_begin_constraint(struct Parse *parse);
+static void rq_end_constraint(const RqCodeStart *start);
+#define RQ_CHECK_SEARCH(OP, ROWID) if( rq_search_hook ) rq_check_search(p, OP, ROWID)
+#define RQ_COMPILES_CONSTRAINT \
+  RqCodeStart rq_start __attribute__((cleanup(rq_end_constraint))) = rq_begin_constraint(pParse)

@@ -9,6 +9,7 @@
 #include "history.c"
 #include "ids.c"
 #include "pages.c"
+#include "searches.c"
 #include "wal_io.c"
 
 /* Passes the module and the name of a virtual table that a statement scans to the authorizer. */

@@ -275,6 +275,7 @@ fn check_client(
         AuthAction::Read { table_name, .. } => {
             check_common(context, facts, now)?;
             facts.reads_column_names |= is_among(COLUMN_NAME_TABLES, table_name);
+            facts.reads_counters |= table_name.eq_ignore_ascii_case("sqlite_sequence");
         }
         _ => check_common(context, facts, now)?,
     }

@@ -19,7 +19,9 @@ use crate::{
         interactive::{Interruption, SuspendedExecution},
     },
     apply::plan::{Plan, Stop},
-    apply::replay::{Conflict, ConflictKind, DryRunStop, entry_of, has_failed, replay, rowid},
+    apply::replay::{
+        Conflict, ConflictKind, DryRunStop, check_order, entry_of, has_failed, replay, rowid,
+    },
     apply::rows::Collector,
     apply::session::WriterConnection,
     apply::writer::Writer,
@@ -61,6 +63,8 @@ pub enum DryRunError {
 #[derive(Debug)]
 pub(crate) struct DryRun {
     transcript: Transcript,
+    /// An index up to the base at which the results of the transcript were valid.
+    valid_at: Option<u64>,
     /// The statements for the log, each with whether it failed.
     writes: Vec<(usize, bool)>,
     settings: Settings,
@@ -155,6 +159,7 @@ impl Writer {
         let compares = valid_at != Some(self.base()) || has_new_floors;
         let run = DryRun {
             transcript,
+            valid_at: valid_at.filter(|index| *index <= self.base()),
             settings,
             writes: Vec::new(),
             plan: Plan::default(),
@@ -173,13 +178,14 @@ impl Writer {
         step: TransactionStep,
         cancel: &CancelFlag,
     ) -> Result<StepResult, DryRunError> {
+        let position = self.dry_run().map_or(0, |transcript| transcript.steps().len());
         if let Some(run) = self.dry_run.take_if(|run| run.has_moved_rows)
             && self.continue_dry_run(run, false, cancel, |execution| {
                 Ok(execution.uses_rowids(&step))
             })?
         {
             self.end_dry_run().map_err(DryRunError::Local)?;
-            return Err(ConflictKind::Rowid.at(&step));
+            return Err(ConflictKind::Rowid.at(position, &step));
         }
         let run = self.dry_run.take().ok_or(DryRunError::Closed)?;
         let shows_rowids = !run.transcript.hides_rowids;
@@ -192,7 +198,10 @@ impl Writer {
             if reserves_ids {
                 execution.ids().start_recording();
             }
-            let result = execution.run_step(&step)?;
+            let mut result = execution.run_step(&step)?;
+            if reserves_ids {
+                execution.withhold_hidden_rowid(&step.statement.sql, &mut result);
+            }
             Ok(StepResult {
                 ids: execution.ids().finish_recording(),
                 digest: execution.digest(&result, shows_rowids && !separates_rowid),
@@ -319,7 +328,7 @@ impl DryRun {
         compares: bool,
         action: &mut impl FnMut(&mut Execution<'_>) -> Result<T, Interruption>,
     ) -> Result<T, DryRunStop> {
-        let Self { transcript, writes, settings, plan, suspended, has_moved_rows } = self;
+        let Self { transcript, valid_at, writes, settings, plan, suspended, has_moved_rows } = self;
         let request = request(transcript.session);
         session.enter_thread();
         if suspended.is_none() {
@@ -334,9 +343,10 @@ impl DryRun {
             execution = execution.resume(suspended);
         } else {
             execution.begin_transaction()?;
-            *has_moved_rows = replay(&mut execution, transcript, compares, writes)?;
+            *has_moved_rows = replay(&mut execution, transcript, compares, *valid_at, writes)?;
         }
         let value = action(&mut execution)?;
+        check_order(&mut execution, transcript)?;
         *suspended = Some(execution.suspend());
         Ok(value)
     }

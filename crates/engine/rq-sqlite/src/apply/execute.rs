@@ -181,6 +181,7 @@ impl<'a> Execution<'a> {
     }
 
     fn end_request(&mut self) -> Result<(), Stop> {
+        self.ids().finish_request();
         self.session.restore(self.settings)?;
         if self.writes_schema {
             self.session.check_schema()?;
@@ -528,9 +529,6 @@ impl<'a> Execution<'a> {
         };
         let refused_writes = disk_full::refused_writes();
         let failed_allocations = memory::failed_allocations();
-        if facts.uses_virtual_tables {
-            self.session.warm_virtual_tables();
-        }
         self.session.begin_steps(prepared, facts, self.steps_left)?;
         let changes_before = self.session.connection().total_changes();
         // Charged in pages of the default size, regardless of the database's page size.
@@ -548,6 +546,8 @@ impl<'a> Execution<'a> {
             collected.is_err() && !prepared.keeps_changes() && !self.has_partial_changes;
         prepared.reset();
         self.scanned_rows += prepared.take_scanned_rows();
+        let has_changed = self.total_changes() != changes_before;
+        self.session.record_written_trees(prepared, facts, has_changed);
         let observations = self.session.end_steps(prepared)?;
         if is_undone {
             self.session.changes.drop_statement();
@@ -579,7 +579,7 @@ impl<'a> Execution<'a> {
                 steps_used: observations.steps_used,
                 needs_rollback: observations.needs_rollback,
                 disk_is_full: disk_full::refused_writes() != refused_writes,
-                has_changed: self.session.connection().total_changes() != changes_before,
+                has_changed,
                 origin,
             },
         };

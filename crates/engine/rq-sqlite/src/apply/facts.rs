@@ -50,6 +50,8 @@ pub(crate) struct StatementFacts {
     pub(crate) uses_hidden_rowid: bool,
     /// Whether the statement reads or updates an ordinary column named `oid`.
     pub(crate) uses_oid_column: bool,
+    /// Whether the statement, or a trigger or view that it uses, reads `sqlite_sequence`.
+    pub(crate) reads_counters: bool,
     /// The kind of PRAGMA, if the statement is one.
     pub(crate) pragma: Option<Pragma>,
 }

@@ -13,7 +13,7 @@ use crate::{
     apply::replay::{DryRunStop, entry_of, replay},
     apply::rows::Collector,
     apply::writer::{ApplyError, Writer},
-    entry::{Applied, Entry, EntryTransaction, RequestOutcome, Settings, TimedOutcome},
+    entry::{Applied, Counters, Entry, EntryTransaction, RequestOutcome, Settings, TimedOutcome},
     error::{LocalError, SqliteError},
     ids::raise_floors,
     transcript::Transcript,
@@ -26,8 +26,9 @@ const GROUP_COST_MAX: u64 = 64 << 20;
 /// The result of validating one member of a group.
 #[derive(Debug)]
 pub enum GroupVerdict {
-    /// The member is valid after the members that were accepted before it.
-    Accepted(EntryTransaction),
+    /// The member is valid after the members that were accepted before it, and leaves its session
+    /// with these counters.
+    Accepted(EntryTransaction, Counters),
     /// The member has a conflict, or violates a deferred foreign key.
     Rejected(DryRunError),
     /// The member must be committed alone, under the write lock.
@@ -36,6 +37,7 @@ pub enum GroupVerdict {
 
 impl Writer {
     /// Validates transcripts in order, each within `steps_max` VM steps. The database is unchanged.
+    /// Each transcript comes with the index at which it last ran.
     ///
     /// If the group is full, or a member ends the writer's transaction, the later members get no
     /// verdict. Only the floors of the transcripts are changed.
@@ -44,7 +46,7 @@ impl Writer {
     /// A local failure.
     pub fn validate_group<'a>(
         &mut self,
-        transcripts: impl Iterator<Item = &'a mut Transcript>,
+        transcripts: impl Iterator<Item = (&'a mut Transcript, Option<u64>)>,
         settings: Settings,
         steps_max: u64,
     ) -> Result<Vec<GroupVerdict>, LocalError> {
@@ -56,7 +58,7 @@ impl Writer {
 
     fn validate_members<'a>(
         &mut self,
-        transcripts: impl Iterator<Item = &'a mut Transcript>,
+        transcripts: impl Iterator<Item = (&'a mut Transcript, Option<u64>)>,
         settings: Settings,
         steps_max: u64,
     ) -> Result<Vec<GroupVerdict>, SqliteError> {
@@ -64,10 +66,10 @@ impl Writer {
         self.session.begin_for_sql()?;
         self.session.guard_pages(settings.budget)?;
         let mut verdicts = Vec::new();
-        for transcript in transcripts {
+        for (transcript, valid_at) in transcripts {
             raise_floors(&mut transcript.floors, self.id_reservations().floors());
             let verdict = self.with_step_allowance(steps_max, |writer| {
-                let verdict = writer.validate_member(transcript, settings);
+                let verdict = writer.validate_member(transcript, valid_at, settings);
                 verdict.ok().filter(|_| !writer.session.steps.has_yielded())
             });
             let ends_group = verdict.is_none() || !self.session.is_in_transaction();
@@ -80,7 +82,7 @@ impl Writer {
                 break;
             }
         }
-        if let Some(GroupVerdict::Accepted(last)) = verdicts.last() {
+        if let Some(GroupVerdict::Accepted(last, _)) = verdicts.last() {
             self.expected_effect =
                 effect::digest(self.connection())?.map(|effect| (last.clone(), effect));
         }
@@ -91,9 +93,11 @@ impl Writer {
     fn validate_member(
         &mut self,
         transcript: &Transcript,
+        valid_at: Option<u64>,
         settings: Settings,
     ) -> Result<GroupVerdict, DryRunStop> {
         let base = self.base();
+        let valid_at = valid_at.filter(|index| *index <= base);
         let request = request(transcript.session);
         let mut plan = Plan::default();
         let mut collector = Collector::new(self.options.results);
@@ -107,7 +111,7 @@ impl Writer {
         );
         execution.begin_transaction()?;
         let mut writes = Vec::new();
-        let rejection = match replay(&mut execution, transcript, true, &mut writes) {
+        let rejection = match replay(&mut execution, transcript, true, valid_at, &mut writes) {
             Ok(_) => execution
                 .commit_error()
                 .map(|error| DryRunError::Violation(Box::new(TimedOutcome::failure(error, 0)))),
@@ -118,8 +122,9 @@ impl Writer {
             execution.roll_back_transaction()?;
             return Ok(GroupVerdict::Rejected(rejection));
         }
+        let counters = execution.session_counters();
         execution.commit_transaction()?;
-        Ok(GroupVerdict::Accepted(entry_of(transcript, &writes, base)))
+        Ok(GroupVerdict::Accepted(entry_of(transcript, &writes, base), counters))
     }
 
     /// Applies all members of a group if the entry directly follows their base, and otherwise none.

@@ -24,6 +24,7 @@ pub(crate) mod session;
 pub(crate) mod statements;
 mod step_mode;
 pub(crate) mod transaction;
+mod tree_versions;
 pub(crate) mod undo;
 mod virtual_tables;
 pub(crate) mod writer;

@@ -22,6 +22,7 @@ use crate::{
     apply::changes::ChangeRecorder,
     apply::position::Position,
     apply::statements::ClientStatements,
+    apply::tree_versions::TreeVersions,
     connection::{VfsConnection, database_settings},
     entry::{Counters, Settings},
     entry_context::EntryContext,
@@ -64,6 +65,7 @@ pub(crate) struct WriterConnection {
     pub(crate) is_undo_trial: bool,
     /// Chooses generated IDs. SQLite calls the generator while a statement runs.
     pub(crate) ids: RefCell<IdGenerator>,
+    pub(crate) tree_versions: TreeVersions,
     /// The page size in bytes; it never changes.
     page_size: u32,
     foreign_keys: ForeignKeys,
@@ -170,6 +172,7 @@ impl WriterConnection {
             proposed_schema_limit: None,
             is_undo_trial: false,
             ids: RefCell::new(ids),
+            tree_versions: TreeVersions::default(),
             page_size,
             foreign_keys: ForeignKeys { enforced, deferred: false },
             changes,
@@ -216,6 +219,8 @@ impl WriterConnection {
             self.rules >= RULES_5 && functions::reset_temporary(&self.connection);
         self.transaction_touched_schema = false;
         self.changes.clear();
+        self.ids.get_mut().discard_all_requests();
+        self.tree_versions.begin();
         self.entry_cost = 0;
         self.schema_size = SchemaSize::default();
         self.refused_writes = disk_full::refused_writes();

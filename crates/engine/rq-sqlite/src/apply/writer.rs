@@ -160,6 +160,7 @@ impl Writer {
             readers.schema_gauge(),
         )?;
         session.proposed_schema_limit = crate::schema_memory::limit(options.write_memory);
+        session.tree_versions.commit(stored.applied.map_or(0, |id| id.index));
         session.set_rules(stored.rules)?;
         readers
             .listeners()
@@ -291,6 +292,9 @@ impl Writer {
         self.end_dry_run().map_err(ApplyError::Local)?;
         if self.needs_preparing(entry) {
             self.prepare(entry)?;
+            // A query can have another result under new rules.
+            self.session.tree_versions.record_unknown_write();
+            self.session.tree_versions.commit(entry.id.index);
         }
         let _rules = Meter::for_entry(self.session.rules());
         debug_assert!(
@@ -330,6 +334,7 @@ impl Writer {
                 self.id_reservations().release(transaction.id);
             }
         }
+        self.record_writes(entry);
         let may_change_data = match entry.operation {
             Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => false,
             Operation::Pages(PageCommit { base, .. })
@@ -348,6 +353,21 @@ impl Writer {
             listener.committed(entry.id);
         }
         Ok(applied)
+    }
+
+    /// Records what an applied entry has written, for the revalidation of open transactions.
+    fn record_writes(&mut self, entry: &Entry<'_>) {
+        match entry.operation {
+            Operation::Blank | Operation::Membership(_) | Operation::Mounts(_) => return,
+            Operation::Batch(_) | Operation::Transaction(_) | Operation::Group(_) => {
+                self.session.ids.get_mut().commit_requests();
+            }
+            Operation::Maintenance(_) | Operation::Pages(_) | Operation::Undo(_) => {
+                self.id_reservations().record_unknown_write();
+                self.session.tree_versions.record_unknown_write();
+            }
+        }
+        self.session.tree_versions.commit(entry.id.index);
     }
 
     /// Whether the connection has an extension that the entry does not name. The connection must then be reopened,

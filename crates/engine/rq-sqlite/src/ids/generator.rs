@@ -6,7 +6,12 @@ use std::{
     sync::Arc,
 };
 
-use super::{IdFloor, IdRange, reservations::IdReservations};
+use super::{
+    IdFloor, IdRange,
+    order::{OrderCheck, OrderConflict, OrderViolation},
+    reservations::IdReservations,
+    rows::{RowHash, WrittenRows},
+};
 
 /// No higher ID is reserved, so that a floor never exhausts the IDs of its table.
 const RESERVED_ID_MAX: i64 = i64::MAX - (1 << 32);
@@ -33,6 +38,13 @@ pub(crate) struct IdGenerator {
     drawn: Option<RangesByTable>,
     drawn_bytes: usize,
     has_lost_id: bool,
+    /// The ID that was chosen last, until a row is stored.
+    last_choice: Option<i64>,
+    pub(super) order: OrderCheck,
+    /// The rows of the running request.
+    written: WrittenRows,
+    /// The earlier requests of the open SQLite transaction that have stored IDs.
+    uncommitted: Vec<WrittenRows>,
 }
 
 impl IdGenerator {
@@ -46,12 +58,70 @@ impl IdGenerator {
         self.transaction = transaction;
         self.is_dry_run = false;
         self.drawn = None;
+        self.order = OrderCheck::default();
         self.begin_step(&[]);
     }
 
-    pub(crate) fn begin_dry_run(&mut self, floors: &[IdFloor], transaction: u64) {
+    /// Begins a dry run, given the recorded IDs of each of its statements.
+    pub(crate) fn begin_dry_run<'a>(
+        &mut self,
+        floors: &[IdFloor],
+        transaction: u64,
+        steps: impl Iterator<Item = &'a [IdRange]>,
+    ) {
         self.begin(floors, Some(transaction));
         self.is_dry_run = true;
+        self.order = OrderCheck::new(steps);
+    }
+
+    /// Ends a request or a transaction, which may overtake those that follow.
+    pub(crate) fn finish_request(&mut self) {
+        let written = std::mem::take(&mut self.written);
+        if !written.highest_ids.is_empty() {
+            self.uncommitted.push(written);
+        }
+    }
+
+    /// Forgets the rows of a request that is rolled back.
+    pub(crate) fn discard_request(&mut self) {
+        self.written = WrittenRows::default();
+    }
+
+    /// Forgets the rows of all requests, because a new SQLite transaction begins.
+    pub(crate) fn discard_all_requests(&mut self) {
+        self.discard_request();
+        self.uncommitted.clear();
+    }
+
+    /// Keeps the rows of an applied entry for the transactions that it may have overtaken.
+    pub(crate) fn commit_requests(&mut self) {
+        self.reservations.record_writes(self.uncommitted.drain(..));
+    }
+
+    /// Applies rules 6 and 7 after a statement of a dry run.
+    pub(crate) fn check_order(&mut self) -> Option<OrderConflict> {
+        let owner = self.transaction?;
+        self.order.finish_step(|table, id, rows| {
+            let overtakes = |write: &WrittenRows| write.overtakes(table, id, rows);
+            if self.uncommitted.iter().any(overtakes) {
+                return Some(OrderViolation::SharedRow);
+            }
+            match self.reservations.any_write_since_draw(owner, overtakes) {
+                Some(true) => Some(OrderViolation::SharedRow),
+                Some(false) => None,
+                None => Some(OrderViolation::UnknownRows),
+            }
+        })
+    }
+
+    /// Records that a statement reads `sqlite_sequence`.
+    pub(crate) fn report_counter_read(&mut self) {
+        self.order.reads_counters = true;
+    }
+
+    /// Records that a statement alters or drops a table.
+    pub(crate) fn report_redefinition(&mut self, table: &str) {
+        self.order.report_scan(table);
     }
 
     /// Begins a statement of a transaction, with the IDs that its first run has recorded.
@@ -92,17 +162,30 @@ impl IdGenerator {
         self.floors.is_empty()
             && self.recorded.is_empty()
             && self.drawn.is_none()
+            && self.order.is_empty()
             && self.reservations.is_empty()
+    }
+
+    /// Whether the searches of the statement must be checked.
+    pub(super) fn may_be_overtaken(&self) -> bool {
+        self.order.watches_searches() || (self.is_dry_run && !self.recorded.is_empty())
     }
 
     /// The ID of a new row, to which SQLite would give the ID `natural`.
     pub(super) fn choose(&mut self, table: &str, natural: i64, has_counter: bool) -> i64 {
+        let id = self.next_id(table, natural, has_counter);
+        self.order.report_draw(table, id, natural, has_counter);
+        self.last_choice = Some(id);
+        id
+    }
+
+    fn next_id(&mut self, table: &str, natural: i64, has_counter: bool) -> i64 {
         if let Some(id) = self.next_recorded(table) {
-            let may_regain = !has_counter || id >= natural;
             if self.is_dry_run
                 && let Some(owner) = self.transaction
             {
-                self.has_lost_id |= !self.reservations.claim(owner, table, id, may_regain);
+                self.has_lost_id |=
+                    !self.reservations.claim(owner, table, id, id < natural, has_counter);
             }
             return id;
         }
@@ -121,6 +204,29 @@ impl IdGenerator {
         if !self.has_lost_id {
             self.reservations.record_use(self.transaction, table, id);
         }
+    }
+
+    /// Records an insert or an update in a table with an `INTEGER PRIMARY KEY`.
+    pub(super) fn report_id(&mut self, table: &str, id: i64, row: RowHash, is_insert: bool) {
+        let is_generated = self.last_choice.take() == Some(id) && is_insert;
+        self.report_change(row, is_generated);
+        self.written.record_id(table, id);
+        if is_insert {
+            self.order.report_insert(table, id);
+        }
+    }
+
+    /// Records a changed row. No earlier write can have changed a row whose key `is_generated`.
+    pub(super) fn report_change(&mut self, row: RowHash, is_generated: bool) {
+        self.written.rows.insert(row);
+        if !is_generated && !self.order.is_empty() {
+            self.order.changed_rows.insert(row);
+        }
+    }
+
+    pub(super) fn report_unknown_rows(&mut self) {
+        self.written.rows.insert_all();
+        self.order.changed_rows.insert_all();
     }
 
     fn next_recorded(&mut self, table: &str) -> Option<i64> {

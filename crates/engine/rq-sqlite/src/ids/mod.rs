@@ -9,12 +9,23 @@
 //! 5. A lost reservation is made again. With `AUTOINCREMENT` that succeeds only above the counter,
 //!    because a lower ID may have been used and deleted meanwhile.
 //!
-//! Rules 2 and 5 are needed for safety, and the others prevent needless conflicts. Without
+//! SQL also depends on the order of IDs, as in `max(id)` or the last row of a ledger. A transaction
+//! is *overtaken* in a table if an earlier write has stored a higher ID than one of its own there.
+//! That is usually harmless, but it is a conflict (`order`) in these cases:
+//!
+//! 6. One of its searches could match such a row by the equality terms of an index, whatever its
+//!    ranges and its `LIMIT`. A scan matches every row. Or its own IDs do not ascend.
+//! 7. Before or in the statement that drew the ID, it has changed a row that an overtaking write
+//!    has changed too (`rows`). A leader that has not seen all such writes assumes so.
+//!
+//! Rules 1, 3 and 4 prevent needless conflicts, and the others are needed for safety. Without
 //! reservations, the IDs are exactly SQLite's.
 
 pub(crate) mod generator;
 pub(crate) mod hook;
+pub(crate) mod order;
 pub(crate) mod reservations;
+mod rows;
 
 /// Consecutive IDs that a statement has generated for one table.
 #[derive(Clone, Debug, PartialEq, Eq)]

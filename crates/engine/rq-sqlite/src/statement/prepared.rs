@@ -35,6 +35,11 @@ unsafe extern "C" {
     fn rq_empties_table(statement: *mut ffi::sqlite3_stmt) -> c_int;
     fn rq_has_statement_journal(statement: *mut ffi::sqlite3_stmt) -> c_int;
     fn rq_keeps_changes(statement: *mut ffi::sqlite3_stmt) -> c_int;
+    fn rq_visit_trees(
+        statement: *mut ffi::sqlite3_stmt,
+        visit: unsafe extern "C" fn(*mut c_void, u32, bool),
+        context: *mut c_void,
+    ) -> c_int;
 }
 
 /// A SQLite function that returns a string describing a column.
@@ -319,6 +324,23 @@ impl PreparedStatement {
     pub(crate) fn empties_table(&self) -> bool {
         // SAFETY: `self` owns the statement, which is finalized only on drop.
         !self.is_explain() && unsafe { rq_empties_table(self.raw()) != 0 }
+    }
+
+    /// Calls `visit` with the root page of each b-tree that the statement and its triggers can open
+    /// in the main database, and with whether they can write it. Returns whether the statement
+    /// reads nothing else, apart from its parameters and the clock.
+    pub(crate) fn visit_trees<F: FnMut(u32, bool)>(&self, mut visit: F) -> bool {
+        unsafe extern "C" fn call<F: FnMut(u32, bool)>(
+            visit: *mut c_void,
+            root_page: u32,
+            is_written: bool,
+        ) {
+            // SAFETY: the context is the closure of `visit_trees`, which nothing else uses now.
+            let visit = unsafe { &mut *visit.cast::<F>() };
+            visit(root_page, is_written);
+        }
+        // SAFETY: `self` owns the statement, and the context is used only during the call.
+        unsafe { rq_visit_trees(self.raw(), call::<F>, (&raw mut visit).cast()) != 0 }
     }
 
     /// Whether a failed statement keeps its earlier changes, as with `OR FAIL` and `RAISE(FAIL)`. Valid only before

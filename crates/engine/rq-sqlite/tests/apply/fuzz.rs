@@ -191,10 +191,12 @@ fn group(leader: &mut Engine, item: &Item, requests: &[EntryRequest]) -> Result<
         }
         transcripts.extend(writer.dry_run().cloned());
     }
-    let verdicts = writer.validate_group(transcripts.iter_mut().rev(), item.settings, 20_000);
+    let valid_at = Some(writer.base());
+    let candidates = transcripts.iter_mut().rev().map(|transcript| (transcript, valid_at));
+    let verdicts = writer.validate_group(candidates, item.settings, 20_000);
     let mut members = Vec::new();
     for verdict in verdicts.map_err(|error| error.to_string())? {
-        if let GroupVerdict::Accepted(member) = verdict {
+        if let GroupVerdict::Accepted(member, _) = verdict {
             members.push(member);
         }
     }

@@ -12,7 +12,7 @@ use crate::{
     apply::facts::{Control, Schema},
     apply::plan::Stop,
     apply::transaction::{self, ClientTransaction, ControlOutcome},
-    entry::{TimedOutcome, TransactionStep},
+    entry::{Counters, TimedOutcome, TransactionStep},
     error::SqliteError,
     ids::{generator::IdGenerator, hook::is_table_without_ids},
     rules::RULES_5,
@@ -59,6 +59,11 @@ impl Execution<'_> {
     /// The apply rules under which statements run.
     pub(crate) fn rules(&self) -> u32 {
         self.session.rules()
+    }
+
+    /// The session's counters after the last statement.
+    pub(crate) fn session_counters(&self) -> Counters {
+        self.session.counters()
     }
 
     /// Saves the state that [`Self::resume`] needs.
@@ -154,6 +159,28 @@ impl Execution<'_> {
         effect::digest(self.session.connection())
     }
 
+    /// Whether a revalidation can skip a query whose result was valid after entry `index`.
+    pub(crate) fn can_skip(&mut self, sql: &str, index: u64) -> bool {
+        let memory = self.settings.budget.memory;
+        let Ok(query) = self.session.compile_within(&mut SqlText::new(sql), memory) else {
+            return false;
+        };
+        let is_unchanged = self.session.is_unchanged_since(&query, index);
+        self.session.return_to_cache(query, sql);
+        is_unchanged
+    }
+
+    /// Removes a hidden rowid from the result of an insert. Such a rowid is not reserved, so a
+    /// concurrent transaction would report one that another client's row may get.
+    pub(crate) fn withhold_hidden_rowid(&mut self, sql: &str, result: &mut TimedOutcome) {
+        if let Some(details) = &mut result.details
+            && details.last_insert_id.is_some()
+            && self.inserts_hidden_rowid(sql)
+        {
+            details.last_insert_id = None;
+        }
+    }
+
     /// Whether a statement inserts into an ordinary table whose rowid is not one of its columns.
     pub(crate) fn inserts_hidden_rowid(&mut self, sql: &str) -> bool {
         let memory = self.settings.budget.memory;
@@ -246,6 +273,7 @@ impl Execution<'_> {
             return Ok(self.session.abandon()?);
         }
         self.transaction.abandon(self.session)?;
+        self.ids().discard_request();
         self.end_request()
     }
 

@@ -106,6 +106,9 @@ impl WriterConnection {
         facts: &StatementFacts,
         steps: u64,
     ) -> Result<(), SqliteError> {
+        if facts.uses_virtual_tables {
+            self.warm_virtual_tables();
+        }
         let emptied = facts.deletes.as_deref().filter(|_| prepared.empties_table());
         if self.schema_is_stale {
             self.changes.history().forget_schema();
@@ -165,7 +168,49 @@ impl WriterConnection {
 
     /// Calls `run` to step a client's statement, and chooses the IDs that the statement generates.
     pub(crate) fn with_ids<T>(&self, facts: &StatementFacts, run: impl FnOnce() -> T) -> T {
-        if facts.counts_rows() { ids::hook::with_generator(&self.ids, run) } else { run() }
+        if facts.reads_counters {
+            self.ids.borrow_mut().report_counter_read();
+        }
+        if let Some(table) = &facts.redefines {
+            self.ids.borrow_mut().report_redefinition(table);
+        }
+        ids::hook::with_search_checks(&self.ids, || {
+            if facts.counts_rows() { ids::hook::with_generator(&self.ids, run) } else { run() }
+        })
+    }
+
+    /// Records which b-trees a statement may have written. A query `has_changed_rows` if it has
+    /// called a function that writes.
+    pub(crate) fn record_written_trees(
+        &mut self,
+        prepared: &PreparedStatement,
+        facts: &StatementFacts,
+        has_changed_rows: bool,
+    ) {
+        if prepared.is_read_only() && !has_changed_rows {
+            return;
+        }
+        // Virtual tables and the functions of extensions can run statements of their own.
+        if !facts.counts_rows() || facts.uses_virtual_tables || !self.extensions.is_empty() {
+            self.tree_versions.record_unknown_write();
+            return;
+        }
+        prepared.visit_trees(|root_page, is_written| {
+            if is_written {
+                self.tree_versions.record_write(root_page);
+            }
+        });
+    }
+
+    /// Whether a query has the result that it had after entry `index`, and need not run for the
+    /// checks on the order of IDs either.
+    pub(crate) fn is_unchanged_since(&self, query: &ClientStatement, index: u64) -> bool {
+        let Some(prepared) = &query.compiled.statement else { return false };
+        let mut root_pages = Vec::new();
+        prepared.visit_trees(|root_page, _| root_pages.push(root_page))
+            && self.tree_versions.are_unchanged_since(&root_pages, index)
+            && !query.facts.reads_counters
+            && !ids::hook::has_overtaking_rows(&self.connection, &self.ids, &root_pages)
     }
 
     /// Switches back to internal statements, and returns what was observed while the client's statement ran.

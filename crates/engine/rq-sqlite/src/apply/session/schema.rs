@@ -48,6 +48,7 @@ impl WriterConnection {
 
     /// Records that the schema or the statistics changed by other means than a client's statement.
     pub(crate) fn schema_changed(&mut self) {
+        self.tree_versions.record_unknown_write();
         self.statements.clear();
         self.schema_is_stale = true;
         self.transaction_touched_schema = true;

@@ -56,7 +56,7 @@ impl Transactions {
                     Error::Request("the commit lacks its transcript or tag".to_owned()).into()
                 );
             };
-            return self.commit_in_group(transcript, tag).await;
+            return self.commit_in_group(transcript, call.valid_at, tag).await;
         }
         let mut outcome = self.advance_without_lock(&call, shape).await?;
         if matches!(outcome, Ok(WriterOutcome::NeedsTurn | WriterOutcome::Unprepared)) {

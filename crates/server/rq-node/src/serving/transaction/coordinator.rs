@@ -397,10 +397,25 @@ impl Coordinator {
                     }
                     return Ok(result);
                 }
-                Reply::Committed => return Ok(None),
+                Reply::Committed(rowid) => {
+                    self.record_final_rowid(rowid);
+                    return Ok(None);
+                }
             }
         }
         Err(Error::Overloaded.into())
+    }
+
+    /// Updates `last_insert_rowid()` after a commit, in which a hidden rowid may have changed. If
+    /// the leader's response was lost, only a rowid that the commit has validated is kept.
+    fn record_final_rowid(&mut self, final_rowid: Option<i64>) {
+        let reported = self.transcript.steps().iter().rev().find_map(|record| record.rowid);
+        let validated = reported.unwrap_or(self.transcript.session.counters.last_insert_rowid);
+        if let Some(rowid) = final_rowid {
+            self.counters.last_insert_rowid = rowid;
+        } else if self.is_concurrent && self.counters.last_insert_rowid != validated {
+            self.counters.last_insert_rowid = 0;
+        }
     }
 
     /// Sends one COMMIT. If the leader's response is lost, takes the outcome from the log.
@@ -425,11 +440,11 @@ impl Coordinator {
                     Err(Error::Request(crate::state_machine::parking::SKIPPED.to_owned()).into())
                 }
                 TransactionOutcome::NotCommitted(_) => Ok(Reply::SendTranscript),
-                outcome => outcome.commit_result().map(|()| Reply::Committed),
+                outcome => outcome.commit_result().map(|()| Reply::Committed(None)),
             };
         }
         self.commit = match reply {
-            Ok(Reply::Committed) => CommitState::Committed,
+            Ok(Reply::Committed(_)) => CommitState::Committed,
             Err(SessionError::Node(Error::OutcomeUnknown(_))) => CommitState::InDoubt,
             _ => CommitState::NoneOutstanding,
         };

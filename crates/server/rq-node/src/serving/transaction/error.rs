@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rq_sql::{ErrorKind, Origin, Outcome, SqlError};
+use rq_sqlite::OrderViolation;
 use thiserror::Error;
 
 use crate::TimedOutcome;
@@ -100,6 +101,37 @@ pub(super) fn id_taken() -> SessionError {
     let message = "database is locked: another write may have used an ID that this transaction \
                    had generated, so the transaction was rolled back; run it again";
     SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message.to_owned()))
+}
+
+/// The error for a concurrent transaction that has reported a rowid without reserving it.
+pub(super) fn unreserved_rowid_changed() -> SessionError {
+    let message = "database is locked: another write changed the rowid that an insert of this \
+                   transaction had returned, so the transaction was rolled back; run it again \
+                   (computed rowids and those of a virtual table are not reserved)";
+    SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message.to_owned()))
+}
+
+/// The error for a concurrent transaction that depends on the order of its IDs in `table`.
+pub(super) fn overtaken(table: &str, violation: &OrderViolation) -> SessionError {
+    let overtaking = format!("another write has stored a higher ID in {table}");
+    let cause = match violation {
+        OrderViolation::Search => {
+            format!("{overtaking}, where this transaction searches and inserts")
+        }
+        OrderViolation::SharedRow => format!(
+            "{overtaking}, and has also changed a row that this transaction changed before its insert"
+        ),
+        OrderViolation::UnknownRows => format!(
+            "{overtaking}, and the leader no longer knows whether that write changed the same rows \
+             as this transaction"
+        ),
+        OrderViolation::Descending => format!(
+            "after another write, the IDs of this transaction in {table} would no longer ascend"
+        ),
+    };
+    let message =
+        format!("database is locked: {cause}, so the transaction was rolled back; run it again");
+    SessionError::Aborted(with_code(SQLITE_BUSY_SNAPSHOT, message))
 }
 
 /// The error for a timeout while waiting for the write lock.

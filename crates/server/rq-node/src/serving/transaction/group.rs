@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rq_history::{Origin, WriteId};
 use rq_sqlite::{
-    DryRunError, EntryTransaction, GroupVerdict, Transcript, Writer, versioned_extensions,
+    Counters, DryRunError, EntryTransaction, GroupVerdict, Transcript, Writer, versioned_extensions,
 };
 use tokio::sync::oneshot;
 
@@ -28,6 +28,10 @@ pub(super) const GROUP_BYTES_MAX: usize = 1024 * 1024;
 /// A commit that waits for its turn.
 pub(super) struct WaitingCommit {
     transcript: Transcript,
+    /// The index at which the transcript last ran.
+    valid_at: Option<u64>,
+    /// The position of the transaction among all that have reserved IDs.
+    draw_order: u64,
     pub(super) bytes: usize,
     tag: Tag,
     origin: Origin,
@@ -36,7 +40,8 @@ pub(super) struct WaitingCommit {
 
 #[derive(Clone, Copy)]
 enum CommitOutcome {
-    Committed(WriteId),
+    /// The write, and the `last_insert_rowid()` of its session.
+    Committed(WriteId, i64),
     /// Nothing was done, and the commit can join another group.
     Again,
     /// Nothing was done, and the transaction must be committed alone.
@@ -54,6 +59,7 @@ impl Transactions {
     pub(super) async fn commit_in_group(
         self: &Arc<Self>,
         transcript: Transcript,
+        valid_at: Option<u64>,
         tag: Tag,
     ) -> Result<Reply, SessionError> {
         let scope = ClientScope::current();
@@ -61,31 +67,38 @@ impl Transactions {
         let commit = WaitingCommit {
             bytes: transcript.steps().iter().map(|record| size(&record.step.statement)).sum(),
             origin: scope.origin().cloned().unwrap_or_default(),
+            draw_order: self.state.engine.readers.id_reservations().draw_order(transcript.id),
             transcript,
+            valid_at,
             tag,
             response,
         };
         match self.wait_in_queue(Waiter::Commit(Box::new(commit)), outcome).await?? {
-            CommitOutcome::Committed(id) => Ok(self.acknowledge(id).await),
+            CommitOutcome::Committed(id, rowid) => {
+                self.acknowledge(id).await;
+                Ok(Reply::Committed(Some(rowid)))
+            }
             CommitOutcome::Again => Ok(Reply::SendTranscript),
             CommitOutcome::Alone => Ok(Reply::TakeLock),
         }
     }
 
     /// Attributes a committed write to the client, and waits until every mount can see the write.
-    pub(super) async fn acknowledge(&self, id: WriteId) -> Reply {
+    pub(super) async fn acknowledge(&self, id: WriteId) {
         ClientScope::current().add_writes(&[id]);
         self.writes.leases.wait_until_visible(id.index, None).await;
-        Reply::Committed
     }
 
     /// Validates and proposes commits, given with their tickets. The caller holds the write lock.
     pub(super) async fn commit_group(&self, waiting: Vec<(u64, WaitingCommit)>) {
         let mut commits = self.admit_commits(waiting);
+        // In this order, no member overtakes the first IDs of another.
+        commits.sort_by_key(|(_, commit)| commit.draw_order);
         let rules = self.replication.consensus.rules();
         let settings = self.stamper.settings(self.stamper.free_bytes());
         let validate = move |writer: &mut Writer| {
-            let transcripts = commits.iter_mut().map(|(_, commit)| &mut commit.transcript);
+            let transcripts =
+                commits.iter_mut().map(|(_, commit)| (&mut commit.transcript, commit.valid_at));
             let verdicts = if writer.can_dry_run(rules, versioned_extensions()) {
                 writer.validate_group(transcripts, settings, STEPS_MAX)
             } else {
@@ -105,7 +118,9 @@ impl Transactions {
         let mut accepted = Vec::new();
         for (ticket, commit) in commits {
             match verdicts.next() {
-                Some(GroupVerdict::Accepted(transaction)) => accepted.push((commit, transaction)),
+                Some(GroupVerdict::Accepted(transaction, counters)) => {
+                    accepted.push((commit, transaction, counters));
+                }
                 Some(GroupVerdict::Rejected(error)) => commit.respond(Err(self.failure_of(error))),
                 Some(GroupVerdict::Alone) => commit.respond(Ok(CommitOutcome::Alone)),
                 None => self.turns.put_back(ticket, commit),
@@ -134,20 +149,22 @@ impl Transactions {
         admitted
     }
 
-    async fn propose_group(&self, accepted: Vec<(WaitingCommit, EntryTransaction)>) {
-        let Some(base) = accepted.first().map(|(_, transaction)| transaction.base) else { return };
-        let bytes = accepted.iter().map(|(commit, _)| commit.bytes).sum();
+    async fn propose_group(&self, accepted: Vec<(WaitingCommit, EntryTransaction, Counters)>) {
+        let Some(base) = accepted.first().map(|(_, transaction, _)| transaction.base) else {
+            return;
+        };
+        let bytes = accepted.iter().map(|(commit, ..)| commit.bytes).sum();
         let (mut members, mut responses) = (Vec::new(), Vec::new());
-        for (WaitingCommit { tag, origin, response, .. }, transaction) in accepted {
+        for (WaitingCommit { tag, origin, response, .. }, transaction, counters) in accepted {
             members.push(GroupMember { transaction, tag, origin });
-            responses.push(response);
+            responses.push((response, counters.last_insert_rowid));
         }
         let entry =
             self.freshness.confirm_by(self.writes.batcher.propose_group(members, bytes)).await;
-        for (position, response) in responses.into_iter().enumerate() {
+        for (position, (response, rowid)) in responses.into_iter().enumerate() {
             let outcome = match &entry {
                 Ok(entry) if entry.outcome.error.is_none() => {
-                    Ok(CommitOutcome::Committed(WriteId::of_request(entry.index, position)))
+                    Ok(CommitOutcome::Committed(WriteId::of_request(entry.index, position), rowid))
                 }
                 Ok(entry) if entry.index != base + 1 => Ok(CommitOutcome::Again),
                 Ok(_) => Ok(CommitOutcome::Alone),

@@ -128,7 +128,9 @@ impl Transactions {
         let keeps_lock = match &reply {
             Ok(Reply::SendTranscript | Reply::TakeLock | Reply::Rebased(_)) => true,
             Ok(Reply::Done(..)) | Err(SessionError::Statement(_)) => !releases_lock,
-            Ok(Reply::Committed) | Err(SessionError::Aborted(_) | SessionError::Node(_)) => false,
+            Ok(Reply::Committed(_)) | Err(SessionError::Aborted(_) | SessionError::Node(_)) => {
+                false
+            }
         };
         if !keeps_lock {
             self.lock.release(id);
@@ -311,12 +313,14 @@ impl Transactions {
     /// Records why a dry run has failed, and returns the client's error.
     pub(super) fn failure_of(&self, error: DryRunError) -> SessionError {
         match error {
-            DryRunError::Conflict(Conflict { kind, sql }) => {
+            DryRunError::Conflict(Conflict { kind, sql, .. }) => {
                 self.writes.shapes.count_conflict(&sql);
                 match kind {
                     ConflictKind::Result => error::conflict(),
                     ConflictKind::Rowid => error::rowid_changed(),
                     ConflictKind::ReservedId => error::id_taken(),
+                    ConflictKind::UnreservedRowid => error::unreserved_rowid_changed(),
+                    ConflictKind::IdOrder(table, violation) => error::overtaken(&table, &violation),
                 }
             }
             DryRunError::Closed | DryRunError::Yielded => error::conflict(),
@@ -363,7 +367,7 @@ impl Transactions {
             None => {
                 self.lock.release(id);
                 self.writes.leases.wait_until_visible(entry.index, None).await;
-                Ok(Reply::Committed)
+                Ok(Reply::Committed(None))
             }
             Some(_) if !follows_base => Ok(Reply::SendTranscript),
             Some(reason) => {

@@ -180,13 +180,14 @@ impl Transactions {
             self.writes.wait_until_final(&watched, route.timeout.saturating_sub(lock_wait)).await;
         match watched.finish() {
             AttemptStatus::Committed(outcome, id) if outcome.error.is_none() => {
-                Ok(self.acknowledge(id).await)
+                self.acknowledge(id).await;
+                Ok(Reply::Committed(None))
             }
             // The entry has missed its base, or has failed as a whole.
             AttemptStatus::Committed(..) => Ok(Reply::TakeLock),
             AttemptStatus::Absent if is_final => Ok(Reply::SendTranscript),
             AttemptStatus::Absent | AttemptStatus::Skipped => {
-                TransactionOutcome::unanswered().commit_result().map(|()| Reply::Committed)
+                TransactionOutcome::unanswered().commit_result().map(|()| Reply::Committed(None))
             }
         }
     }

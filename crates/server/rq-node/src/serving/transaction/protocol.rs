@@ -78,8 +78,8 @@ pub(crate) enum Reply {
     Done(DryRunPosition, Option<StepResult>),
     /// The transaction is not committed, because its base has changed. The transcript is valid at the new position.
     Rebased(DryRunPosition),
-    /// The transaction is committed.
-    Committed,
+    /// The transaction is committed. A member of a group gets its final `last_insert_rowid()`.
+    Committed(Option<i64>),
 }
 
 /// The state of a dry run after a call.
@@ -312,7 +312,9 @@ impl Reply {
             Ok(Self::TakeLock) => ReplyMessage::new(TAKE_LOCK, None),
             Ok(Self::Done(position, result)) => ReplyMessage::done(position, result),
             Ok(Self::Rebased(position)) => ReplyMessage::done(position, None),
-            Ok(Self::Committed) => ReplyMessage::new(COMMITTED, None),
+            Ok(Self::Committed(rowid)) => {
+                ReplyMessage { rowid, ..ReplyMessage::new(COMMITTED, None) }
+            }
             Err(SessionError::Statement(error)) => {
                 ReplyMessage::new(FAILED, Some(error.into_result()))
             }
@@ -363,7 +365,7 @@ impl Reply {
                 });
                 Ok(Self::Done(position, result))
             }
-            (COMMITTED, None) => Ok(Self::Committed),
+            (COMMITTED, None) => Ok(Self::Committed(rowid)),
             (FAILED, Some(error)) => Err(SessionError::Statement(StatementError::of(error))),
             (ABORTED, Some(error)) => Err(SessionError::Aborted(StatementError::of(error))),
             _ => Err(malformed(format!("unexpected kind {kind}")).into()),

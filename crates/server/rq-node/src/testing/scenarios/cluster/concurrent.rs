@@ -21,7 +21,7 @@ const INSERT: &str = "INSERT INTO t DEFAULT VALUES RETURNING n";
 const AUTO_TABLE: &str = "CREATE TABLE auto (n INTEGER PRIMARY KEY AUTOINCREMENT)";
 const AUTO_INSERT: &str = "INSERT INTO auto DEFAULT VALUES RETURNING n";
 
-async fn begin(node: &Node, statements: &[&str]) -> Client {
+pub(super) async fn begin(node: &Node, statements: &[&str]) -> Client {
     let mut client = Client::new(node);
     client.run(&["PRAGMA foreign_keys = ON", "BEGIN CONCURRENT"]).await;
     client.run(statements).await;
@@ -29,12 +29,12 @@ async fn begin(node: &Node, statements: &[&str]) -> Client {
 }
 
 /// Runs a statement outside a transaction, and returns its first value.
-async fn value(node: &Node, sql: &str) -> Value {
+pub(super) async fn value(node: &Node, sql: &str) -> Value {
     Client::new(node).value(sql).await
 }
 
 /// Commits in order, and returns the result codes. A holder of the lock makes the commits wait.
-async fn commit_together(leader: &Node, clients: &mut [Client]) -> Vec<i32> {
+pub(super) async fn commit_together(leader: &Node, clients: &mut [Client]) -> Vec<i32> {
     let mut holder = Client::new(leader);
     holder.run(&["BEGIN IMMEDIATE"]).await;
     let commits = join_all((0..).zip(clients).map(async |(position, client)| {
@@ -83,7 +83,7 @@ async fn inserts_and_additions_share_one_entry_and_keep_their_ids() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_ordinary_column_named_oid_causes_no_conflict() {
+async fn an_ordinary_column_named_oid_does_not_abort_a_transaction_that_has_lost_the_lock() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
     done(&leader, &["CREATE TABLE lines (oid, item)"]).await;
     let insert = "INSERT INTO lines (oid, item) VALUES (7, 1)";
@@ -95,11 +95,10 @@ async fn an_ordinary_column_named_oid_causes_no_conflict() {
         ("REPLACE INTO other (oid) VALUES (100)", BUSY_SNAPSHOT),
         ("INSERT INTO lines (oid) SELECT max(oid) FROM other", BUSY_SNAPSHOT),
     ] {
-        let mut client = begin(&leader, &[insert]).await;
+        let mut client = Client::new(&leader);
+        client.run(&["BEGIN", insert, sql]).await;
         done(&leader, &[insert]).await;
-        client.run(&[insert]).await;
-        let mut clients = [client, begin(&leader, &[insert, sql]).await];
-        assert_eq!(commit_together(&leader, &mut clients).await, [0, code], "{sql}");
+        assert_eq!(commit_together(&leader, &mut [client]).await, [code], "{sql}");
     }
     cluster.close().await;
 }

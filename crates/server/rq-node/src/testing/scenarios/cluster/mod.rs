@@ -5,12 +5,14 @@ mod concurrent;
 mod copies;
 mod disks;
 mod forming;
+mod id_order;
 mod latency;
 mod loads;
 mod membership;
 mod partitions;
 mod reads;
 mod recovery;
+mod revalidation;
 mod rpc;
 mod transactions;
 

@@ -53,6 +53,10 @@ pub(crate) fn tables() -> Request {
         "CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT, tag)",
         "CREATE TABLE triggered (id INTEGER PRIMARY KEY, tag)",
         "CREATE TABLE retired (id)",
+        "CREATE TABLE topics (topic PRIMARY KEY, version) WITHOUT ROWID",
+        "CREATE TABLE topic_outbox (id INTEGER PRIMARY KEY, topic, version)",
+        "CREATE TABLE topic_ledger (id INTEGER PRIMARY KEY, topic, version)",
+        "CREATE INDEX ledger_by_topic ON topic_ledger (topic)",
         "CREATE TRIGGER copying AFTER INSERT ON plain BEGIN INSERT INTO triggered (tag) VALUES (new.tag); END",
         "CREATE TRIGGER retiring AFTER DELETE ON counted BEGIN INSERT INTO retired VALUES (old.id); END",
     ])
@@ -73,6 +77,14 @@ pub(crate) async fn check(journal: &Mutex<Journal>, node: &Node, has_mounts: boo
     }
     let reused = query("SELECT id FROM counted JOIN retired USING (id) WHERE tag <> 0").await;
     assert!(reused.is_empty(), "AUTOINCREMENT has reused {reused:?}");
+    for table in ["topic_outbox", "topic_ledger"] {
+        let misplaced = query(&format!(
+            "SELECT id FROM (SELECT *, row_number() OVER (PARTITION BY topic ORDER BY id) AS place \
+             FROM {table}) WHERE version <> place"
+        ))
+        .await;
+        assert!(misplaced.is_empty(), "rows of {table} are out of order: {misplaced:?}");
+    }
     let order = query("SELECT tag FROM journal ORDER BY position").await;
     assert_eq!(lock(journal).check(&order, &rows), Ok(()));
 }
@@ -143,6 +155,26 @@ impl Clients {
         )
     }
 
+    /// Statements that may append the next version of a topic to the outbox or to the ledger.
+    fn ordered_append(&self) -> Vec<String> {
+        let topic = self.below(2);
+        match self.below(3) {
+            0 => vec![
+                format!(
+                    "INSERT INTO topics VALUES ({topic}, 1) ON CONFLICT DO UPDATE SET version = version + 1"
+                ),
+                format!(
+                    "INSERT INTO topic_outbox SELECT NULL, * FROM topics WHERE topic = {topic}"
+                ),
+            ],
+            1 => vec![format!(
+                "INSERT INTO topic_ledger VALUES (NULL, {topic}, 1 + coalesce((SELECT version \
+                 FROM topic_ledger WHERE topic = {topic} ORDER BY id DESC LIMIT 1), 0))"
+            )],
+            _ => Vec::new(),
+        }
+    }
+
     fn record<T>(&self, tag: i64, change: impl FnOnce(&mut Transaction) -> T) {
         change(lock(&self.journal).transactions.get_mut(&tag).unwrap());
     }
@@ -207,6 +239,9 @@ impl Clients {
             triggered_id = Some(integers(&output.rows.rows[0])[0]);
         }
         self.record(tag, |transaction| transaction.rows.insert("triggered", triggered_id));
+        for sql in self.ordered_append() {
+            run(&sql).await?;
+        }
         run(&append).await?;
         if self.below(10) == 0 {
             return run("ROLLBACK").await.map(drop);
@@ -224,7 +259,8 @@ impl Clients {
         self.record(tag, |transaction| transaction.rows = TABLES.map(|table| (table, None)).into());
         let [plain, counted] =
             ["plain", "counted"].map(|table| format!("INSERT INTO {table} (tag) VALUES ({tag})"));
-        let request = transaction(&[&plain, &counted, &append]);
+        let statements = [vec![plain, counted, append], self.ordered_append()].concat();
+        let request = transaction(&statements.iter().map(String::as_str).collect::<Vec<_>>());
         self.commit(tag, async { Ok(node.execute(request, &route(10_000)).await?) }).await
     }
 
