@@ -63,7 +63,9 @@ fn any_node_continues_a_transaction_for_its_user() {
     bob.all(&nodes[1], &["CREATE TABLE t (a)", "BEGIN"]);
     let mut replay = bob.clone();
     for node in &nodes {
+        let mut stranger = Stream { token: "eve:pwd", ..bob.clone() };
         bob.all(node, &["INSERT INTO t VALUES (zeroblob(40000))"]);
+        assert_eq!(stranger.run(node, "ROLLBACK"), "400 BATON_INVALID");
     }
     assert_eq!(replay.run(&nodes[2], "COMMIT"), "OUTCOME_UNKNOWN");
     assert_eq!(

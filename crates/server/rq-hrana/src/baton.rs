@@ -41,6 +41,9 @@ pub(crate) struct Baton {
     /// How the stream's transaction has ended, until the client ends it too.
     #[serde(flatten)]
     outcome: StoredOutcome,
+    /// See [`Session::has_failed_commit`].
+    #[serde(rename = "e", default, skip_serializing_if = "Not::not")]
+    has_failed_commit: bool,
     /// Whether one of the stream's stored SQL texts may commit a transaction.
     #[serde(rename = "x", default, skip_serializing_if = "Not::not")]
     pub(crate) stores_commit: bool,
@@ -79,6 +82,7 @@ impl Baton {
             number,
             settings: session.settings().clone(),
             outcome: StoredOutcome::of(session.outcome()),
+            has_failed_commit: session.has_failed_commit(),
             stores_commit: stream.stores_commit,
             ..Self::initial(session.state())
         }
@@ -145,6 +149,7 @@ impl Baton {
             counters,
         };
         let mut session = Session::new(node.clone(), state);
+        session.set_failed_commit(self.has_failed_commit);
         if let Some(outcome) = self.outcome.restore() {
             session.set_outcome(outcome);
         }

@@ -222,7 +222,7 @@ impl Hrana {
 
     async fn run(
         &self,
-        baton: Baton,
+        mut baton: Baton,
         work: Work,
         may_have_committed: bool,
         mut context: Context,
@@ -231,6 +231,9 @@ impl Hrana {
     ) -> Result<Body, Rejection> {
         let user = context.caller.route.credentials.as_ref().map(Credentials::username);
         let may_commit = may_have_committed && baton.expects_commit();
+        if work.begins_with_rollback() {
+            self.streams.renew_for_rollback(&mut baton, user);
+        }
         let lease = self.streams.lease(baton, user, may_commit).await?;
         // The request may be the repetition of one that committed, so none of its statements may report an abort.
         if may_have_committed

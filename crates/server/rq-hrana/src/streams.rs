@@ -32,6 +32,8 @@ use crate::{
 pub(crate) const STORED_TEXT_OVERHEAD: usize = 64;
 /// For how many expired streams the node remembers that their transactions were rolled back.
 const EXPIRED_MAX: usize = 4096;
+/// For how many aborted transactions the node accepts a ROLLBACK with the previous baton.
+const ABORTED_MAX: usize = 1024;
 
 /// The state of a stream, which is like one SQLite connection.
 pub(crate) struct HranaStream {
@@ -76,11 +78,23 @@ pub(crate) struct Streams {
     entries: Mutex<HashMap<u64, Entry>>,
     /// The last secret and the final state of recently expired streams, oldest first.
     expired: Mutex<VecDeque<(u128, Baton)>>,
+    /// The streams that have recently left the table with an aborted transaction, oldest first.
+    aborted: Mutex<VecDeque<AbortedStream>>,
+}
+
+struct AbortedStream {
+    /// The secret of the request in which the transaction was aborted.
+    secret: u128,
+    user: Option<String>,
+    /// The baton of the response to that request.
+    next: Baton,
 }
 
 struct Entry {
     /// The secret of the only valid baton.
     secret: u128,
+    /// The secret of the previous baton, and the number of the transaction that was open then.
+    previous: Option<(u128, u64)>,
     user: Option<String>,
     last_use: Instant,
     /// Locked while a request runs.
@@ -99,6 +113,8 @@ pub(crate) struct Lease {
     /// Whether the stream was in the table when the request began.
     was_in_table: bool,
     was_in_transaction: bool,
+    /// See [`Session::transaction_to_roll_back`], as of the start of the request.
+    first_transaction: Option<u64>,
     /// Whether the request may commit the transaction that was open when the request began.
     may_commit: bool,
     is_finished: bool,
@@ -113,6 +129,8 @@ pub(crate) struct EarlyBaton {
     stream: Option<Arc<AsyncMutex<HranaStream>>>,
     may_be_in_transaction: bool,
     in_transaction: Option<InTransaction>,
+    /// See [`Lease::first_transaction`].
+    first_transaction: Option<u64>,
 }
 
 impl Streams {
@@ -128,6 +146,7 @@ impl Streams {
             next_number: AtomicU64::new(0),
             entries: Mutex::default(),
             expired: Mutex::default(),
+            aborted: Mutex::default(),
         });
         if !idle.is_zero() {
             tokio::spawn(expire(Arc::downgrade(&streams), idle));
@@ -148,6 +167,31 @@ impl Streams {
     /// Closes all streams.
     pub(crate) fn clear(&self) {
         drop(std::mem::take(&mut *lock(&self.entries)));
+    }
+
+    /// Replaces the previous baton of a stream by the current one, for a ROLLBACK of the same user
+    /// and transaction. Some drivers raise a statement's error before they store the new baton.
+    pub(crate) fn renew_for_rollback(&self, baton: &mut Baton, user: Option<&str>) {
+        let Some(owner) = &mut baton.owner else { return };
+        if let Some(entry) = lock(&self.entries).get(&baton.number) {
+            // A request that is still running could end the transaction.
+            if let Some((secret, transaction)) = entry.previous
+                && secret == owner.secret
+                && entry.user.as_deref() == user
+                && let Ok(stream) = entry.stream.try_lock()
+                && stream.session.transaction_to_roll_back() == Some(transaction)
+            {
+                owner.secret = entry.secret;
+            }
+            return;
+        }
+        let mut aborted = lock(&self.aborted);
+        let position = aborted
+            .iter()
+            .rposition(|stream| stream.secret == owner.secret && stream.user.as_deref() == user);
+        if let Some(stream) = position.and_then(|position| aborted.remove(position)) {
+            *baton = stream.next;
+        }
     }
 
     /// Takes the stream of a baton that has no owner, or whose owner is this node, for a request that `may_commit` the
@@ -243,6 +287,7 @@ impl Streams {
         Lease {
             may_commit: may_commit && !stream.session.is_autocommit(),
             was_in_transaction: !stream.session.is_autocommit(),
+            first_transaction: stream.session.transaction_to_roll_back(),
             stream,
             streams: Arc::clone(self),
             number: number.unwrap_or_else(|| self.next_number.fetch_add(1, Ordering::Relaxed)),
@@ -282,9 +327,29 @@ impl Lease {
         let is_open = !session.is_autocommit() && session.outcome().is_none();
         let is_kept = is_open || !self.stream.stored.is_empty();
         if self.was_in_table && !is_kept {
-            lock(&self.streams.entries).remove(&self.number);
+            self.leave_table();
         }
         self.baton(is_kept, is_open, InTransaction::of(session, false)).issue(Weak::new())
+    }
+
+    /// Removes the stream from the table, and remembers it if its client has yet to roll back.
+    fn leave_table(&self) {
+        let Some(Entry { secret, user, .. }) = lock(&self.streams.entries).remove(&self.number)
+        else {
+            return;
+        };
+        let transaction = self.stream.session.transaction_to_roll_back();
+        if transaction.is_some() && transaction == self.first_transaction {
+            let mut aborted = lock(&self.streams.aborted);
+            if aborted.len() == ABORTED_MAX {
+                aborted.pop_front();
+            }
+            aborted.push_back(AbortedStream {
+                secret,
+                user,
+                next: Baton::of(&self.stream, self.number),
+            });
+        }
     }
 
     /// Ends the request and the stream.
@@ -330,6 +395,7 @@ impl Lease {
             stream: is_kept.then(|| Arc::clone(OwnedMutexGuard::mutex(&self.stream))),
             may_be_in_transaction,
             in_transaction,
+            first_transaction: self.first_transaction,
         }
     }
 }
@@ -352,7 +418,15 @@ impl Drop for Lease {
 impl EarlyBaton {
     /// Issues the baton, which makes the previous one invalid. `cursor` is the backlog of a request that continues.
     pub(crate) fn issue(self, cursor: Weak<Backlog>) -> String {
-        let Self { mut baton, streams, user, stream, may_be_in_transaction, in_transaction } = self;
+        let Self {
+            mut baton,
+            streams,
+            user,
+            stream,
+            may_be_in_transaction,
+            in_transaction,
+            first_transaction,
+        } = self;
         if let Some(stream) = stream {
             let secret = u128::from_le_bytes(random());
             let last_use = Instant::now();
@@ -367,8 +441,11 @@ impl EarlyBaton {
                 may_be_in_transaction,
                 in_transaction,
             });
-            let entry = Entry { secret, user, last_use, stream, cursor };
-            lock(&streams.entries).insert(baton.number, entry);
+            let mut entries = lock(&streams.entries);
+            let previous =
+                entries.get(&baton.number).map(|entry| entry.secret).zip(first_transaction);
+            entries
+                .insert(baton.number, Entry { secret, previous, user, last_use, stream, cursor });
         }
         baton.encode()
     }

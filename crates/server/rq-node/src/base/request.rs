@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use rq_sql::{Statement, classify, token::tokens};
+use rq_sql::{
+    Statement, classify,
+    token::{Token, tokens},
+};
 use rq_sqlite::SessionState;
 
 use crate::Error;
@@ -103,9 +106,28 @@ impl Level {
     }
 }
 
+const SESSION_BEGIN: &str = "BEGIN CONCURRENT and BEGIN READONLY are only for interactive \
+                             transactions, so nothing was run; in a single request, use BEGIN";
+
+/// Whether a text has a BEGIN that only sessions know. SQLite would report a syntax error, and the
+/// following statements of the request would be committed one by one.
+fn has_session_begin(sql: &str) -> bool {
+    classify::mentions(sql, "begin")
+        && rq_sql::split::statements(sql).any(|statement| {
+            let mut words = tokens(statement.text).filter(Token::is_significant);
+            words.next().is_some_and(|first| first.is_word("begin"))
+                && words
+                    .next()
+                    .is_some_and(|mode| mode.is_word("concurrent") || mode.is_word("readonly"))
+        })
+}
+
 /// Refuses statements that no client may run.
 pub(crate) fn refuse_disallowed(statements: &[Statement]) -> Result<(), Error> {
-    let refusal = statements.iter().find_map(|statement| classify::refusal(&statement.sql));
+    let refusal = statements.iter().find_map(|statement| {
+        classify::refusal(&statement.sql)
+            .or_else(|| has_session_begin(&statement.sql).then_some(SESSION_BEGIN))
+    });
     refusal.map_or(Ok(()), |reason| Err(Error::Refused(reason.to_owned())))
 }
 

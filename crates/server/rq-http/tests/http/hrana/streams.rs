@@ -67,6 +67,63 @@ fn the_baton_of_a_transaction_is_valid_once() {
 }
 
 #[test]
+fn a_rollback_may_have_the_previous_baton_of_the_same_transaction() {
+    let fixture = with_table(|_| {});
+    for (statements, is_accepted) in [
+        (&["INSERT INTO t VALUES (1, 'b')"][..], true),
+        (&["INSERT OR ROLLBACK INTO t VALUES (1, 'b')"], true),
+        (&["ROLLBACK", "BEGIN"], false),
+        (&["COMMIT"], false),
+    ] {
+        let mut stream = Stream::new(&fixture);
+        stream.all(&["BEGIN"]);
+        let older = stream.clone();
+        stream.all(&["INSERT INTO t VALUES (1, 'a')"]);
+        let previous = stream.clone();
+        stream.pipeline(&statements.iter().map(|sql| execute(sql)).collect::<Vec<_>>());
+        rejection(&older.send(&[execute("ROLLBACK")]), 400, "BATON_INVALID");
+        if is_accepted {
+            let mut driver = previous.clone();
+            driver.all(&["ROLLBACK"]);
+            assert_eq!(driver.run("SELECT count(*) FROM t"), "0");
+            assert_eq!(metric(&fixture, "rq_sessions"), 0);
+        }
+        rejection(&previous.send(&[execute("ROLLBACK")]), 400, "BATON_INVALID");
+    }
+}
+
+#[test]
+fn a_failed_commit_may_be_followed_by_one_rollback() {
+    let fixture = with_table(|_| {});
+    let mut stream = Stream::new(&fixture);
+    stream.all(&["BEGIN CONCURRENT", "INSERT INTO t VALUES (1, 'a')"]);
+    Stream::new(&fixture).all(&["INSERT INTO t VALUES (1, 'b')"]);
+    let mut previous = stream.clone();
+    assert_eq!(stream.run("COMMIT"), "SQLITE_BUSY");
+    assert!(stream.is_autocommit());
+    stream.clone().all(&["BEGIN", "ROLLBACK"]);
+    previous.all(&["ROLLBACK"]);
+    stream.all(&["ROLLBACK"]);
+    assert_eq!(stream.run("ROLLBACK"), "SQLITE_ERROR");
+}
+
+#[test]
+fn a_request_with_a_begin_that_only_sessions_know_is_refused_whole() {
+    let fixture = with_table(|_| {});
+    let mut stream = Stream::new(&fixture);
+    let insert = "INSERT INTO t (v) VALUES ('; begin concurrent')";
+    for path in ["/db/execute", "/db/request", "/db/execute?queue&wait"] {
+        for begin in ["BEGIN CONCURRENT", "SELECT 1; begin /* now */ readonly;"] {
+            let response = fixture.post(path, &json!([begin, insert, "ROLLBACK"]).to_string());
+            assert!(response.text().contains("use BEGIN"), "{path}: {}", response.text());
+        }
+    }
+    assert_eq!(stream.run("SELECT count(*) FROM t"), "0");
+    fixture.post("/db/execute", &json!(["BEGIN", insert, "COMMIT"]).to_string());
+    assert_eq!(stream.run("SELECT count(*) FROM t"), "1");
+}
+
+#[test]
 fn stored_texts_can_be_replaced_and_closed_within_their_limits() {
     let fixture = with_table(|_| {});
     let mut stream = Stream::new(&fixture);

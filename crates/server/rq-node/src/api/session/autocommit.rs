@@ -49,6 +49,7 @@ impl Session {
         statements: Vec<SessionStatement>,
         caller: &Caller,
     ) -> Result<AtomicOutcome, Error> {
+        self.has_failed_commit = false;
         let writes = statements.iter().any(|statement| statement.intent.is_write());
         if writes && !caller.may_write {
             return Ok(AtomicOutcome::Results(vec![Err(may_not_write())]));

@@ -50,6 +50,7 @@ impl Session {
             open.lock(caller).await?;
         }
         self.transaction = TransactionStatus::Open(open);
+        self.transactions_begun += 1;
         Ok(())
     }
 
@@ -63,6 +64,7 @@ impl Session {
         let result = self.update_transaction(result);
         if is_over {
             self.end_transaction();
+            self.has_failed_commit = result.is_err();
         }
         result
     }

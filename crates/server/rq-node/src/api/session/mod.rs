@@ -37,6 +37,10 @@ pub struct Session {
     /// The values of the PRAGMAs that the session has set, by name, except `foreign_keys`.
     settings: BTreeMap<String, String>,
     transaction: TransactionStatus,
+    /// How many transactions the session has begun.
+    transactions_begun: u64,
+    /// See [`Self::has_failed_commit`].
+    has_failed_commit: bool,
 }
 
 enum TransactionStatus {
@@ -49,12 +53,35 @@ enum TransactionStatus {
 impl Session {
     /// Opens a session in this state.
     pub fn new(node: Node, state: SessionState) -> Self {
-        Self { node, state, settings: BTreeMap::new(), transaction: TransactionStatus::Autocommit }
+        Self {
+            node,
+            state,
+            settings: BTreeMap::new(),
+            transaction: TransactionStatus::Autocommit,
+            transactions_begun: 0,
+            has_failed_commit: false,
+        }
     }
 
     /// Whether no transaction is open. An aborted one counts as open until the client ends it.
     pub fn is_autocommit(&self) -> bool {
         matches!(self.transaction, TransactionStatus::Autocommit)
+    }
+
+    /// Whether the last statement was a COMMIT that has failed and ended its transaction. A ROLLBACK
+    /// then succeeds, because error handlers send one, as SQLite requires after a busy COMMIT.
+    pub fn has_failed_commit(&self) -> bool {
+        self.has_failed_commit
+    }
+
+    /// Restores [`Self::has_failed_commit`] of another session.
+    pub fn set_failed_commit(&mut self, has_failed_commit: bool) {
+        self.has_failed_commit = has_failed_commit;
+    }
+
+    /// The number, within this session, of the transaction that a ROLLBACK would end.
+    pub fn transaction_to_roll_back(&self) -> Option<u64> {
+        (!self.is_autocommit() || self.has_failed_commit).then_some(self.transactions_begun)
     }
 
     /// The state that [`Self::new`] takes.
@@ -195,6 +222,7 @@ impl Session {
     ) -> Result<StatementOutput, SessionError> {
         intent.check()?;
         self.abort_if_in_doubt();
+        let follows_failed_commit = std::mem::take(&mut self.has_failed_commit);
         if let TransactionStatus::Over(outcome) = &self.transaction {
             let result = match intent {
                 Intent::Rollback => Ok(()),
@@ -202,9 +230,11 @@ impl Session {
                 _ => return Err(outcome.statement_error()),
             };
             self.end_transaction();
+            self.has_failed_commit = result.is_err();
             return result.map(|()| StatementOutput::default());
         }
         match intent {
+            Intent::Rollback if follows_failed_commit => Ok(StatementOutput::default()),
             Intent::Run(Access::Write) if !caller.may_write => Err(may_not_write()),
             Intent::Run(access) => self.run_statement(statement, access, caller, sink).await,
             Intent::ForeignKeys(None) => Ok(flag("foreign_keys", self.state.foreign_keys)),
