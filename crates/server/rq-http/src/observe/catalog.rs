@@ -140,6 +140,8 @@ metrics! {
         "Transactions of this node's sessions that were aborted because one of their results had changed.";
     TRANSACTION_LOCK_FALLBACKS_TOTAL: Counter "rq_transaction_lock_fallbacks_total"
         "Concurrent transactions of this node's sessions that continued under the write lock.";
+    TRANSACTION_CONFLICT_WAITS_TOTAL: Counter "rq_transaction_conflict_waits_total"
+        "Concurrent transactions that waited for another on this node, because their kind kept conflicting.";
     WRITE_LOCK_REVOCATIONS_TOTAL: Counter "rq_write_lock_revocations_total"
         "Times that this node took the write lock from a transaction that kept others waiting.";
     WRITE_LOCK_TIMEOUTS_TOTAL: Counter "rq_write_lock_timeouts_total"

@@ -168,6 +168,7 @@ fn transactions(out: &mut Families, node: &Node, status: &Status) {
     out.set(catalog::TRANSACTION_REVALIDATIONS_TOTAL, counters.revalidations.get());
     out.set(catalog::TRANSACTION_CONFLICTS_TOTAL, counters.conflicts.get());
     out.set(catalog::TRANSACTION_LOCK_FALLBACKS_TOTAL, counters.lock_fallbacks.get());
+    out.set(catalog::TRANSACTION_CONFLICT_WAITS_TOTAL, counters.conflict_waits.get());
     out.set(catalog::WRITE_LOCK_REVOCATIONS_TOTAL, counters.lock_revocations.get());
     out.set(catalog::WRITE_LOCK_TIMEOUTS_TOTAL, counters.lock_timeouts.get());
 }

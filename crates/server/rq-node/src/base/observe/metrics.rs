@@ -52,6 +52,8 @@ pub struct TransactionCounters {
     pub conflicts: Counter,
     /// Concurrent transactions of this node's sessions that continued under the write lock.
     pub lock_fallbacks: Counter,
+    /// Concurrent transactions that waited on this node for another, to avoid a conflict.
+    pub conflict_waits: Counter,
     /// How often this node took the write lock from a transaction that kept others waiting.
     pub lock_revocations: Counter,
     /// How often a transaction or a write gave up waiting for the write lock.

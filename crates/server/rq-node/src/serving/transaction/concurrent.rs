@@ -40,7 +40,7 @@ impl Transactions {
     pub(super) async fn serve_concurrent(
         self: &Arc<Self>,
         call: LeaderCall,
-        ConcurrentCall { needs_confirmation, tag }: ConcurrentCall,
+        ConcurrentCall { needs_confirmation, tag, wait }: ConcurrentCall,
         shape: Option<&Shape>,
     ) -> Result<Reply, SessionError> {
         self.writes.leases.wait_until_reconnected().await;
@@ -57,6 +57,13 @@ impl Transactions {
                 );
             };
             return self.commit_in_group(transcript, call.valid_at, tag).await;
+        }
+        if let Some(wait) = wait {
+            let keys: Vec<_> = wait.shape_queue.into_iter().chain([wait.values_queue]).collect();
+            let waits = &self.base.metrics.transactions.conflict_waits;
+            if !self.queues.join(call.id, &keys, waits).await || wait.takes_lock {
+                return Ok(Reply::TakeLock);
+            }
         }
         let mut outcome = self.advance_without_lock(&call, shape).await?;
         if matches!(outcome, Ok(WriterOutcome::NeedsTurn | WriterOutcome::Unprepared)) {

@@ -1,6 +1,8 @@
 //! Drives an open transaction from its session's node: keeps the transcript, calls the leader, and resolves the commit.
 
-use std::{sync::Arc, time::Duration};
+mod precautions;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rq_sql::{ErrorKind, Statement, access::Access, classify::begins_with};
 use rq_sqlite::{
@@ -12,10 +14,11 @@ use tokio::time::Instant;
 
 use super::{
     Transactions,
+    contention::{Assessment, StatementKind},
     error::{self, SessionError},
     listing::Listing,
     outcome::{CommitState, TransactionOutcome},
-    protocol::{Action, ConcurrentCall, DryRunPosition, LeaderCall, Reply},
+    protocol::{Action, ConcurrentCall, DryRunPosition, LeaderCall, Reply, Wait},
     result::{Output, RowSink, StatementOutput},
 };
 use crate::{
@@ -99,6 +102,10 @@ pub(crate) struct Coordinator {
     has_yet_to_lock: bool,
     /// Whether the transaction has read every write that was acknowledged before it began.
     has_fresh_snapshot: bool,
+    /// The statements of this transaction that have recently caused conflicts in others.
+    assessments: BTreeMap<StatementKind, Assessment>,
+    /// The only wait of the transaction in queues, and the position of its statement.
+    wait: Option<(Wait, usize)>,
     commit: CommitState,
     /// The names of the open savepoints, outermost first.
     pub(crate) savepoints: Vec<String>,
@@ -143,6 +150,8 @@ impl Coordinator {
             is_concurrent,
             has_yet_to_lock: false,
             has_fresh_snapshot: false,
+            assessments: BTreeMap::new(),
+            wait: None,
             bytes: 0,
             parameters: 0,
             memory_bytes: 0,
@@ -211,7 +220,8 @@ impl Coordinator {
             let message = "attempt to write a readonly database: the transaction is READONLY";
             return Err(SessionError::statement(ErrorKind::ReadOnly, message));
         }
-        let on_leader = writes || self.phase >= Phase::OnLeader;
+        let must_wait = self.take_precaution(&statement, caller);
+        let on_leader = writes || must_wait || self.phase >= Phase::OnLeader;
         let state = if on_leader { TransactionState::Writing } else { TransactionState::Reading };
         let listing = Arc::clone(&self.listing);
         listing.begin_statement(&statement.sql, state);
@@ -270,6 +280,7 @@ impl Coordinator {
         if self.phase == Phase::Written {
             self.call(Action::Commit, caller).await?;
             debug_assert_eq!(self.commit, CommitState::Committed);
+            self.report_commit();
         }
         self.transactions.base.metrics.transactions.committed.add(1);
         Ok(())
@@ -372,9 +383,11 @@ impl Coordinator {
                 valid_at: self.valid_at,
                 releases_lock: self.transcript.hides_rowids,
                 accepts_stamp: true,
-                concurrent: self
-                    .is_concurrent
-                    .then_some(ConcurrentCall { needs_confirmation, tag: None }),
+                concurrent: self.is_concurrent.then_some(ConcurrentCall {
+                    needs_confirmation,
+                    tag: None,
+                    wait: self.next_wait(),
+                }),
                 action: action.clone(),
             };
             let reply = match action {
@@ -396,6 +409,10 @@ impl Coordinator {
                         self.record(result.record(step));
                     }
                     return Ok(result);
+                }
+                Reply::Conflict(error, step) => {
+                    self.report_conflict(step);
+                    return Err(SessionError::Aborted(error));
                 }
                 Reply::Committed(rowid) => {
                     self.record_final_rowid(rowid);

@@ -38,7 +38,6 @@ pub(super) struct WaitingCommit {
     response: oneshot::Sender<Result<CommitOutcome, SessionError>>,
 }
 
-#[derive(Clone, Copy)]
 enum CommitOutcome {
     /// The write, and the `last_insert_rowid()` of its session.
     Committed(WriteId, i64),
@@ -46,6 +45,8 @@ enum CommitOutcome {
     Again,
     /// Nothing was done, and the transaction must be committed alone.
     Alone,
+    /// The validation has failed.
+    Rejected(DryRunError),
 }
 
 impl WaitingCommit {
@@ -80,6 +81,7 @@ impl Transactions {
             }
             CommitOutcome::Again => Ok(Reply::SendTranscript),
             CommitOutcome::Alone => Ok(Reply::TakeLock),
+            CommitOutcome::Rejected(error) => self.reply_to_failure(error),
         }
     }
 
@@ -121,7 +123,9 @@ impl Transactions {
                 Some(GroupVerdict::Accepted(transaction, counters)) => {
                     accepted.push((commit, transaction, counters));
                 }
-                Some(GroupVerdict::Rejected(error)) => commit.respond(Err(self.failure_of(error))),
+                Some(GroupVerdict::Rejected(error)) => {
+                    commit.respond(Ok(CommitOutcome::Rejected(error)))
+                }
                 Some(GroupVerdict::Alone) => commit.respond(Ok(CommitOutcome::Alone)),
                 None => self.turns.put_back(ticket, commit),
             }

@@ -78,6 +78,7 @@ impl Transactions {
         self.writes.check_session_rules()?;
         let id = call.id;
         self.renew_reservations(&call);
+        self.queues.renew(id);
         let shapes = match &call.action {
             Action::Run(step) => self.writes.shapes.of(std::slice::from_ref(&step.statement)),
             Action::Lock | Action::Describe(_) | Action::Commit => Vec::new(),
@@ -92,7 +93,9 @@ impl Transactions {
         if let Ok(Reply::Done(_, Some(StepResult { result, .. }))) = &reply {
             self.writes.count(&shapes, std::slice::from_ref(result));
         }
-        if let Err(SessionError::Aborted(_)) = reply {
+        if let Ok(Reply::Committed(_) | Reply::Conflict(..)) | Err(SessionError::Aborted(_)) = reply
+        {
+            self.queues.leave(id);
             self.state.engine.readers.id_reservations().release(id);
         }
         reply
@@ -128,9 +131,8 @@ impl Transactions {
         let keeps_lock = match &reply {
             Ok(Reply::SendTranscript | Reply::TakeLock | Reply::Rebased(_)) => true,
             Ok(Reply::Done(..)) | Err(SessionError::Statement(_)) => !releases_lock,
-            Ok(Reply::Committed(_)) | Err(SessionError::Aborted(_) | SessionError::Node(_)) => {
-                false
-            }
+            Ok(Reply::Committed(_) | Reply::Conflict(..))
+            | Err(SessionError::Aborted(_) | SessionError::Node(_)) => false,
         };
         if !keeps_lock {
             self.lock.release(id);
@@ -141,6 +143,7 @@ impl Transactions {
     /// Releases the write lock, the IDs and the dry run of a transaction that has ended.
     pub(crate) async fn release_here(&self, id: u64) {
         self.state.engine.readers.id_reservations().release(id);
+        self.queues.leave(id);
         self.writer_use.interrupt(id);
         self.lock.release(id);
         let end = move |writer: &mut Writer| {
@@ -306,12 +309,23 @@ impl Transactions {
                 Ok(Reply::SendTranscript)
             }
             Ok(WriterOutcome::NeedsTurn) => Ok(Reply::SendTranscript),
-            Err(error) => Err(self.failure_of(error)),
+            Err(error) => self.reply_to_failure(error),
+        }
+    }
+
+    /// The response to a failed dry run. That to a conflict tells the coordinator its statement.
+    pub(super) fn reply_to_failure(&self, error: DryRunError) -> Result<Reply, SessionError> {
+        let DryRunError::Conflict(Conflict { step, .. }) = error else {
+            return Err(self.failure_of(error));
+        };
+        match self.failure_of(error) {
+            SessionError::Aborted(error) => Ok(Reply::Conflict(error, step)),
+            error => Err(error),
         }
     }
 
     /// Records why a dry run has failed, and returns the client's error.
-    pub(super) fn failure_of(&self, error: DryRunError) -> SessionError {
+    fn failure_of(&self, error: DryRunError) -> SessionError {
         match error {
             DryRunError::Conflict(Conflict { kind, sql, .. }) => {
                 self.writes.shapes.count_conflict(&sql);

@@ -5,6 +5,7 @@
 //!
 //! The queue is fair. Transactions wait in the order of their arrival, and only the first of them competes with
 //! ordinary writes. So all ordinary writes that wait when the lock is released go before the next transaction.
+//! So does a turn of the concurrent transactions, which is as short as an ordinary write.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -104,7 +105,7 @@ struct Holder {
     contended_since: Option<Instant>,
     // Dropped in this order, so that waiting writes get the gate before the next transaction asks for it.
     _gate: OwnedRwLockWriteGuard<()>,
-    _turn: OwnedMutexGuard<()>,
+    _turn: Option<OwnedMutexGuard<()>>,
 }
 
 /// A guard that prevents the write lock from being revoked while a call of its holder runs.
@@ -156,7 +157,11 @@ impl WriteLock {
         condition: impl Future<Output = Result<(), Error>>,
     ) -> Result<Option<LockUseGuard<'_>>, Error> {
         let exclusive = async {
-            let turn = Arc::clone(&self.turn).lock_owned().await;
+            let turn = if claimant == Claimant::TURN {
+                None
+            } else {
+                Some(Arc::clone(&self.turn).lock_owned().await)
+            };
             condition.await?;
             Ok::<_, Error>((Arc::clone(&self.gate).write_owned().await, turn))
         };

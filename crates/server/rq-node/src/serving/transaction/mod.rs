@@ -17,8 +17,10 @@
 //! These hold nothing between their statements. Each call revalidates the transcript (`concurrent`),
 //! and waiting commits share one turn at the lock (`turns`) and one entry (`group`). The session's
 //! node does not know the base of that entry, and so finds a lost COMMIT by its tag.
+//! Transactions of a kind that keeps conflicting (`contention`) wait for each other (`queues`).
 
 pub(crate) mod concurrent;
+pub(crate) mod contention;
 pub(crate) mod coordinator;
 pub(crate) mod error;
 pub(crate) mod freshness;
@@ -28,6 +30,7 @@ pub(crate) mod listing;
 pub(crate) mod lock;
 pub(crate) mod outcome;
 pub(crate) mod protocol;
+pub(crate) mod queues;
 pub(crate) mod result;
 pub(crate) mod short_calls;
 pub(crate) mod turns;
@@ -52,12 +55,14 @@ use crate::{
     serving::{
         read::Reads,
         transaction::{
+            contention::Contention,
             error::SessionError,
             freshness::Freshness,
             listing::Listings,
             lock::WriteLock,
             outcome::TransactionOutcome,
             protocol::{Action, ConcurrentCall, LeaderCall, Reply},
+            queues::ConflictQueues,
             short_calls::ShortCalls,
             turns::Turns,
             writer_use::WriterUse,
@@ -80,6 +85,8 @@ pub(crate) struct Transactions {
     pub(crate) writer_use: Arc<WriterUse>,
     pub(crate) short_calls: ShortCalls,
     pub(crate) turns: Turns,
+    pub(crate) contention: Contention,
+    pub(crate) queues: ConflictQueues,
     /// Limits the calls of concurrent transactions that are queued for the writer.
     pub(crate) writer_queue: Arc<Semaphore>,
     /// The random number of this process, for tags.
@@ -170,7 +177,7 @@ impl Transactions {
         let consensus = &self.replication.consensus;
         let watched = self.state.engine.applier.attempts().watch(self.process, consensus.term());
         call.concurrent =
-            Some(ConcurrentCall { needs_confirmation: false, tag: Some(watched.tag) });
+            Some(ConcurrentCall { needs_confirmation: false, tag: Some(watched.tag), wait: None });
         let response = self.exchange(leader, call, true, route, attempt).await;
         if !matches!(response, Err(SessionError::Node(Error::OutcomeUnknown(_)))) {
             return response;

@@ -51,6 +51,23 @@ pub(crate) struct ConcurrentCall {
     /// The identity of this attempt to commit.
     #[prost(message, optional, tag = "2")]
     pub(crate) tag: Option<Tag>,
+    /// What the transaction waits for before this call. Version 0.7.0 ignores this field.
+    #[prost(message, optional, tag = "3")]
+    pub(crate) wait: Option<Wait>,
+}
+
+/// What a statement waits for, in this order. A stronger precaution includes the weaker ones, so
+/// that transactions wait for each other although their nodes have chosen different precautions.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct Wait {
+    /// The queue of the statement with any values.
+    #[prost(fixed64, optional, tag = "1")]
+    pub(crate) shape_queue: Option<u64>,
+    /// The queue of the statement with these values.
+    #[prost(fixed64, tag = "2")]
+    pub(crate) values_queue: u64,
+    #[prost(bool, tag = "3")]
+    pub(crate) takes_lock: bool,
 }
 
 /// What the leader does once it has the write lock and the dry run.
@@ -80,6 +97,8 @@ pub(crate) enum Reply {
     Rebased(DryRunPosition),
     /// The transaction is committed. A member of a group gets its final `last_insert_rowid()`.
     Committed(Option<i64>),
+    /// The transaction is aborted, because of the statement at this position of its transcript.
+    Conflict(StatementError, usize),
 }
 
 /// The state of a dry run after a call.
@@ -186,6 +205,8 @@ struct ReplyMessage {
     ids: Vec<IdRangeMessage>,
     #[prost(message, repeated, tag = "54")]
     floors: Vec<IdFloorMessage>,
+    #[prost(uint32, optional, tag = "55")]
+    conflicting_step: Option<u32>,
 }
 
 const SEND_TRANSCRIPT: u32 = 1;
@@ -315,6 +336,10 @@ impl Reply {
             Ok(Self::Committed(rowid)) => {
                 ReplyMessage { rowid, ..ReplyMessage::new(COMMITTED, None) }
             }
+            Ok(Self::Conflict(error, step)) => ReplyMessage {
+                conflicting_step: step.try_into().ok(),
+                ..ReplyMessage::new(ABORTED, Some(error.into_result()))
+            },
             Err(SessionError::Statement(error)) => {
                 ReplyMessage::new(FAILED, Some(error.into_result()))
             }
@@ -343,6 +368,7 @@ impl Reply {
             has_effect,
             ids,
             floors,
+            conflicting_step,
         } = ReplyMessage::decode(bytes).map_err(|error| malformed(error.to_string()))?;
         let stamp = seed.try_into().ok().map(|seed| Stamp { clock_ms, seed });
         let position = DryRunPosition {
@@ -367,7 +393,10 @@ impl Reply {
             }
             (COMMITTED, None) => Ok(Self::Committed(rowid)),
             (FAILED, Some(error)) => Err(SessionError::Statement(StatementError::of(error))),
-            (ABORTED, Some(error)) => Err(SessionError::Aborted(StatementError::of(error))),
+            (ABORTED, Some(error)) => match conflicting_step {
+                Some(step) => Ok(Self::Conflict(StatementError::of(error), step as usize)),
+                None => Err(SessionError::Aborted(StatementError::of(error))),
+            },
             _ => Err(malformed(format!("unexpected kind {kind}")).into()),
         }
     }

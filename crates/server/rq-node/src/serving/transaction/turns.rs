@@ -1,6 +1,6 @@
 //! Takes the write lock once for all concurrent transactions that wait for it.
 //!
-//! Together they have one place in the lock's fair queue. In each *turn*, the waiting statements
+//! Together they wait for the lock like one ordinary write. In each *turn*, the waiting statements
 //! run and the waiting commits form one group. Whoever arrives later waits for the next turn, so
 //! other writers get the lock in between.
 

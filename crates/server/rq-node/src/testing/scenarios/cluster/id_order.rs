@@ -79,6 +79,12 @@ const DUMP: &str = "SELECT concat(group_concat(format('INSERT INTO %s;', line), 
     UNION ALL SELECT format('lines VALUES (%d, %Q)', parent, tag) FROM lines)";
 const CLEAR: &str = "DELETE FROM ledger; DELETE FROM outbox; DELETE FROM orders; DELETE FROM lines";
 
+/// Begins a transaction of a kind that has never conflicted, and so waits for no other.
+async fn begin_new_kind(node: &Node) -> Client {
+    let conflicts = node.transaction_counters().conflicts.get();
+    begin(node, &[&format!("SELECT 1 AS kind{conflicts}")]).await
+}
+
 struct OpenTransaction {
     client: Client,
     statements: Vec<String>,
@@ -122,7 +128,7 @@ async fn each_commit_has_the_effect_that_it_has_in_sqlite() {
             let (account, tag) = (below(2).to_string(), format!("'t{round}.{number}'"));
             let fill = |sql: &&str| sql.replace('#', &account).replace('$', &tag);
             open.push(OpenTransaction {
-                client: begin(&nodes[below(3)], &[]).await,
+                client: begin_new_kind(&nodes[below(3)]).await,
                 statements: family[below(family.len())].iter().map(fill).collect(),
                 results: Vec::new(),
             });
@@ -155,7 +161,8 @@ const OTHER_EVENT: &str = "INSERT INTO events (who, at, code) VALUES ('bob', 5, 
 
 /// Commits a transaction after an ordinary write. Returns its error, or an empty text.
 async fn overtake(node: &Node, statements: &[&str], write: &[&str]) -> String {
-    let mut client = begin(node, statements).await;
+    let mut client = begin_new_kind(node).await;
+    client.run(statements).await;
     done(node, write).await;
     let error = client.try_run("COMMIT").await.err();
     done(node, &["DELETE FROM events"]).await;

@@ -5,6 +5,7 @@ mod concurrent;
 mod copies;
 mod disks;
 mod forming;
+mod hot_rows;
 mod id_order;
 mod latency;
 mod loads;
