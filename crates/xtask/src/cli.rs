@@ -149,8 +149,8 @@ pub(crate) struct TransactionRows {
     /// The sizes of the clusters for `pausing` and `neighbor`.
     #[arg(long, value_delimiter = ',', default_value = "1,3", value_parser = clap::value_parser!(u8).range(1..=3))]
     pub(crate) nodes: Vec<u8>,
-    /// The workloads for `pausing` and `neighbor`.
-    #[arg(long, value_delimiter = ',', default_value = "tpcb,order")]
+    /// The workloads for `pausing`. Those for `neighbor` are `tpcb` and `order`, if they are listed.
+    #[arg(long, value_delimiter = ',', default_value = "tpcb,order,queue,outbox,hot-row,tpcc")]
     pub(crate) workloads: Vec<PausingWorkload>,
     /// The numbers of clients for `pausing`.
     #[arg(long, value_delimiter = ',', default_value = "16,64", value_parser = clap::value_parser!(u32).range(1..))]
@@ -182,6 +182,10 @@ pub(crate) enum TransactionPart {
 pub(crate) enum PausingWorkload {
     Tpcb,
     Order,
+    Queue,
+    Outbox,
+    HotRow,
+    Tpcc,
 }
 
 /// A kind of transaction in rq, or those of Postgres.

@@ -11,6 +11,7 @@ mod pausing_workloads;
 mod plot;
 mod report;
 mod tpcb;
+mod tpcc;
 
 use std::{
     fs,

@@ -37,7 +37,10 @@ pub(in crate::bench) fn measure(bench: &Bench, arguments: &BenchArguments) -> Re
         "Locking",
         "Concurrent",
         "PostgreSQL",
-        "Ratio",
+        "Other rqd",
+        "÷ locking",
+        "÷ PostgreSQL",
+        "÷ other rqd",
         "Aborts, %",
     ]);
     let mut latencies = Table::new(&[
@@ -63,7 +66,7 @@ pub(in crate::bench) fn measure(bench: &Bench, arguments: &BenchArguments) -> Re
                     add_row(&mut rates, servers.measure_rates(clients)?);
                 }
             }
-            if rows.parts.contains(&TransactionPart::Neighbor) {
+            if rows.parts.contains(&TransactionPart::Neighbor) && !workload.has_hot_rows() {
                 add_row(&mut latencies, servers.measure_plain_writes()?);
             }
         }
@@ -82,6 +85,11 @@ struct Servers<'a> {
     cluster: Cluster,
     /// The primary and its standbys; empty if Postgres is not selected, or not installed.
     postgres: Vec<Postgres>,
+    /// A cluster of the version that `--peer` names, which runs concurrent transactions.
+    peer: Option<Cluster>,
+    /// The flags that name the scripts of the current workload.
+    rqctl_scripts: Vec<String>,
+    pgbench_scripts: Vec<String>,
 }
 
 impl<'a> Servers<'a> {
@@ -102,44 +110,57 @@ impl<'a> Servers<'a> {
                 postgres.push(postgres[0].add_standby(&directory(member), Duration::ZERO)?);
             }
         }
-        let cluster =
-            Setup { nodes, ..Setup::ONE_NODE }.start(bench, bench.programs.rqd.clone(), "pausing");
-        Ok(Self { bench, kinds: &rows.kinds, rqctl: bench.programs.rqctl()?, cluster, postgres })
+        let setup = Setup { nodes, ..Setup::ONE_NODE };
+        Ok(Self {
+            bench,
+            kinds: &rows.kinds,
+            rqctl: bench.programs.rqctl()?,
+            cluster: setup.start(bench, bench.programs.rqd.clone(), "pausing"),
+            postgres,
+            peer: arguments.peer.clone().map(|program| setup.start(bench, program, "pausing-peer")),
+            rqctl_scripts: Vec::new(),
+            pgbench_scripts: Vec::new(),
+        })
     }
 
-    fn leader(&self) -> &Node {
-        self.cluster.node(self.cluster.wait_leader())
-    }
-
-    fn script_path(&self, name: &str) -> String {
-        self.bench.directory.join(name).with_extension("sql").display().to_string()
+    /// Writes scripts into files, and returns the flags that name those.
+    fn write_scripts(&self, name: &str, scripts: &[String]) -> Result<Vec<String>, Failure> {
+        let mut flags = Vec::new();
+        for (number, script) in scripts.iter().enumerate() {
+            let path = self.bench.directory.join(format!("{name}-{number}.sql"));
+            fs::write(&path, script).map_err(Failure::system("writing a script"))?;
+            flags.push(format!("--file={}", path.display()));
+        }
+        Ok(flags)
     }
 
     /// Fills the tables, and writes the scripts of the following measurements.
     fn prepare(&mut self, workload: PausingWorkload, scale: u32) -> Result<(), Failure> {
-        for sql in workload.setup(scale, "INTEGER") {
-            self.leader().execute(&json!([sql]).to_string());
+        for cluster in [&mut self.cluster].into_iter().chain(&mut self.peer) {
+            for sql in workload.setup(scale, "INTEGER") {
+                leader_of(cluster).execute(&json!([sql]).to_string());
+            }
+            cluster.wait_settled();
         }
         if let Some(primary) = self.postgres.first() {
             primary.execute(&workload.setup(scale, "SERIAL").join(";"))?;
             primary.execute("VACUUM ANALYZE")?;
         }
-        self.cluster.wait_settled();
-        for (name, script) in [
-            ("rqctl", workload.rqctl_script(scale)),
-            ("pgbench", workload.pgbench_script(scale)),
-            ("plain", PLAIN_WRITE.to_owned()),
-        ] {
-            fs::write(self.script_path(name), script)
-                .map_err(Failure::system("writing a script"))?;
-        }
+        self.rqctl_scripts = self.write_scripts("rqctl", &workload.rqctl_scripts(scale))?;
+        self.pgbench_scripts = self.write_scripts("pgbench", &workload.pgbench_scripts(scale))?;
         Ok(())
     }
 
     /// The command that runs transactions on rq; `None` if their kind is not selected.
-    fn transactions(&self, kind: TransactionKind, clients: u32, seconds: u64) -> Option<Command> {
-        let mut command = load_command(&self.rqctl, self.leader(), seconds);
-        command.args(["--warmup=0", "-c", &clients.to_string(), "-f", &self.script_path("rqctl")]);
+    fn transactions(
+        &self,
+        cluster: &Cluster,
+        kind: TransactionKind,
+        clients: u32,
+        seconds: u64,
+    ) -> Option<Command> {
+        let mut command = load_command(&self.rqctl, leader_of(cluster), seconds);
+        command.args(["--warmup=0", "-c", &clients.to_string()]).args(&self.rqctl_scripts);
         command.arg(format!("--pause={PAUSE_MS}ms"));
         if kind == TransactionKind::Concurrent {
             command.arg("--concurrent");
@@ -149,34 +170,44 @@ impl<'a> Servers<'a> {
 
     fn measure_rates(&self, clients: u32) -> Result<Vec<String>, Failure> {
         let seconds = self.bench.scale.seconds;
-        let measure_rq = |kind| match self.transactions(kind, clients, seconds) {
+        let measure_rq = |cluster, kind| match self.transactions(cluster, kind, clients, seconds) {
             Some(command) => run_transactions(command),
             None => Ok((f64::NAN, f64::NAN)),
         };
-        let flags = ["--no-vacuum", "-c", &clients.to_string(), "-f", &self.script_path("pgbench")];
-        let [locking, concurrent, postgres, ratio, aborts] = self.medians(|| {
-            let (locking, _) = measure_rq(TransactionKind::Locking)?;
-            let (concurrent, aborts) = measure_rq(TransactionKind::Concurrent)?;
+        let connections = clients.to_string();
+        // Postgres repeats a transaction after a serialization failure, which keeps TPC-C's mix.
+        let mut flags = vec!["--no-vacuum", "--max-tries=0", "-c", &connections];
+        flags.extend(self.pgbench_scripts.iter().map(String::as_str));
+        let [rates @ .., to_locking, to_postgres, to_peer, aborts] = self.medians(|| {
+            let (locking, _) = measure_rq(&self.cluster, TransactionKind::Locking)?;
+            let (concurrent, aborts) = measure_rq(&self.cluster, TransactionKind::Concurrent)?;
+            let peer = match &self.peer {
+                Some(peer) => measure_rq(peer, TransactionKind::Concurrent)?.0,
+                None => f64::NAN,
+            };
             let postgres = match self.postgres.first() {
                 Some(primary) => primary.pgbench(&flags, seconds)?,
                 None => f64::NAN,
             };
-            Ok([locking, concurrent, postgres, concurrent / postgres, aborts])
+            let [to_locking, to_postgres, to_peer] =
+                [locking, postgres, peer].map(|baseline| concurrent / baseline);
+            Ok([locking, concurrent, postgres, peer, to_locking, to_postgres, to_peer, aborts])
         })?;
         let mut cells = vec![clients.to_string()];
-        cells.extend(
-            [locking, concurrent, postgres].map(|rate| rate.map(thousands).unwrap_or_default()),
-        );
-        cells.extend([ratio, aborts].map(two_decimals));
+        cells.extend(rates.map(|rate| rate.map(thousands).unwrap_or_default()));
+        cells.extend([to_locking, to_postgres, to_peer, aborts].map(two_decimals));
         Ok(cells)
     }
 
     fn measure_plain_writes(&self) -> Result<Vec<String>, Failure> {
+        let scripts = self.write_scripts("plain", &[PLAIN_WRITE.to_owned()])?;
         // The transactions start during the warm-up, and outlast the plain writes.
-        let flags = ["--warmup=300ms", "-c1", "-f", &self.script_path("plain")];
-        let latency = || load(&self.rqctl, self.leader(), &flags, 1, "/latency_ms/p50");
+        let flags = ["--warmup=300ms", "-c1", &scripts[0]];
+        let latency = || load(&self.rqctl, leader_of(&self.cluster), &flags, 1, "/latency_ms/p50");
         let latency_beside = |kind| {
-            let Some(command) = self.transactions(kind, NEIGHBORS, 2) else { return Ok(f64::NAN) };
+            let Some(command) = self.transactions(&self.cluster, kind, NEIGHBORS, 2) else {
+                return Ok(f64::NAN);
+            };
             let neighbors = thread::spawn(move || run_transactions(command));
             let latency = latency();
             neighbors.join().expect("waiting for a program does not panic").and(latency)
@@ -202,6 +233,10 @@ impl<'a> Servers<'a> {
             (!figure.is_nan()).then_some(figure)
         }))
     }
+}
+
+fn leader_of(cluster: &Cluster) -> &Node {
+    cluster.node(cluster.wait_leader())
 }
 
 /// Returns the commits per second, and the percentage of aborts. Any other failure is an error.

@@ -1,5 +1,6 @@
 //! The tables and scripts of the pausing clients, which are the same for rq and for Postgres.
 
+use super::tpcc;
 use crate::cli::PausingWorkload;
 
 /// How long a client waits after each statement.
@@ -8,13 +9,27 @@ pub(super) const PAUSE_MS: u32 = 2;
 const TELLERS_PER_BRANCH: u32 = 10;
 const ACCOUNTS_PER_BRANCH: u32 = 100_000;
 const PRODUCTS_PER_BRANCH: u32 = 1000;
+const WAITING_JOBS: usize = 1000;
+/// The number of rows whose changes go to the outbox.
+const DOCUMENTS: u32 = 4;
+/// The most rows that one statement of the setup inserts.
+const ROWS_PER_INSERT: u32 = 100_000;
 
 impl PausingWorkload {
     pub(super) fn label(self) -> &'static str {
         match self {
             Self::Tpcb => "TPC-B-like",
             Self::Order => "Order",
+            Self::Queue => "Job queue",
+            Self::Outbox => "Outbox",
+            Self::HotRow => "One hot row",
+            Self::Tpcc => "TPC-C",
         }
+    }
+
+    /// Whether the transactions compete for a few rows. Postgres then runs them at SERIALIZABLE.
+    pub(super) fn has_hot_rows(self) -> bool {
+        !matches!(self, Self::Tpcb | Self::Order)
     }
 
     /// The statements that create and fill the tables. `serial` is the type of a generated ID.
@@ -33,9 +48,9 @@ impl PausingWorkload {
                         .to_owned(),
                 ],
                 vec![
-                    ("branches", 1, "0".to_owned()),
-                    ("tellers", TELLERS_PER_BRANCH, "0".to_owned()),
-                    ("accounts", ACCOUNTS_PER_BRANCH, format!("0, '{:84}'", "")),
+                    ("branches", scale, "0".to_owned()),
+                    ("tellers", scale * TELLERS_PER_BRANCH, "0".to_owned()),
+                    ("accounts", scale * ACCOUNTS_PER_BRANCH, format!("0, '{:84}'", "")),
                 ],
             ),
             Self::Order => (
@@ -44,12 +59,34 @@ impl PausingWorkload {
                     create("orders", "customer INTEGER, time TIMESTAMP"),
                     create("lines", "order_id INTEGER, product INTEGER"),
                 ],
-                vec![("products", PRODUCTS_PER_BRANCH, "100, 1000000".to_owned())],
+                vec![("products", scale * PRODUCTS_PER_BRANCH, "100, 1000000".to_owned())],
             ),
+            Self::Queue => (
+                vec![
+                    create("jobs", "worker INTEGER"),
+                    "CREATE INDEX jobs_by_worker ON jobs (worker, id)".to_owned(),
+                    format!(
+                        "INSERT INTO jobs (worker) VALUES {}",
+                        ["(0)"; WAITING_JOBS].join(", ")
+                    ),
+                ],
+                Vec::new(),
+            ),
+            Self::Outbox => (
+                vec![
+                    create("documents", "version INTEGER"),
+                    create("outbox", "document INTEGER, author INTEGER"),
+                ],
+                vec![("documents", DOCUMENTS, "0".to_owned())],
+            ),
+            Self::HotRow => {
+                (vec![create("counter", "n INTEGER")], vec![("counter", 1, "0".to_owned())])
+            }
+            Self::Tpcc => (tpcc::tables(), tpcc::contents()),
         };
         for (table, rows, values) in contents {
-            for branch in 0..scale {
-                let (first, last) = (branch * rows + 1, (branch + 1) * rows);
+            for first in (1..=rows).step_by(ROWS_PER_INSERT as usize) {
+                let last = rows.min(first + ROWS_PER_INSERT - 1);
                 statements.push(format!(
                     "INSERT INTO {table} WITH RECURSIVE numbers (n) AS \
                      (SELECT {first} UNION ALL SELECT n + 1 FROM numbers WHERE n < {last}) \
@@ -60,24 +97,40 @@ impl PausingWorkload {
         statements
     }
 
-    /// The script for `rqctl bench`, which takes the pause as a flag.
-    pub(super) fn rqctl_script(self, scale: u32) -> String {
-        format!(
-            "\\set id returned()\n{}{};\n",
-            self.variables(scale),
-            self.statements().join(";\n")
-        )
+    /// The scripts for `rqctl bench`, which takes the pause as a flag.
+    pub(super) fn rqctl_scripts(self, scale: u32) -> Vec<String> {
+        let script = |statements: Vec<String>| {
+            format!(
+                "\\set id returned()\n{}{};\n",
+                self.set_commands(scale),
+                statements.join(";\n")
+            )
+        };
+        self.transactions().into_iter().map(script).collect()
     }
 
-    pub(super) fn pgbench_script(self, scale: u32) -> String {
-        let statements = self.statements().map(|sql| {
-            let end = if sql.ends_with("RETURNING id") { r" \gset" } else { ";" };
+    pub(super) fn pgbench_scripts(self, scale: u32) -> Vec<String> {
+        let begin =
+            if self.has_hot_rows() { "BEGIN ISOLATION LEVEL SERIALIZABLE" } else { "BEGIN" };
+        let with_pause = |sql: String| {
+            let returns_id = sql.ends_with("RETURNING id") || sql.contains(" AS id");
+            let end = if returns_id { r" \gset" } else { ";" };
             format!("{sql}{end}\n\\sleep {PAUSE_MS} ms\n")
-        });
-        format!("{}BEGIN;\n{}COMMIT;\n", self.variables(scale), statements.concat())
+        };
+        let script = |statements: Vec<String>| {
+            let body: String = statements.into_iter().map(with_pause).collect();
+            format!("{}{begin};\n{body}COMMIT;\n", self.set_commands(scale))
+        };
+        self.transactions().into_iter().map(script).collect()
     }
 
-    fn variables(self, scale: u32) -> String {
+    fn set_commands(self, scale: u32) -> String {
+        let command = |(name, max)| format!("\\set {name} random(1, {max})\n");
+        self.variables(scale).into_iter().map(command).collect()
+    }
+
+    /// The random variables, each with its maximum.
+    fn variables(self, scale: u32) -> Vec<(String, u32)> {
         let maxima: &[_] = match self {
             Self::Tpcb => &[
                 ("account", scale * ACCOUNTS_PER_BRANCH),
@@ -90,27 +143,43 @@ impl PausingWorkload {
                 ("product", scale * PRODUCTS_PER_BRANCH),
                 ("extra", scale * PRODUCTS_PER_BRANCH),
             ],
+            Self::Queue => &[("worker", 1000)],
+            Self::Outbox => &[("document", DOCUMENTS), ("author", 1000)],
+            Self::HotRow => &[],
+            Self::Tpcc => return tpcc::variables(),
         };
-        let lines = maxima.iter().map(|(name, max)| format!("\\set {name} random(1, {max})\n"));
-        lines.collect()
+        maxima.iter().map(|&(name, max)| (name.to_owned(), max)).collect()
     }
 
-    fn statements(self) -> [&'static str; 5] {
-        match self {
-            Self::Tpcb => [
+    /// The statements of each kind of transaction. All kinds are equally frequent.
+    fn transactions(self) -> Vec<Vec<String>> {
+        let statements: &[_] = match self {
+            Self::Tpcb => &[
                 "UPDATE accounts SET balance = balance + :delta WHERE id = :account",
                 "SELECT balance FROM accounts WHERE id = :account",
                 "UPDATE tellers SET balance = balance + :delta WHERE id = :teller",
                 "UPDATE branches SET balance = balance + :delta WHERE id = :branch",
                 "INSERT INTO history VALUES (:teller, :branch, :account, :delta, CURRENT_TIMESTAMP)",
             ],
-            Self::Order => [
+            Self::Order => &[
                 "SELECT price FROM products WHERE id = :product",
                 "INSERT INTO orders (customer, time) VALUES (:customer, CURRENT_TIMESTAMP) RETURNING id",
                 "INSERT INTO lines (order_id, product) VALUES (:id, :product)",
                 "INSERT INTO lines (order_id, product) VALUES (:id, :extra)",
                 "UPDATE products SET stock = stock - 1 WHERE id = :product",
             ],
-        }
+            Self::Queue => &[
+                "SELECT min(id) AS id FROM jobs WHERE worker = 0",
+                "UPDATE jobs SET worker = :worker WHERE id = :id",
+                "INSERT INTO jobs (worker) VALUES (0)",
+            ],
+            Self::Outbox => &[
+                "UPDATE documents SET version = version + 1 WHERE id = :document",
+                "INSERT INTO outbox (document, author) VALUES (:document, :author)",
+            ],
+            Self::HotRow => &["SELECT n AS id FROM counter", "UPDATE counter SET n = :id + 1"],
+            Self::Tpcc => return vec![tpcc::new_order(), tpcc::payment()],
+        };
+        vec![statements.iter().copied().map(str::to_owned).collect()]
     }
 }
