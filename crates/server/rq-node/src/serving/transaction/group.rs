@@ -124,7 +124,7 @@ impl Transactions {
                     accepted.push((commit, transaction, counters));
                 }
                 Some(GroupVerdict::Rejected(error)) => {
-                    commit.respond(Ok(CommitOutcome::Rejected(error)))
+                    commit.respond(Ok(CommitOutcome::Rejected(error)));
                 }
                 Some(GroupVerdict::Alone) => commit.respond(Ok(CommitOutcome::Alone)),
                 None => self.turns.put_back(ticket, commit),

@@ -266,7 +266,7 @@ async fn revalidation_ignores_facts_about_the_node_and_is_limited_in_total() {
         three_nodes(|it| it.transactions.lock_hold = limit).await;
     let mut client = Client::new(&follower);
     client.1.releases_lock = true;
-    let slow = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60000) SELECT sum(i) FROM n";
+    let slow = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60000) SELECT sum(i) FROM n WHERE -i NOT IN t";
     client.run(&["BEGIN", "PRAGMA database_list", slow]).await;
     insert(&leader, 1).await.unwrap();
     client.run(&["INSERT INTO other VALUES (1)"]).await;
