@@ -76,6 +76,13 @@ pub(crate) const FORMAT_7: Release = Release {
     tables: 6,
 };
 
+pub(crate) const FORMAT_8: Release = Release {
+    format: 8,
+    commit: "b7e6b9371dbb746fcc93e04648013aa7ac68d845",
+    port: 4901,
+    tables: 6,
+};
+
 impl Release {
     /// Extracts the stored data into a temporary directory.
     pub(crate) fn data(&self) -> TempDir {

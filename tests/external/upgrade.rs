@@ -22,7 +22,9 @@ use crate::{
     Suite,
     clients::tool,
     isolation::{in_new_network, isolated},
-    releases::{FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, Release},
+    releases::{
+        FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, Release,
+    },
 };
 
 /// Returns 1 under apply rules 1, which keep the applied index in a table, and 0 under later rules.
@@ -40,6 +42,7 @@ macro_rules! suite {
 
 pub(super) fn suites() -> Vec<Suite> {
     let need_rqd = || need_tools().and_then(|()| FORMAT_7.rqd().map(drop));
+    let need_rqd_8 = || need_tools().and_then(|()| FORMAT_8.rqd().map(drop));
     let mut suites = suites_before_history();
     suites.extend([
         suite!("format_7", FORMAT_7, a_single_node_opens, need_tools),
@@ -58,6 +61,16 @@ pub(super) fn suites() -> Vec<Suite> {
         ),
         suite!("format_7", FORMAT_7, one_command_upgrades_the_cluster, need_rqd),
         suite!("format_7", FORMAT_7, rolling_upgrade_under_load, need_rqd),
+        suite!("format_8", FORMAT_8, a_single_node_opens, need_tools),
+        suite!("format_8", FORMAT_8, a_stopped_cluster_opens, need_tools),
+        suite!("format_8", FORMAT_8, backups_and_archives_restore, need_tools),
+        suite!("format_8", FORMAT_8, the_change_stream_continues, need_tools),
+        suite!("format_8", FORMAT_8, recorded_writes_are_undone, need_tools),
+        suite!("format_8", FORMAT_8, recorded_migrations_are_undone, need_tools),
+        suite!("format_8", FORMAT_8, watched_databases_restore, need_tools),
+        suite!("format_8", FORMAT_8, mixed_versions_interoperate, need_rqd_8),
+        suite!("format_8", FORMAT_8, one_command_upgrades_the_cluster, need_rqd_8),
+        suite!("format_8", FORMAT_8, rolling_upgrade_under_load, need_rqd_8),
     ]);
     suites
 }
@@ -281,6 +294,33 @@ fn recorded_writes_are_undone(release: &Release) {
     assert!(listing.contains("pinned") && listing.contains("partial"), "{listing}");
 }
 
+/// The log also has concurrent commits, an undone migration, a forgotten part of the history and a drain.
+fn recorded_migrations_are_undone(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("groups");
+    let mut cluster =
+        start_with_flags(release.port + 50, &data, binaries::rqd(), &["-history-keep=36500d"]);
+    cluster.wait_settled();
+    let node = cluster.node(cluster.wait_leader());
+    let expected: Value =
+        serde_json::from_slice(&fs::read(data.join("expected.json")).unwrap()).unwrap();
+    let assert_tables = |state: &str| {
+        for (table, rows) in expected[state].as_object().unwrap() {
+            let found = node.rows(&format!("SELECT * FROM {table} ORDER BY 1"));
+            assert_eq!(&Value::Array(found), rows, "{table} {state}");
+        }
+    };
+    assert_tables("now");
+    let list = node.get("/db/history?limit=1000").json();
+    let ids = list["writes"].as_array().unwrap().iter().map(|write| write["id"].clone());
+    assert_eq!(ids.collect::<Value>(), expected["writes"]);
+    let mut undo = Command::new(binaries::rqctl());
+    undo.args(["undo", "--yes", "--host", node.http_addr()]);
+    tool(undo.args(expected["undo"].as_array().unwrap().iter().filter_map(Value::as_str))).unwrap();
+    assert_tables("then");
+    cluster.assert_equal_images();
+}
+
 /// The archive of the watcher restores, and continues from another path.
 fn watched_databases_restore(release: &Release) {
     let directory = release.data();
@@ -309,6 +349,10 @@ fn start(release: &Release, data: &Path, program: &Path) -> Cluster {
 
 /// Like [`start`], for a cluster whose first node has this HTTP port.
 pub(crate) fn start_at(first_port: u16, data: &Path, program: &Path) -> Cluster {
+    start_with_flags(first_port, data, program, &[])
+}
+
+fn start_with_flags(first_port: u16, data: &Path, program: &Path, more: &[&str]) -> Cluster {
     let ports = [0, 2, 4].map(|offset| first_port + offset);
     let mut cluster = Cluster::builder(3)
         .addresses(ports.map(|port| (address(port), address(port + 1))).to_vec())
@@ -321,6 +365,7 @@ pub(crate) fn start_at(first_port: u16, data: &Path, program: &Path) -> Cluster 
             "-bootstrap-expect=3".to_owned(),
             format!("-join={}", ports.map(|port| address(port + 1)).join(",")),
         ];
+        flags.extend(more.iter().map(|flag| (*flag).to_owned()));
         flags.extend(archive_flag(data));
         if data.join("test.key").exists() {
             flags.push(format!("-encrypt-to={}", data.join("test.pub").display()));
@@ -440,7 +485,9 @@ fn one_command_upgrades_the_cluster(release: &Release) {
         command
     };
     let hold = || rqctl("node drain 2 --hold 1h").output().unwrap().status.code();
-    assert_eq!(hold(), Some(12));
+    if release.format < 8 {
+        assert_eq!(hold(), Some(12));
+    }
     let mut roll = Process::start_command(rqctl("node roll -- echo {id}"));
     for turn in 0..3 {
         let id: usize = cluster.wait("the next command", || {
