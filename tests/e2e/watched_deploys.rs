@@ -5,7 +5,7 @@ use rusqlite::Connection;
 use rustix::process::Signal;
 
 use crate::{
-    desk::Desk,
+    desk::{Desk, after},
     members::wait,
     watcher::{SQLITE, WATCH, archived, create, start, stop, wait_for},
 };
@@ -60,16 +60,54 @@ fn if_stale_fail_starts_nothing_until_the_archive_is_released() {
 }
 
 #[test]
-fn if_stale_restore_sets_an_unused_file_aside_with_its_wal() {
-    let desk = stale_volume();
+fn if_stale_restore_replaces_an_unused_file_that_is_only_behind() {
+    let desk = Desk::new();
+    create(&desk, &["a.db"]);
+    desk.ok(&format!(
+        "{WATCH} --once; mv data first; {WATCH} -- {}; rm -r data; mv first data",
+        insert("newer")
+    ));
     let line = format!("{WATCH} --if-stale restore -- {}", insert("later"));
     desk.expect(&format!("exec 7<data/a.db; {line}"), 11, "another process has it open");
     desk.expect(&line, 0, "archived 1 database");
     assert_eq!(archived(&desk, "a.db"), "a.db,newer,later");
-    assert_eq!(
-        desk.ok("sqlite3 data/*.rq-stale 'SELECT group_concat(v) FROM t'"),
-        "a.db,unarchived"
-    );
+    assert_eq!(desk.ok("sqlite3 data/*.rq-stale 'SELECT group_concat(v) FROM t'"), "a.db");
+}
+
+#[test]
+fn if_stale_restore_lets_the_operator_choose_if_both_sides_have_commits() {
+    for (side, rows) in [("archive", "a.db,newer,later"), ("file", "a.db,unarchived,later")] {
+        let desk = stale_volume();
+        let line = format!("{WATCH} --if-stale restore -- {}", insert("later"));
+        let refusal = desk.expect(&line, 11, "the command was not started");
+        desk.expect(after(&refusal, "To compare them: "), 0, "unarchived");
+        let choice = after(&refusal, &format!("with the {side}: "));
+        if side == "archive" {
+            desk.expect(
+                &format!("{choice}; sqlite3 data/*.rq-stale 'SELECT v FROM t'"),
+                0,
+                "unarchived",
+            );
+        } else {
+            desk.ok(&format!("{choice} --yes"));
+        }
+        desk.ok(&line);
+        assert_eq!(archived(&desk, "a.db"), rows);
+    }
+}
+
+#[test]
+fn if_stale_restore_keeps_a_file_whose_archived_commits_were_superseded() {
+    let desk = Desk::new();
+    create(&desk, &["a.db"]);
+    desk.ok(&format!(
+        "{WATCH} --once; cp -a data job; cp -a data common; {WATCH} -- {}",
+        insert("order")
+    ));
+    desk.ok(&format!("mv data serving; mv job data; {WATCH} -- {}", insert("migration")));
+    let line = format!("{WATCH} --if-stale restore -- true");
+    desk.expect(&format!("rm -r data; mv serving data; {line}"), 11, "may also have commits");
+    desk.expect(&format!("rm -r data; mv common data; {line}"), 0, "was renamed");
 }
 
 #[test]

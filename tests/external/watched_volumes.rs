@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{Suite, desk::Desk, full_disk::Disk};
+use crate::{Suite, desk::Desk, full_disk::Disk, releases::FORMAT_8};
 
 const WATCH: &str = "rqctl archive watch data vault --interval 50ms";
 const AS_USER: &str = "setpriv --reuid 1234 --regid 1234 --clear-groups";
@@ -17,6 +17,12 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "watched_volumes::another_user", need, run: another_user },
         Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
         Suite { name: "watched_volumes::without_leases", need, run: without_leases },
+        Suite { name: "watched_volumes::a_member_of_the_group", need, run: group_member },
+        Suite {
+            name: "upgrade::format_8::a_volume_that_is_behind_is_restored",
+            need: || FORMAT_8.rqctl().map(drop),
+            run: old_volume,
+        },
     ]
 }
 
@@ -57,6 +63,38 @@ fn another_user() {
     }
 }
 
+fn group_member() {
+    let desk = Desk::new();
+    desk.ok(&format!(
+        "chmod 777 .; cp bin/rqctl .; mkdir -m 775 data; mkdir -m 777 vault; sqlite3 data/a.db {CREATE}; chmod 664 data/a.db; chown -R 1234:1234 data"
+    ));
+    let member = "setpriv --reuid 1235 --regid 1235 --groups 1234 ./rqctl archive watch --once";
+    for watch in [member, "setpriv --bounding-set -chown rqctl archive watch --once"] {
+        for arguments in [
+            "data vault",
+            "data/a.db vault",
+            "data vault --enable-wal",
+            "data vault --if-stale fail",
+        ] {
+            desk.expect(&format!("{watch} {arguments}"), 11, "read-only");
+            assert_eq!(desk.ok("ls -A data"), "a.db");
+        }
+    }
+    desk.ok(&format!(
+        "chmod g+s data; {member} data vault; {AS_USER} {SQLITE} data/a.db 'UPDATE t SET v = 2'"
+    ));
+    desk.expect(&format!("rm data/*; {member} data vault --restore"), 11, "was not restored");
+}
+
+fn old_volume() {
+    let desk = Desk::new();
+    let old = format!("{} archive watch data vault --", FORMAT_8.rqctl().unwrap().display());
+    let update = format!("{old} {SQLITE} data/a.db 'UPDATE t SET v = v + 1'");
+    desk.ok(&format!("mkdir data; sqlite3 data/a.db {CREATE}; {update}; mv data first; {update}; {update}; rm -r data; mv first data"));
+    desk.ok(&format!("{WATCH} --if-stale restore -- true"));
+    assert_eq!(desk.ok("sqlite3 data/a.db 'SELECT v FROM t'"), "4");
+}
+
 fn one_off_container() {
     let desk = Desk::new();
     let script = format!(
@@ -78,7 +116,7 @@ fn without_leases() {
     let desk = Desk::new();
     let watch = format!("setpriv --bounding-set -lease,-setuid {WATCH}");
     desk.ok(&format!(
-        "mkdir data; sqlite3 data/a.db {CREATE}; chown 1234 data/a.db; cp -a data old"
+        "mkdir data; sqlite3 data/a.db {CREATE}; chown 1234 data/a.db; {watch} --once; cp -a data old"
     ));
     let script = "UPDATE t SET v = 2;\n\
         .shell until grep -qs '\"time\"' vault/a.db/rq/proof.json; do sleep 0.1; done\n\

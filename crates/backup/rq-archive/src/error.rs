@@ -61,6 +61,16 @@ pub enum Error {
         "the file is less than a quarter of its last archived size. If it was lost and recreated, restore it first with rqctl restore run --to. If the new size is intended, run rqctl archive release"
     )]
     Shrunk,
+    /// Opening a plain file could create a WAL that its application cannot write.
+    #[error(
+        "the database belongs to user {user} and group {group}, and this process could create -wal and -shm files that make it read-only for them. Run the watcher with that user and group, or as root with CAP_CHOWN"
+    )]
+    OtherOwner {
+        /// The ID of the database's owner.
+        user: u32,
+        /// The ID of the database's group.
+        group: u32,
+    },
     /// Another process writes the archive now.
     #[error(
         "another process has taken the archive over; if it is no longer running, run rqctl archive release"
@@ -84,7 +94,14 @@ impl Error {
 
     /// Whether the archive refuses a plain file until the operator acts.
     pub(crate) fn needs_operator(&self) -> bool {
-        matches!(self, Self::Foreign(_) | Self::Shrunk | Self::Unencrypted | Self::Format(_))
+        matches!(
+            self,
+            Self::Foreign(_)
+                | Self::Shrunk
+                | Self::OtherOwner { .. }
+                | Self::Unencrypted
+                | Self::Format(_)
+        )
     }
 
     pub(crate) fn damaged(name: &str, reason: impl Into<String>) -> Self {

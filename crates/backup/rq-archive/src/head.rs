@@ -4,7 +4,9 @@ use jiff::Timestamp;
 use rq_blob::Version;
 use serde::{Deserialize, Serialize};
 
-use crate::{Archive, Error, File, archive::Layout, provenance::Author, timeline::Fork};
+use crate::{
+    Archive, Error, File, archive::Layout, lineage::Lineage, provenance::Author, timeline::Fork,
+};
 
 pub(crate) const HEAD: &str = "rq/head.json";
 /// The format of an unencrypted archive.
@@ -65,6 +67,9 @@ pub struct Head {
     /// For a plain file: the author of the newest point up to `base`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) former_author: Option<Author>,
+    /// For a plain file: how the archive has passed between its copies.
+    #[serde(default, skip_serializing_if = "Lineage::is_empty")]
+    pub(crate) lineage: Lineage,
 }
 
 /// A period in which the database may have changed but no restore point was written. The point at its end includes those changes.
@@ -118,6 +123,7 @@ impl Head {
             gaps: Vec::new(),
             author: None,
             former_author: None,
+            lineage: Lineage::default(),
         }
     }
 

@@ -43,6 +43,7 @@ mod download;
 mod error;
 mod follow;
 mod head;
+mod lineage;
 mod ltx;
 mod newest;
 mod provenance;

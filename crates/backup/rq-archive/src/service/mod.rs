@@ -14,6 +14,7 @@ mod maintenance;
 pub(crate) mod plain;
 pub(crate) mod proof;
 mod record;
+mod sharing;
 mod signal;
 mod spool;
 pub(crate) mod status;

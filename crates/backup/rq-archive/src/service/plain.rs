@@ -16,7 +16,7 @@ use std::{
 use rq_sqlite::{FileReplacement, TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
-use super::{Database, Leadership, Moments, POLL_INTERVAL, signal::Signal};
+use super::{Database, Leadership, Moments, POLL_INTERVAL, sharing::check_sharing, signal::Signal};
 use crate::{Error, FileCopy};
 
 /// The most free space that is left to the other program.
@@ -71,6 +71,7 @@ impl PlainFile {
     /// The file is missing, is not a database, or is not in WAL mode.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, Error> {
         let path = path.canonicalize().map_err(Error::file(path))?;
+        check_sharing(&path)?;
         WatchedDatabase::open(&path, scratch)?;
         Ok(Self::new(path, scratch, || {}))
     }
@@ -108,6 +109,7 @@ impl PlainFile {
     }
 
     pub(super) fn open_current_file(&self) -> Result<WatchedDatabase, Error> {
+        check_sharing(&self.path)?;
         let mut replacement = lock(&self.history.replacement);
         let watched = match *replacement {
             Some(found) => WatchedDatabase::open_after(found, &self.path, &self.scratch)?,

@@ -211,7 +211,7 @@ pub struct ArchiveWatch {
 pub enum StaleAction {
     /// Keep the database, and print the command that restores the newer data
     Warn,
-    /// Set the database aside, and restore it; implies --restore
+    /// If the database is only behind, set it aside and restore it; otherwise exit with code 11. Implies --restore
     Restore,
     /// Exit with code 11
     Fail,

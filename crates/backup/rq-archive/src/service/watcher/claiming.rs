@@ -19,10 +19,12 @@ use super::{
 };
 use crate::{
     Error, FileCopy, Head, Leadership,
+    head::HEAD,
     provenance::{ancestor_of, record_ancestor},
     service::{
         claim::{Claim, ClaimAttempt, claim},
         record::Recorder,
+        sharing::check_sharing,
         upload::Retries,
     },
 };
@@ -70,7 +72,7 @@ impl WatchedFile {
         }
         let claimed_before = lock(&self.schedule).claimed_before;
         let attempt = if claimed_before { ClaimAttempt::Resumed } else { ClaimAttempt::First };
-        let claim = claim(&self.shared, &Leadership { term: None }, attempt)?;
+        let mut claim = claim(&self.shared, &Leadership { term: None }, attempt)?;
         lock(&self.schedule).claimed_before = true;
         // Another watcher may have added a point since the comparison.
         let (tip, author) = (&claim.tip, claim.head.former_author);
@@ -83,7 +85,29 @@ impl WatchedFile {
                 return Ok(());
             }
         }
+        if let Some(comparison) = &comparison {
+            self.record_takeover(&mut claim, comparison)?;
+        }
         self.begin_session(claim, comparison)
+    }
+
+    /// Records in the head how this file relates to the last point of another copy.
+    fn record_takeover(&self, claim: &mut Claim, comparison: &Comparison) -> Result<(), Error> {
+        let Comparison { file, point, .. } = comparison;
+        let is_own = point.author.is_some_and(|author| {
+            author.process == self.shared.started || file.copy.continues(&author.file)
+        });
+        if is_own {
+            return Ok(());
+        }
+        let lineage = &mut claim.head.lineage;
+        lineage.record_handover(point.txid, point.checksum);
+        if file.is_stale(point) && self.initial_checksum != Some(point.checksum) {
+            lineage.record_divergence(point.txid, self.initial_checksum.or(file.ancestor));
+            // The record must be stored before the first point that lacks the other copy's commits.
+            claim.version = self.shared.archive.swap(HEAD, Some(&claim.version), &claim.head)?;
+        }
+        Ok(())
     }
 
     /// Keeps an unchanged file on standby without a request, so that it can end during an outage.
@@ -112,6 +136,7 @@ impl WatchedFile {
     fn prepare(&self) -> Result<(), Error> {
         let (shared, resources) = (&self.shared, &self.resources);
         if resources.options.enables_wal {
+            check_sharing(&self.plain.path)?;
             WatchedDatabase::enable_wal(&self.plain.path, &shared.settings.scratch)?;
         }
         // A file that cannot be archived gets no archive.

@@ -72,6 +72,8 @@ pub(super) struct WatchedFile {
     pub(super) plain: Arc<PlainFile>,
     /// The attributes with which the file was found.
     pub(super) found: FileCopy,
+    /// The checksum of the file before its application started, if that is known.
+    pub(super) initial_checksum: Option<u64>,
     pub(super) shared: Arc<ServiceState>,
     pub(super) resources: Arc<Resources>,
     pub(super) source: Mutex<Source>,
@@ -152,6 +154,7 @@ impl WatchedFile {
             Self {
                 plain,
                 found,
+                initial_checksum: origin.checksum,
                 shared,
                 resources: Arc::clone(resources),
                 source: Source::new(origin.bytes).into(),

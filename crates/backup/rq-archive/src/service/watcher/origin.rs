@@ -9,7 +9,7 @@ use super::life::{Baseline, FileFacts, PointFacts};
 use crate::{
     Archive, At, Error, FileCopy, Head, Point,
     provenance::{ancestor_of, record_ancestor, wal_metadata},
-    service::plain::owner_of,
+    service::{plain::owner_of, sharing::check_sharing},
 };
 
 /// What was known about a file before its application started.
@@ -19,6 +19,8 @@ pub struct FileOrigin {
     pub stale: Option<Supersession>,
     pub(super) baseline: Option<Baseline>,
     pub(super) bytes: u64,
+    /// The checksum of the file, if it was read or restored.
+    pub(super) checksum: Option<u64>,
 }
 
 /// The newest restore point of an archive, which a file with other data is about to supersede.
@@ -42,7 +44,12 @@ impl FileOrigin {
     /// The origin of a file that has just been restored.
     pub fn restored(point: &Point) -> Self {
         let baseline = Baseline { point: point.checksum, unchanged: Some(point.checksum) };
-        Self { stale: None, baseline: Some(baseline), bytes: point.database_bytes }
+        Self {
+            stale: None,
+            baseline: Some(baseline),
+            bytes: point.database_bytes,
+            checksum: Some(point.checksum),
+        }
     }
 
     /// Compares a file that this process has not opened with its archive. The pages are read only
@@ -52,6 +59,7 @@ impl FileOrigin {
     /// The file or the archive cannot be read.
     pub fn examine(archive: &Archive, path: &Path, scratch: &Path) -> Result<Self, Error> {
         let copy = FileCopy::of(path).map_err(Error::file(path))?;
+        check_sharing(path)?;
         let bytes = match wal_metadata(path) {
             Some(_) => WatchedDatabase::bytes_of(path, scratch)?,
             None => path.metadata().map_err(Error::file(path))?.len(),
@@ -68,8 +76,21 @@ impl FileOrigin {
             }
             origin.stale = file.is_stale(&point).then(|| Supersession::of(archive, &point));
             origin.baseline = Some(Baseline::at_start(&file, &point));
+            origin.checksum = checksum;
         }
         Ok(origin)
+    }
+
+    /// Whether the newest point is proven to have all commits of the examined, stale file.
+    ///
+    /// # Errors
+    /// The file or the archive cannot be read.
+    pub fn is_behind(&self, archive: &Archive, path: &Path) -> Result<bool, Error> {
+        let Some((head, checksum)) = binding_head(archive, path)?.zip(self.checksum) else {
+            return Ok(false);
+        };
+        let modified = FileCopy::of(path).map_err(Error::file(path))?.modified;
+        head.lineage.is_behind(archive, checksum, modified, ancestor_of(path) == Some(checksum))
     }
 }
 

@@ -112,10 +112,13 @@ async fn prepare(
 ) -> Result<Watcher, Failure> {
     let mut origins = BTreeMap::new();
     if !args.command.is_empty() || args.if_stale != StaleAction::Warn {
-        origins = stale::check(archive, options, args.if_stale).await?;
+        origins = stale::check(archive, options, args.if_stale, context.global.identity.as_deref())
+            .await?;
     }
     if args.restores() {
-        origins.extend(restore::restore_missing(context, archive, options).await?);
+        origins.extend(
+            restore::restore_missing(context, archive, options, !args.command.is_empty()).await?,
+        );
     }
     let (archive, options) = (archive.clone(), options.clone());
     let creating = in_thread(move |_| Watcher::new(archive, options, origins));

@@ -32,6 +32,7 @@ pub(super) async fn restore_missing(
     context: &Context,
     archive: &Archive,
     options: &WatchOptions,
+    runs_application: bool,
 ) -> Result<BTreeMap<String, FileOrigin>, Failure> {
     let mut origins = BTreeMap::new();
     let mut tree = ArchiveTree::list(archive.clone()).await?;
@@ -60,6 +61,9 @@ pub(super) async fn restore_missing(
         tree.names = without_deleted(&tree, options).await?;
     }
     for path in tree.names.iter().map(|name| options.path_of(name)) {
+        if !runs_application {
+            require_own_directory(&path)?;
+        }
         set_journals_aside(&path).map_err(|error| catalog::unreadable(path.display(), &error))?;
     }
     let action = RestoreAction::WriteForApplication(options.path.clone());
@@ -70,6 +74,21 @@ pub(super) async fn restore_missing(
         origins.insert(name, FileOrigin::restored(&point));
     }
     Ok(origins)
+}
+
+/// Refuses to restore into the directory of another user, who could not write the restored file.
+fn require_own_directory(database: &Path) -> Result<(), Failure> {
+    let user = rustix::process::geteuid();
+    let directory = database.ancestors().skip(1).find_map(|directory| directory.metadata().ok());
+    let owner = directory.map_or(0, |directory| directory.uid());
+    if user.is_root() || owner == 0 || owner == user.as_raw() {
+        return Ok(());
+    }
+    let message = format!(
+        "{} was not restored: its directory belongs to user {owner}, who may be unable to write a file of this user. Run the watcher as that user, or as root",
+        database.display()
+    );
+    Err(Failure::new(Exit::Refused, message))
 }
 
 /// An archive of Litestream or of an earlier release does not record the owner of its file.

@@ -27,9 +27,14 @@ pub(super) async fn check(
     archive: &Archive,
     options: &WatchOptions,
     action: StaleAction,
+    identity: Option<&Path>,
 ) -> Result<BTreeMap<String, FileOrigin>, Failure> {
     let mut origins =
         unless_stopped(examine(archive, options, action), "nothing was changed").await?;
+    if action != StaleAction::Warn {
+        unless_stopped(require_behind(archive, options, &origins, identity), "nothing was changed")
+            .await?;
+    }
     let stale = origins
         .iter()
         .filter_map(|(name, origin)| Some((options.path_of(name), origin.stale.clone()?)));
@@ -102,6 +107,58 @@ async fn examine(
     tree.map(examine).await.into_iter().filter_map(Result::transpose).collect()
 }
 
+/// Fails unless the archives are proven to have all commits of the stale databases.
+async fn require_behind(
+    archive: &Archive,
+    options: &WatchOptions,
+    origins: &BTreeMap<String, FileOrigin>,
+    identity: Option<&Path>,
+) -> Result<(), Failure> {
+    let tree = ArchiveTree { root: archive.clone(), names: origins.keys().cloned().collect() };
+    let (options, origins) = (options.clone(), origins.clone());
+    let find_divergence = move |name: &str, archive: &Archive| {
+        let (origin, path) = (&origins[name], options.path_of(name));
+        match &origin.stale {
+            Some(point) if !origin.is_behind(archive, &path)? => Ok(Some((path, point.clone()))),
+            _ => Ok(None),
+        }
+    };
+    let mut refusals = Vec::new();
+    for found in tree.map(find_divergence).await {
+        refusals.extend(found?.map(|(path, point)| divergence(&path, &point, identity)));
+    }
+    if refusals.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Refused, refusals.join("\n"))) }
+}
+
+/// Explains how to compare a file with its archive, and how to keep either.
+fn divergence(path: &Path, point: &Supersession, identity: Option<&Path>) -> String {
+    let (file, aside) = (path.display().to_string(), aside_name(path).display().to_string());
+    let mut compare = vec!["rqctl", "diff", &point.url, &file, "--rows"];
+    if let Some(identity) = identity.and_then(Path::to_str) {
+        compare.extend(["--identity", identity]);
+    }
+    let mut moves = vec![command_line(&["mv", &file, &aside])];
+    let wal = format!("{file}-wal");
+    if fs::metadata(&wal).is_ok_and(|wal| wal.len() > 0) {
+        moves.push(command_line(&["mv", &wal, &format!("{aside}-wal")]));
+    }
+    format!(
+        "{}. The file may also have commits that tx{} lacks. Choose one side, and start again\n  \
+         To compare them: {}\n  \
+         To continue with the archive: {}\n  \
+         To continue with the file: {}",
+        describe(path, point),
+        point.txid,
+        command_line(&compare),
+        moves.join(" && "),
+        command_line(&["rqctl", "archive", "release", &point.url])
+    )
+}
+
+fn aside_name(database: &Path) -> PathBuf {
+    unused_name(database, |time| format!("{time}.rq-stale"))
+}
+
 fn describe(path: &Path, point: &Supersession) -> String {
     format!(
         "{} is stale: it may lack commits of tx{}, which was archived from another copy at {}",
@@ -134,7 +191,7 @@ fn require_unused(path: &Path, point: &Supersession) -> Result<(), Failure> {
 
 /// Renames a database and its journals. After a crash in between, the restore moves the journals.
 fn set_aside(database: &Path) -> io::Result<PathBuf> {
-    let aside = unused_name(database, |time| format!("{time}.rq-stale"));
+    let aside = aside_name(database);
     for suffix in ["", "-wal", "-shm", "-journal"] {
         let (mut from, mut to) = (database.as_os_str().to_owned(), aside.as_os_str().to_owned());
         from.push(suffix);

@@ -97,6 +97,9 @@ fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Fa
     match PlainFile::open(path, scratch) {
         Ok(_) => Ok(()),
         Err(rq_archive::Error::NotInWalMode(_)) if args.enable_wal => Ok(()),
+        Err(error @ rq_archive::Error::OtherOwner { .. }) => {
+            Err(Failure::new(Exit::Refused, format!("{}: {error}", args.path.display())))
+        }
         Err(error) => Err(Failure::new(Exit::Invalid, format!("{}: {error}", args.path.display()))),
     }
 }
