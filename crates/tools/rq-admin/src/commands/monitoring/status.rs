@@ -136,7 +136,8 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
     let mounts = mounts::list(cluster);
     text.extend((!mounts.is_empty()).then(|| mount_table(&mounts)));
     let archive = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.archive.as_ref());
-    text.extend(archive.map(archive_line));
+    let has_responded = cluster.leader().is_some_and(writes_archive);
+    text.extend(archive.map(|archive| archive_line(archive, has_responded)));
     let follows = cluster.leader().and_then(|leader| leader.state.as_ref().ok()?.follows.as_ref());
     text.extend(follows.map(|(url, txid)| {
         format!("\nThis node serves tx{txid} of the archive {url} read-only; the table above shows its own, empty database\n")
@@ -229,11 +230,22 @@ fn has_priorities(cluster: &Cluster) -> bool {
     cluster.members.iter().any(|member| priority(member) > Some(0))
 }
 
-fn archive_line(archive: &ArchiveState) -> String {
+/// Whether a member has claimed the archive, which takes a response from the store.
+fn writes_archive(member: &Member) -> bool {
+    member.state.as_ref().is_ok_and(|state| state.document["archive"]["writing"] == true)
+}
+
+fn archive_line(archive: &ArchiveState, has_responded: bool) -> String {
     // Ignore a short lag, which is normal under load.
     let behind =
         archive.behind_since.filter(|since| Timestamp::now().duration_since(*since).as_secs() >= 2);
-    let current = if archive.is_failing { "failing" } else { "up to date" };
+    let current = if archive.is_failing {
+        "failing"
+    } else if has_responded {
+        "up to date"
+    } else {
+        "waiting for the store"
+    };
     let state = behind.map_or(current.to_owned(), |since| format!("fell behind {}", age(since)));
     let proved = archive
         .proved
