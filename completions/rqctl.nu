@@ -3271,7 +3271,7 @@ module completions {
     --file-mode: string       # Permissions of a local backup and its manifest, in octal, like 640 [default: 600]
     --limit-rate: string      # Store at most this much per second on average, like 10MB
     --node: string@"nu-complete rqctl node"            # Back up this node's data, which may be out of date [default: the leader's]
-    --force                   # Overwrite an existing file. For a directory: accept an empty database, or a new cluster as the successor of the previous one
+    --force                   # Overwrite an existing file; another cluster's or a more advanced backup is kept under another name. For a directory: accept an empty database, or a new cluster as the successor of the previous one
     --no-check                # Skip SQLite's integrity check, the slowest step; the size and checksum are still checked
     --max-age: string         # Do nothing if a backup with the same --tables, exclusions and --encrypt-to is newer than this
     --retries: string         # Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes
@@ -3279,8 +3279,8 @@ module completions {
     --lock-wait: string       # Wait this long for the lock, like flock -w
     --metrics: path           # Write the result to this file as Prometheus metrics
     --jitter: string          # First sleep for a random time up to this, so that machines with the same crontab do not start together
-    --on-success: string      # Shell command to run once a new or recent backup exists, with its path in `RQ_BACKUP`; exits with code 3 if it fails
-    --on-failure: string      # Shell command to run if all attempts fail, with the reason in `RQ_ERROR` and `RQ_EXIT_CODE`
+    --on-success: string      # Shell command to run after a success; exits with code 3 if it fails
+    --on-failure: string      # Shell command to run after a failure, with the reason in `RQ_ERROR` and `RQ_EXIT_CODE`
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3421,6 +3421,7 @@ module completions {
   export extern "rqctl backup verify" [
     --sample: string          # Verify this many randomly chosen backups of a directory instead of the newest
     --all                     # Verify every backup of a directory, and report those that are missing
+    --fail-older-than: string # Exit with code 8 if the backup, or a directory's newest, is older than this, like 26h
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
@@ -3614,6 +3615,7 @@ module completions {
   export extern "rqctl backup drill" [
     --at: string              # Use the newest backup or restore point at or before this time, as for `restore run`
     --check: path             # File of queries that must each return one true value, like SELECT count(*) > 1000 FROM users;
+    --fail-older-than: string # Exit with code 8 if the backup or restore point is older than this, like 26h
     --extensions-path: path   # SQLite extensions for the temporary node, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL

@@ -45,7 +45,7 @@ fn backups_in_a_bucket_can_be_managed() {
     let copies = json(&["backup", "list", folder]);
     let path = |at: usize| copies[at]["path"].as_str().unwrap().to_owned();
     let first = server.object(path(0).strip_prefix("s3://backups/").unwrap());
-    fs::copy(&first, other).unwrap();
+    fs::copy(&first, &other).unwrap();
     let copies = json(&["backup", "list", "s3://backups/daily"]);
     assert_eq!(copies.as_array().unwrap().len(), 3, "{copies}");
     for copy in copies.as_array().unwrap() {
@@ -70,6 +70,8 @@ fn backups_in_a_bucket_can_be_managed() {
     node.execute(r#"["DELETE FROM t", "CREATE TABLE u(a)", "CREATE VIEW v AS SELECT 1"]"#);
     let (_, plan) = run(&["restore", "plan", folder]);
     assert!(plan.lines().any(|line| line.split_whitespace().eq(["view", "v", "gone"])), "{plan}");
+    assert!(plan.contains("was chosen over s3://backups/daily/other.sqlite"), "{plan}");
+    fs::remove_file(other).unwrap();
     let plan = json(&["restore", "plan", folder]);
     assert_eq!(plan["differing"][1]["in_cluster"], "CREATE VIEW v AS SELECT 1");
     let tables = &plan["tables"];

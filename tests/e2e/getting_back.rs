@@ -229,7 +229,7 @@ fn the_parameters_of_a_url_apply_to_every_file_below_it() {
     let announcement = ("PUT", ".manifest", Fault::Passes);
     server.plan(&[announcement, ("PUT", "db.gz", Fault::Says(403, "AccessDenied"))]);
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");
-    assert_eq!(manifest().lines().next(), before.lines().next());
+    assert_eq!(manifest().split("matches its").next(), before.split("matches its").next());
     let denied = Fault::Says(403, "AccessDenied");
     server.plan(&[("HEAD", "db.gz", denied), ("PUT", "db.gz", denied)]);
     home.assert_fails(&format!("rqctl backup create {file} --force"), 4, "");

@@ -130,6 +130,15 @@ mod heartbeats;
 /// Partial and pinned backups, and their permissions.
 mod backup_options;
 
+/// Which backup the commands choose and keep.
+mod backup_choice;
+
+/// What scheduled jobs report.
+mod backup_jobs;
+
+/// A random search for wrong prunes and restores.
+mod backup_search;
+
 /// The demo, configuration files, and a cluster from `rqctl init`.
 mod setup;
 

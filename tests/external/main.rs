@@ -39,10 +39,16 @@ mod rclone;
 /// `archive watch` as root, on the volumes of containers.
 mod watched_volumes;
 
+mod cron_backups;
+
 /// A working directory for command lines.
 #[path = "../e2e/desk.rs"]
 #[expect(dead_code, reason = "the other tier uses more of it")]
 mod desk;
+
+#[path = "../e2e/backup_search.rs"]
+#[expect(dead_code, reason = "the other tier uses more of it")]
+mod backup_search;
 
 /// Programs that read the file beside their node.
 mod local_reads;
@@ -139,6 +145,7 @@ fn main() -> ExitCode {
         minio::suites(),
         file_servers::suites(),
         rclone::suites(),
+        cron_backups::suites(),
         watched_volumes::suites(),
         litestream::suites(),
         chinook::suites(),

@@ -35,12 +35,14 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
             let reader = reader(named.rqd.as_deref());
             let looks = directories.iter().map(|path| DataDirectory::read_from(path, &reader));
             let directories = looks.collect::<Result<Vec<_>, _>>()?;
-            if let Ok(best) = best(&directories)
-                && let Err(failure) = compare_with_stores(context, best, backups.as_deref()).await
-            {
-                warn(&ReferenceBackup::not_compared(&failure).what);
+            let mut compared_backup = None;
+            if let Ok(best) = best(&directories) {
+                match compare_with_stores(context, best, backups.as_deref()).await {
+                    Ok(advice) => compared_backup = advice.compared_backup,
+                    Err(failure) => warn(&ReferenceBackup::not_compared(&failure).what),
+                }
             }
-            inspect(context, &directories)
+            inspect(context, &directories, compared_backup.as_deref())
         }
         Recover::Run { data_dir, raft_addr, copy_to, no_copy, backups, reader: named } => {
             let directory = DataDirectory::read_from(data_dir, &reader(named.rqd.as_deref()))?;
@@ -67,6 +69,8 @@ pub(super) async fn run(context: &Context, command: &Recover) -> Result<(), Fail
 struct RestoreAdvice {
     archive: Option<String>,
     backup: Option<String>,
+    /// The backup with which the directory was compared.
+    compared_backup: Option<String>,
 }
 
 /// Says how a directory compares with its archive and its backups. Fails only if `backups` is unusable.
@@ -94,6 +98,7 @@ async fn compare_with_stores(
     }
     if let Some(backup) = ReferenceBackup::find(context, backups).await? {
         let finding = backup.compare(&history, "this node");
+        advice.compared_backup = Some(backup.path);
         if finding.advice.is_empty() {
             context.say(&finding.what);
         } else {
@@ -104,7 +109,11 @@ async fn compare_with_stores(
     Ok(advice)
 }
 
-fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failure> {
+fn inspect(
+    context: &Context,
+    directories: &[DataDirectory],
+    compared_backup: Option<&str>,
+) -> Result<(), Failure> {
     let best = best(directories);
     let is_best =
         |directory: &DataDirectory| best.as_ref().is_ok_and(|best| std::ptr::eq(*best, directory));
@@ -154,6 +163,7 @@ fn inspect(context: &Context, directories: &[DataDirectory]) -> Result<(), Failu
     let data = directories.iter().map(|directory| {
         let mut data = directory.data();
         data["best"] = json!(is_best(directory));
+        data["compared_backup"] = json!(compared_backup.filter(|_| is_best(directory)));
         data["recovery_pending"] = json!(directory.pending_recovery().is_some());
         data
     });

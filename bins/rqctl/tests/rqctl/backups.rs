@@ -245,7 +245,7 @@ fn a_directory_means_its_newest_backup_from_any_tool() {
     let file = sqlite("CREATE TABLE t(a);");
     put(&home, "old.sqlite", "2026-01-01T00:00:00Z");
     // Automatic backups have no manifest. Partial backups and SQL scripts are never chosen.
-    fs::write(home.path().join("node.sqlite"), &file).unwrap();
+    fs::write(home.path().join("20260102000000_db"), &file).unwrap();
     fs::write(home.path().join("script.sql"), "CREATE TABLE other(a);").unwrap();
     put(&home, "some.sqlite", "2999-01-01T00:00:00Z");
     let manifest = home.path().join("some.sqlite.manifest.json");
@@ -254,14 +254,14 @@ fn a_directory_means_its_newest_backup_from_any_tool() {
     let server = server(&file);
     let words = ["restore", "run", "./", "--dry-run", "--host", &server.address];
     let plan = run(&home, &words);
-    assert!(plan.stdout.contains("./node.sqlite from 20"), "{plan:?}");
-    assert!(plan.stdout.contains(" s old ("), "{plan:?}");
+    assert!(plan.stdout.contains("./20260102000000_db from 20"), "{plan:?}");
+    assert!(plan.stdout.contains(" days old ("), "{plan:?}");
     // A truncated backup is reported, not skipped.
-    put(&home, "cut.sqlite", "2999-01-01T00:00:00Z");
+    put(&home, "cut.sqlite", "2026-01-03T00:00:00Z");
     fs::write(home.path().join("cut.sqlite"), "co").unwrap();
     for words in [&words[..], &["backup", "verify", "./"], &["backup", "drill", "./"]] {
         let ended = run(&home, words);
-        let names_both = ["cut.sqlite, is damaged", "previous backup is ./node.sqlite"]
+        let names_both = ["cut.sqlite, is damaged", "previous backup is ./20260102000000_db"]
             .map(|it| ended.stderr.contains(it));
         assert_eq!((ended.code, names_both), (Some(8), [true; 2]), "{ended:?}");
     }

@@ -98,7 +98,7 @@ fn backups_of_a_new_cluster_are_chosen_only_after_it_is_accepted() {
         let output = expect(&home, &new, line, 11);
         assert!(output.contains("earlier: ./1.sqlite") && output.contains("--force"), "{output}");
     }
-    expect(&home, &new, "backup prune ./ --keep-last 0 --yes", 0);
+    expect(&home, &new, "backup prune ./ --keep-last 1 --yes", 0);
     expect(&home, &new, "backup verify 1.sqlite", 0);
 
     expect(&home, &new, "backup create ./ --force", 0);

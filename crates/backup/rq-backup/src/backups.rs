@@ -278,7 +278,7 @@ impl<D: Database> Backups<D> {
         };
         self.record_success(index, began, &digest, verified);
         if let Some(keep) = self.config.keep {
-            self.prune(keep, stop).await?;
+            self.prune(keep, &name, stop).await?;
         }
         Ok(())
     }
@@ -419,8 +419,9 @@ impl<D: Database> Backups<D> {
         state.last = LastBackup { index, made: Some(made), took: began.elapsed().into(), verified };
     }
 
-    /// Deletes backups that no rule keeps, but never the newest. A failure does no harm: the next call deletes more.
-    async fn prune(&self, keep: Keep, stop: &mut Stop) -> Result<(), Error> {
+    /// Deletes backups that no rule keeps, but never the one just `stored`, which a slow clock may have dated before
+    /// others. A failure does no harm: the next call deletes more.
+    async fn prune(&self, keep: Keep, stored: &str, stop: &mut Stop) -> Result<(), Error> {
         let store = &self.config.store;
         let pruned = unless_stopped(stop, async {
             let files = store.names().await?;
@@ -437,7 +438,7 @@ impl<D: Database> Backups<D> {
             for (name, reasons) in
                 names.into_iter().zip(keep.reasons(&backups, self.database.now()))
             {
-                if reasons.is_empty() && !pinned.contains(&name.as_str()) {
+                if reasons.is_empty() && name != stored && !pinned.contains(&name.as_str()) {
                     store.blob(name)?.delete().await?;
                 }
             }

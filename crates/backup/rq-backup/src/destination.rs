@@ -3,6 +3,7 @@
 //! An object carries that record as user metadata. In a local or remote directory, `METADATA.json` describes the last backup.
 
 use std::{
+    collections::HashSet,
     fmt,
     fs::DirBuilder,
     os::unix::fs::DirBuilderExt as _,
@@ -20,6 +21,7 @@ use crate::{
     content::Chunks,
     error::{ConfigError, Error},
     name,
+    order::{BackupFacts, BackupStamp, MANIFEST_SUFFIX, order},
     stop::{Stop, unless_stopped},
 };
 
@@ -63,6 +65,32 @@ struct MetadataFile {
     name: PathBuf,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster: Option<String>,
+}
+
+/// The keys of a manifest that affect the order. Only backups made by `rqctl` have a manifest.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ManifestFacts {
+    time: String,
+    cluster: Option<String>,
+    applied_index: Option<u64>,
+    confirmed: Option<bool>,
+    follows: Vec<BackupStamp>,
+}
+
+impl ManifestFacts {
+    fn facts<'a>(&'a self, name: &'a str) -> BackupFacts<'a> {
+        let time = self.time.parse().ok().or_else(|| name::time(name));
+        BackupFacts {
+            name,
+            time: time.unwrap_or_default(),
+            is_undated: time.is_none(),
+            cluster: self.cluster.as_deref(),
+            index: self.applied_index,
+            is_confirmed: self.confirmed == Some(true),
+            follows: &self.follows,
+        }
+    }
 }
 
 /// Called just before a backup becomes visible. An error aborts the upload.
@@ -227,28 +255,40 @@ impl Destination {
         None
     }
 
-    /// The backups that have a time in their name, oldest first.
+    /// The backups that have a time in their name, with the most advanced last.
     pub(crate) async fn stamped(&self) -> Result<Vec<String>, Error> {
-        let mut names = self.names().await?;
-        names.retain(|found| name::is_stamped(found, &self.name));
-        names.sort_unstable();
-        Ok(names)
+        let names: HashSet<_> = self.names().await?.into_iter().collect();
+        let mut backups = Vec::new();
+        for name in names.iter().filter(|found| name::is_stamped(found, &self.name)) {
+            let manifest_name = format!("{name}{MANIFEST_SUFFIX}");
+            let mut manifest = ManifestFacts::default();
+            if names.contains(&manifest_name)
+                && let Some(version) = self.blob(&manifest_name)?.get().await?
+            {
+                // As in `rqctl`, a damaged manifest counts as missing.
+                manifest = serde_json::from_slice(&version.content).unwrap_or_default();
+            }
+            backups.push((name, manifest));
+        }
+        let facts: Vec<_> = backups.iter().map(|(name, manifest)| manifest.facts(name)).collect();
+        let mut placed: Vec<_> = order(&facts, Timestamp::now()).into_iter().zip(facts).collect();
+        placed.sort_by_key(|(place, _)| place.rank);
+        Ok(placed.into_iter().map(|(_, backup)| backup.name.to_owned()).collect())
     }
 
-    /// The newest backup that has a time in its name. One that is dated in the future is chosen only if there is no other.
+    /// The most advanced backup that has a time in its name.
     pub(crate) async fn newest(&self) -> Result<Option<String>, Error> {
         let now = Timestamp::now();
         let is_future =
-            |name: &String| name::time(name).is_some_and(|time| crate::is_in_future(time, now));
-        let (mut future, mut past): (Vec<_>, Vec<_>) =
-            self.stamped().await?.into_iter().partition(is_future);
-        if let Some(name) = future.last() {
+            |name: &&String| name::time(name).is_some_and(|time| crate::is_in_future(time, now));
+        let mut names = self.stamped().await?;
+        if let Some(name) = names.iter().rfind(is_future) {
             tracing::warn!(
                 component = "uploader",
                 "the backup {name} is dated in the future: check the clocks, then rename or delete it"
             );
         }
-        Ok(past.pop().or_else(|| future.pop()))
+        Ok(names.pop())
     }
 }
 

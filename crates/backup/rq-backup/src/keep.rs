@@ -100,7 +100,8 @@ impl Keep {
                 }
             }
         }
-        let newest = backups[0].0;
+        // After a wrong clock, the most advanced backup need not have the latest time.
+        let newest = backups.iter().map(|(time, _)| *time).max().unwrap_or_default();
         for (time, reasons) in backups {
             if !self.within.is_zero() && newest.duration_since(*time).unsigned_abs() <= self.within
             {

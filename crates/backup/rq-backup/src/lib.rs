@@ -27,6 +27,7 @@ mod error;
 mod foreign;
 mod keep;
 mod newest;
+mod order;
 mod restore;
 mod source;
 mod succession;
@@ -37,7 +38,13 @@ pub use error::{ConfigError, Error};
 pub use foreign::ForeignBackup;
 pub use keep::{Keep, PIN_SUFFIX, RetentionCandidate, is_in_future};
 pub use name::time as time_in_name;
-pub use newest::{SCHEMA_PROBE_BYTES, has_empty_schema, restore_objection, split_preserved_name};
+pub use newest::{
+    SCHEMA_PROBE_BYTES, has_empty_schema, preserved_name, restore_objection, split_preserved_name,
+};
+pub use order::{BackupFacts, BackupPlace, BackupStamp, MANIFEST_SUFFIX, order};
 pub use restore::{Downloaded, download};
-pub use source::{SQLITE_MAGIC, SourceError, SourceFile, copy_advice, is_sql_dump};
+pub use source::{
+    DUMP_PROBE_BYTES, SQLITE_MAGIC, SourceError, SourceFile, copy_advice, is_sql_dump,
+    skip_comments,
+};
 pub use succession::{NewestBackup, OtherBackup};

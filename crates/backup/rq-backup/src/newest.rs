@@ -25,7 +25,7 @@ pub fn has_empty_schema(head: &[u8]) -> bool {
 }
 
 /// The name under which a cluster's last backup is preserved when another cluster takes over its location.
-pub(crate) fn preserved_name(path: &str, cluster: &str) -> String {
+pub fn preserved_name(path: &str, cluster: &str) -> String {
     let cluster = cluster.replace(|c: char| !c.is_ascii_alphanumeric(), "");
     format!("{path}{CLUSTER_SEPARATOR}{cluster}")
 }

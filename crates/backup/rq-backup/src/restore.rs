@@ -67,6 +67,7 @@ async fn fetch(config: &RestoreConfig, file: &NamedTempFile) -> Result<u64, Erro
     let store = &config.store;
     let newest = if config.timestamp { store.newest().await? } else { None };
     let blob = store.blob(newest.as_deref().unwrap_or(store.path()))?;
+    tracing::info!("auto-restore: downloading {blob}");
     let mut out = file.reopen().map_err(Error::file(file.path()))?;
     if let Some(path) = blob.local_path() {
         let source = path.to_owned();
@@ -118,8 +119,6 @@ fn decode(
 /// Reads enough bytes to detect the format, or fewer if the file is shorter.
 fn read_head(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
-    File::open(path)?
-        .take(encryption::MAGIC_BYTES.max(crate::SCHEMA_PROBE_BYTES) as u64)
-        .read_to_end(&mut head)?;
+    File::open(path)?.take(crate::DUMP_PROBE_BYTES as u64).read_to_end(&mut head)?;
     Ok(head)
 }

@@ -15,16 +15,25 @@ use rq_text::command_line;
 /// The first bytes of a SQLite file.
 pub const SQLITE_MAGIC: &[u8; 16] = b"SQLite format 3\0";
 
-/// Whether a text begins like the SQL dumps of rq, rqlite and `sqlite3`.
+/// How much of a text [`is_sql_dump`] should get, if the text begins with comments.
+pub const DUMP_PROBE_BYTES: usize = 256 << 10;
+
+/// Whether a text begins like the SQL dumps of rq, rqlite and `sqlite3`, apart from comments.
 pub fn is_sql_dump(head: &[u8]) -> bool {
-    let mut lines =
-        rq_text::without_mark(head).split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
-    match lines.next() {
-        Some(b"PRAGMA foreign_keys=OFF;") => matches!(lines.next(), Some(b"BEGIN TRANSACTION;")),
-        // `sqlite3` puts this comment first if the database has virtual tables.
-        first => first.is_some_and(|line| {
-            line.starts_with(b"/* WARNING: Script requires that SQLITE_DBCONFIG")
-        }),
+    let rest = skip_comments(rq_text::without_mark(head)).strip_prefix(b"PRAGMA foreign_keys=OFF;");
+    rest.is_some_and(|rest| skip_comments(rest).starts_with(b"BEGIN TRANSACTION;"))
+}
+
+/// Removes the white space and the SQL comments at the start of a text.
+pub fn skip_comments(mut text: &[u8]) -> &[u8] {
+    loop {
+        let (comment, terminator): (_, &[u8]) = match text.trim_ascii_start() {
+            [b'-', b'-', comment @ ..] => (comment, b"\n"),
+            [b'/', b'*', comment @ ..] => (comment, b"*/"),
+            rest => return rest,
+        };
+        let end = comment.windows(terminator.len()).position(|bytes| bytes == terminator);
+        text = end.map_or(&[], |end| &comment[end + terminator.len()..]);
     }
 }
 

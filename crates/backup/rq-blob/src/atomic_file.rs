@@ -27,7 +27,7 @@ pub enum TemporaryName {
     /// `.upload-XXXXXX`
     #[default]
     Upload,
-    /// `.NAME.XXXXXX.partial`
+    /// `.NAME.XXXXXX.partial`. The caller must lock the file, or the next backup removes it as a leftover.
     Partial,
 }
 

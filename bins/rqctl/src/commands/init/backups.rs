@@ -34,7 +34,7 @@ pub(super) fn write(args: &Init, staging: &Path, directory: &Path) -> Result<(),
         .map(|it| format!("XDG_CONFIG_HOME={} ", command_line(&[it])))
         .unwrap_or_default();
     let backups = path("backups/");
-    let mut drill = format!("{rqctl} backup drill {backups} -q");
+    let mut drill = format!("{rqctl} backup drill {backups} -q --fail-older-than 2d");
     if args.encrypt {
         let key = path(KEY_FILES[0]);
         drill = format!(

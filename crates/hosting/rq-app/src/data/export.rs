@@ -217,7 +217,7 @@ impl Export<'_> {
     }
 
     async fn write_tar(&mut self, to: &Path) -> io::Result<()> {
-        let (tree, file) = (&self.stored.tree, AtomicFile::create(to, TemporaryName::Partial)?);
+        let (tree, file) = (&self.stored.tree, AtomicFile::create(to, TemporaryName::Upload)?);
         let mut tar = TarWriter::new(BufWriter::new(file.as_file()));
         for (path, inode) in
             std::iter::once((PathBuf::from("."), &tree.inodes[&ROOT])).chain(tree.walk())

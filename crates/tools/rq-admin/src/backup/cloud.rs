@@ -47,6 +47,11 @@ pub(crate) fn bare(location: &str) -> &str {
     split_query(location).0
 }
 
+/// The last component of a path or URL.
+pub(crate) fn file_name(location: &str) -> &str {
+    bare(location).rsplit('/').next().unwrap_or_default()
+}
+
 /// The directory or prefix that contains a file, with a final `/`.
 pub(crate) fn parent(location: &str) -> String {
     let (file, query) = split_query(location);

@@ -155,7 +155,7 @@ impl BackupInput {
                     .map_err(unreadable)?;
                 let length = length.filter(|_| !script.is_converted());
                 let invalid = |error| Failure::new(Exit::Invalid, format!("{name}: {error}"));
-                let (head, reader) = peek(Box::new(script)).map_err(invalid)?;
+                let (head, reader) = peek_script(Box::new(script)).map_err(invalid)?;
                 (head, reader, length)
             }
         };
@@ -163,7 +163,7 @@ impl BackupInput {
             return Err(Failure::new(Exit::Invalid, format!("{name} is empty")));
         }
         // Servers decompress more formats, and could load as a database what the user confirmed as a SQL script.
-        if kind == Kind::Sql && !is_text(&head) {
+        if kind == Kind::Sql && !is_text(&head[..head.len().min(SCHEMA_PROBE_BYTES)]) {
             let message = format!(
                 "{name} is neither a SQLite file nor a UTF-8 or UTF-16 SQL script, uncompressed or compressed with gzip or zstd"
             );
@@ -274,7 +274,7 @@ async fn compare(path: &Path, downloaded: Option<&File>) -> Result<Option<Backup
     let damaged = |reason: &str| Failure::new(Exit::Invalid, format!("{} is {reason}", copy.path));
     let manifest = match &copy.manifest {
         Ok(manifest) => manifest,
-        Err(doubt) if doubt.is_damaged => return Err(damaged(&doubt.reason)),
+        Err(doubt) if doubt.is_damaged() => return Err(damaged(&doubt.reason)),
         Err(_) => return Ok(Some(copy)),
     };
     let unreadable =
@@ -302,4 +302,14 @@ fn is_text(head: &[u8]) -> bool {
 /// Returns the first bytes, and a reader that still yields the whole stream.
 fn peek(reader: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
     codec::peek(reader, SCHEMA_PROBE_BYTES)
+}
+
+/// Like [`peek`], but reads further if comments may hide the first statements.
+fn peek_script(reader: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
+    let (head, reader) = peek(reader)?;
+    let has_comment = head.windows(2).any(|pair| matches!(pair, b"--" | b"/*"));
+    if has_comment || head.first().is_some_and(u8::is_ascii_whitespace) {
+        return codec::peek(reader, rq_backup::DUMP_PROBE_BYTES);
+    }
+    Ok((head, reader))
 }

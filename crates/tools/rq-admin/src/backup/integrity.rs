@@ -54,7 +54,7 @@ pub(crate) async fn examine(
 ) -> Result<VerifiedBackup, Failure> {
     let (identities, shown) = (context.identities()?, context.progress());
     if let Err(doubt) = &copy.manifest
-        && doubt.is_damaged
+        && doubt.is_damaged()
     {
         return Err(Failure::new(Exit::Invalid, format!("{} is {}", copy.path, doubt.reason)));
     }
@@ -199,12 +199,13 @@ pub(crate) fn write_database(
     let mut file = fs::File::create(database).map_err(unwritable)?;
     if kind == Kind::Sql {
         return rq_sqlite::run_script(database, false, content).map_err(|error| match error {
+            error if error.is_disk_full() => unwritable(io::ErrorKind::StorageFull.into()),
             ScriptError::Open(error) => Failure::new(Exit::Failed, error.to_string()),
             ScriptError::Statement { message, .. } if needs_extension(&message) => {
                 let advice = "A node with that extension can restore it into an empty database. To verify backups without it, use --format=sqlite";
                 Failure::new(Exit::Failed, format!("{name} cannot be checked without a SQLite extension: {message}. {advice}"))
             }
-            error => damaged(&error.to_string()),
+            error => lack_of_resources(name, &error.to_string()).unwrap_or_else(|| damaged(&error.to_string())),
         });
     }
     // Decrypt and decompress on a second thread, while this one writes.
@@ -229,7 +230,26 @@ pub(crate) fn write_database(
     })
 }
 
+/// Recognizes the messages of SQLite that are about this machine, and not about the backup `name`.
+pub(crate) fn lack_of_resources(name: &str, message: &str) -> Option<Failure> {
+    const CAUSES: [&str; 4] = [
+        "database or disk is full",
+        "disk I/O error",
+        "unable to open database file",
+        "out of memory",
+    ];
+    // The excerpt of a failed statement may contain any text.
+    let cause = message.split(", in: ").next()?;
+    let advice = "check the free memory, and the free space in TMPDIR";
+    CAUSES.iter().any(|known| cause.contains(known)).then(|| {
+        Failure::new(Exit::Failed, format!("{name} could not be checked: {cause}; {advice}"))
+    })
+}
+
 fn integrity_error(name: &str, error: &AdoptError) -> Failure {
+    if let Some(failure) = lack_of_resources(name, &error.to_string()) {
+        return failure;
+    }
     let exit = if matches!(error, AdoptError::Io(_)) { Exit::Failed } else { Exit::Invalid };
     Failure::new(exit, format!("{name}: {error}"))
 }

@@ -9,6 +9,8 @@ use std::{
     io,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::Path,
+    thread,
+    time::Duration,
 };
 
 use rustix::process::geteuid;
@@ -16,6 +18,9 @@ use tempfile::{Builder, NamedTempFile, TempDir};
 
 /// The prefix of the names in the temporary directory.
 const PREFIX: &str = "rqctl-scratch-";
+
+/// How long a file must stay unlocked, because [`lock_for_reading`] releases its lock for an instant.
+const RELOCKING_TIME: Duration = Duration::from_millis(100);
 
 /// A private temporary directory, which is removed on drop.
 pub struct ScratchDirectory {
@@ -86,7 +91,12 @@ pub(crate) fn remove(directory: &Path, is_ours: impl Fn(&str, u32) -> bool) {
         let is_new = is_empty && jiff::Timestamp::now().as_second() - metadata.mtime() < 60;
         // On NFS, an exclusive lock needs write access.
         let open = || File::options().read(true).write(metadata.is_file()).open(&path);
-        if !is_new && open().is_ok_and(|file| file.try_lock().is_ok()) {
+        let is_unlocked = || open().is_ok_and(|file| file.try_lock().is_ok());
+        if is_new || !is_unlocked() {
+            continue;
+        }
+        thread::sleep(RELOCKING_TIME);
+        if is_unlocked() {
             drop(if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) });
         }
     }

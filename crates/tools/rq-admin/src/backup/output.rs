@@ -8,7 +8,7 @@ use std::{
 use rq_blob::{Blob, Error, TemporaryName, Upload, UploadOptions};
 use rq_terminal::failure::{Exit, Failure};
 
-use crate::backup::{catalog, cloud, leftovers};
+use crate::backup::{cloud, leftovers};
 
 /// The destination of a backup.
 pub(crate) enum BackupOutput {
@@ -36,10 +36,7 @@ impl BackupOutput {
             None => check_file(path, force).map(|()| Blob::file(path))?,
         };
         if let Some(path) = blob.local_path() {
-            remove_partial_files(
-                Path::new(&cloud::parent(&path.to_string_lossy())),
-                path.file_name().and_then(|it| it.to_str()),
-            );
+            remove_partial_files(Path::new(&cloud::parent(&path.to_string_lossy())));
         }
         let temporary_name = TemporaryName::Partial;
         let options =
@@ -119,13 +116,12 @@ impl BackupOutput {
     }
 }
 
-/// Removes the `.NAME.XXXXXX.partial` files of killed runs, for timestamped backups and for the backup `name`.
-pub(crate) fn remove_partial_files(directory: &Path, name: Option<&str>) {
-    leftovers::remove(directory, |found, _| {
-        let backup =
-            found.strip_prefix('.').and_then(|it| it.strip_suffix(".partial")?.rsplit_once('.'));
-        backup.is_some_and(|(backup, _)| {
-            Some(backup) == name || catalog::time_in_name(backup).is_some()
+/// Removes the `.NAME.XXXXXX.partial` files of killed runs. A running job has a lock on its file.
+pub(crate) fn remove_partial_files(directory: &Path) {
+    leftovers::remove(directory, |name, _| {
+        let stem = name.strip_prefix('.').and_then(|name| name.strip_suffix(".partial"));
+        stem.and_then(|stem| stem.rsplit_once('.')).is_some_and(|(_, random)| {
+            random.len() == 6 && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
         })
     });
 }

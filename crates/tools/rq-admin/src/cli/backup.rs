@@ -11,6 +11,7 @@ use rq_terminal::settings::duration;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    cron::CronOptions,
     retention::{Retention, keep_within},
     target::RecoveryTarget,
 };
@@ -29,7 +30,8 @@ pub enum Backup {
     /// An empty database is not added to the backups of another cluster (exit code 11), because that usually means that
     /// a node has lost its disk. The temporary files of a killed run are removed by the next one.
     ///
-    /// For cron, combine --quiet, --max-age, --retries and --lock; see rqctl runbook nightly-backup.
+    /// For cron, combine --quiet, --max-age, --retries and --lock; see rqctl runbook nightly-backup. The command of
+    /// --on-success gets the path of the new or recent backup in `RQ_BACKUP`.
     ///
     /// Object store credentials come from the environment: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`,
     /// and `AWS_ENDPOINT_URL` for S3-compatible stores; `GOOGLE_APPLICATION_CREDENTIALS`; `AZURE_STORAGE_ACCOUNT_NAME`
@@ -63,12 +65,15 @@ pub enum Backup {
         /// Verify every backup of a directory, and report those that are missing
         #[arg(long, conflicts_with = "sample")]
         all: bool,
+        /// Exit with code 8 if the backup, or a directory's newest, is older than this, like 26h
+        #[arg(long, value_name = "TIME", value_parser = duration)]
+        fail_older_than: Option<Duration>,
     },
     /// Remove old backups according to retention rules
     ///
     /// A backup is kept if any rule keeps it. Periods are in UTC, and the newest backup of each is kept. The
-    /// rules apply separately to each cluster. The newest backup, pinned backups, and files without a manifest
-    /// are never removed.
+    /// rules apply separately to each cluster. Each cluster's most advanced backup, pinned backups, and files without a
+    /// manifest are never removed. If all rules are 0, nothing is removed.
     Prune(BackupPrune),
     /// Protect a backup from pruning, by rqctl and by automatic backups
     Pin {
@@ -136,8 +141,8 @@ pub struct BackupCreate {
     /// Back up this node's data, which may be out of date [default: the leader's]
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
-    /// Overwrite an existing file. For a directory: accept an empty database, or a new cluster as the successor of the
-    /// previous one
+    /// Overwrite an existing file; another cluster's or a more advanced backup is kept under another name. For a
+    /// directory: accept an empty database, or a new cluster as the successor of the previous one
     #[arg(long)]
     pub force: bool,
     /// Skip SQLite's integrity check, the slowest step; the size and checksum are still checked
@@ -149,25 +154,9 @@ pub struct BackupCreate {
     /// Retry transient failures this many times, after 1 s, 2 s, 4 s and so on, up to 5 minutes
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     pub retries: u32,
-    /// Lock file, created if missing; exits with code 10 if another run holds it
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    pub lock: Option<PathBuf>,
-    /// Wait this long for the lock, like flock -w
-    #[arg(long, value_name = "TIME", value_parser = duration, requires = "lock")]
-    pub lock_wait: Option<Duration>,
-    /// Write the result to this file as Prometheus metrics
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    pub metrics: Option<PathBuf>,
-    /// First sleep for a random time up to this, so that machines with the same crontab do not start together
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub jitter: Option<Duration>,
-    /// Shell command to run once a new or recent backup exists, with its path in `RQ_BACKUP`; exits with code 3 if it
-    /// fails
-    #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
-    pub on_success: Option<String>,
-    /// Shell command to run if all attempts fail, with the reason in `RQ_ERROR` and `RQ_EXIT_CODE`
-    #[arg(long, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
-    pub on_failure: Option<String>,
+    /// The lock, the metrics and the hooks.
+    #[command(flatten)]
+    pub cron: CronOptions,
 }
 
 /// The arguments of `rqctl backup prune`.
@@ -212,6 +201,9 @@ pub struct BackupDrill {
     /// File of queries that must each return one true value, like SELECT count(*) > 1000 FROM users;
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub check: Option<PathBuf>,
+    /// Exit with code 8 if the backup or restore point is older than this, like 26h
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub fail_older_than: Option<Duration>,
     /// SQLite extensions for the temporary node, as for rqd -extensions-path
     #[arg(long, value_name = "PATHS", value_hint = ValueHint::AnyPath)]
     pub extensions_path: Option<String>,

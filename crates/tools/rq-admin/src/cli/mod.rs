@@ -5,6 +5,7 @@ mod archive;
 mod backup;
 mod cluster;
 mod comparison;
+mod cron;
 mod doctor;
 mod global;
 mod history;
@@ -24,6 +25,7 @@ pub use self::{
     },
     cluster::{Health, Leader, Node, NodeState, Roll, Snapshot, Status, Transaction},
     comparison::{Diff, Rehearse},
+    cron::CronOptions,
     doctor::Doctor,
     global::{GlobalOptions, LogFormat},
     history::{History, HistoryCommand, HistoryList, Undo, WriteFilters},

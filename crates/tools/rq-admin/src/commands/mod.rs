@@ -4,6 +4,7 @@ pub mod activity;
 pub mod archive;
 pub mod backup;
 pub mod comparison;
+pub(crate) mod cron;
 pub mod history;
 pub mod maintenance;
 pub mod members;

@@ -7,5 +7,5 @@ location=/backups/
 
 set -- --encrypt-to /etc/rq/backup.pub "$@" #if encrypted
 rqctl backup create "$location" --compress=zstd --retries 5 "$@"
-rqctl backup drill "$location"
+rqctl backup drill "$location" --fail-older-than 2d
 rqctl backup prune "$location" --yes --keep-daily 14 --keep-weekly 8 --keep-monthly 12

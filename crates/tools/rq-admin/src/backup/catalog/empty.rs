@@ -2,7 +2,7 @@
 
 use std::io::{Cursor, Read};
 
-use rq_backup::{SCHEMA_PROBE_BYTES, has_empty_schema};
+use rq_backup::{DUMP_PROBE_BYTES, has_empty_schema, skip_comments};
 use rq_blob::codec::Compression;
 
 use super::{location::File, manifest::Manifest};
@@ -13,9 +13,9 @@ const EMPTY_DUMP: &[u8] = b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT
 /// The size of a new node's database: one page of the default size. It is smaller when compressed or dumped.
 const NEW_DATABASE_BYTES: u64 = 4096;
 
-/// Whether a backup is an empty database, given its first [`SCHEMA_PROBE_BYTES`] or more uncompressed bytes.
+/// Whether a backup is an empty database, given its first [`rq_backup::SCHEMA_PROBE_BYTES`] or more uncompressed bytes.
 pub(crate) fn is_empty_database(head: &[u8]) -> bool {
-    has_empty_schema(head) || head == EMPTY_DUMP
+    has_empty_schema(head) || skip_comments(head) == EMPTY_DUMP
 }
 
 /// Whether a backup is an empty database. If its manifest does not say, the file is read, provided that it is small enough
@@ -40,6 +40,5 @@ pub(super) async fn probe_empty(file: &File, bytes: u64, manifest: Option<&Manif
 
 fn decodes_to_empty(decoder: impl Read) -> bool {
     let mut head = Vec::new();
-    decoder.take(SCHEMA_PROBE_BYTES as u64).read_to_end(&mut head).is_ok()
-        && is_empty_database(&head)
+    decoder.take(DUMP_PROBE_BYTES as u64).read_to_end(&mut head).is_ok() && is_empty_database(&head)
 }

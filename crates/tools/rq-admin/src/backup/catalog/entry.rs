@@ -3,20 +3,31 @@
 use std::path::Path;
 
 use jiff::Timestamp;
+use rq_backup::{BackupFacts, BackupPlace};
 use rq_blob::codec::plain_name;
 use rq_health::history::LogPosition;
 use serde_json::{Value, json};
 
 use super::{
+    dating::TimeSource,
     manifest::Manifest,
     time::{time_in_name, whole_seconds},
 };
 use crate::backup::cloud;
 
+/// The result of a verification or a restore test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TestResult {
+    Passed,
+    Damaged,
+    /// The file is not known to be damaged, but a node has rejected it, or a check has failed.
+    DrillFailed,
+}
+
 /// The result and time of a verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Verified {
-    pub(crate) is_valid: bool,
+    pub(crate) result: TestResult,
     pub(crate) time: Timestamp,
 }
 
@@ -27,8 +38,8 @@ pub(crate) struct BackupFile {
     pub(crate) path: String,
     /// The size of the file.
     pub(crate) bytes: u64,
-    /// When the file was written.
-    pub(crate) modified: Timestamp,
+    /// The time according to the name or the attributes of the file.
+    pub(crate) estimated_time: (Timestamp, TimeSource),
     /// Its manifest, or why it has no reliable one.
     pub(crate) manifest: Result<Manifest, ManifestProblem>,
     /// Whether the database in it is known to have no tables.
@@ -37,8 +48,10 @@ pub(crate) struct BackupFile {
     pub(crate) is_pinned: bool,
     /// The result of the last verification, if one is recorded.
     pub(crate) verified: Option<Verified>,
-    /// For a listed backup that is dated in the future: the time by which it is sorted instead.
-    pub(crate) estimated_time: Option<Timestamp>,
+    /// Whether the listed directory has only a link to the backup.
+    pub(crate) is_external: bool,
+    /// The place of a listed backup in its directory.
+    pub(crate) place: BackupPlace,
 }
 
 /// Why a backup has no usable manifest.
@@ -46,13 +59,18 @@ pub(crate) struct BackupFile {
 pub(crate) struct ManifestProblem {
     /// The explanation for the user.
     pub(crate) reason: String,
-    /// Whether this proves that the backup is damaged.
-    pub(crate) is_damaged: bool,
+    /// The manifest, if it is intact but the file has another size.
+    pub(super) mismatched: Option<Box<Manifest>>,
 }
 
 impl ManifestProblem {
-    pub(super) fn none(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), is_damaged: false }
+    pub(crate) fn none(reason: impl Into<String>) -> Self {
+        Self { reason: reason.into(), mismatched: None }
+    }
+
+    /// Whether the problem proves that the backup is damaged.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.mismatched.is_some()
     }
 }
 
@@ -64,9 +82,12 @@ impl BackupFile {
 
     /// The best available estimate of when the backup was taken.
     pub(crate) fn time(&self) -> Timestamp {
-        // Prefer the time in the name: copying a file changes its modification time.
-        let fallback = || time_in_name(self.name()).unwrap_or(self.modified);
-        self.manifest.as_ref().map_or_else(|_| fallback(), |manifest| manifest.time)
+        self.manifest.as_ref().map_or(self.estimated_time.0, |manifest| manifest.time)
+    }
+
+    /// Where [`Self::time`] comes from.
+    pub(super) fn time_source(&self) -> TimeSource {
+        if self.manifest.is_ok() { TimeSource::Recorded } else { self.estimated_time.1 }
     }
 
     /// The position of the backup in its cluster's log, if the manifest records it.
@@ -84,10 +105,21 @@ impl BackupFile {
         rq_backup::is_in_future(self.time(), super::time::now())
     }
 
-    /// The sort key: time, applied index, and name. Times alone have only one-second resolution.
-    pub(super) fn sort_key(&self) -> (Timestamp, Option<u64>, Option<&str>) {
-        let index = self.manifest.as_ref().ok().and_then(|manifest| manifest.applied_index);
-        (self.estimated_time.unwrap_or_else(|| self.time()), index, self.name().rsplit('/').next())
+    /// What decides the place of the backup in its directory.
+    pub(super) fn facts(&self) -> BackupFacts<'_> {
+        let manifest = match &self.manifest {
+            Ok(manifest) => Some(manifest),
+            Err(problem) => problem.mismatched.as_deref(),
+        };
+        BackupFacts {
+            name: cloud::file_name(&self.path),
+            time: manifest.map_or(self.time(), |manifest| manifest.time),
+            is_undated: manifest.is_none() && self.time_source() == TimeSource::Modification,
+            cluster: manifest.and_then(|manifest| manifest.cluster.as_deref()),
+            index: manifest.and_then(|manifest| manifest.applied_index),
+            is_confirmed: manifest.is_some_and(|manifest| manifest.confirmed == Some(true)),
+            follows: manifest.map_or(&[], |manifest| &manifest.follows),
+        }
     }
 
     /// Its manifest, unless it has none or is known to be damaged.
@@ -123,8 +155,8 @@ impl BackupFile {
     /// Describes the damage, if any is known without reading the backup.
     pub(super) fn damage(&self) -> Option<String> {
         match (&self.manifest, self.verified) {
-            (Err(doubt), _) if doubt.is_damaged => Some(doubt.reason.clone()),
-            (_, Some(found)) if !found.is_valid => {
+            (Err(doubt), _) if doubt.is_damaged() => Some(doubt.reason.clone()),
+            (_, Some(found)) if found.result == TestResult::Damaged => {
                 Some(format!("damaged (detected at {})", whole_seconds(found.time)))
             }
             _ => None,
@@ -143,7 +175,16 @@ impl BackupFile {
 
     /// The time of the last verification, if it succeeded.
     pub(crate) fn verified_at(&self) -> Option<Timestamp> {
-        self.verified.filter(|it| it.is_valid).map(|it| it.time)
+        self.time_of(TestResult::Passed)
+    }
+
+    /// The time of the last restore test, if it failed.
+    pub(crate) fn drill_failed_at(&self) -> Option<Timestamp> {
+        self.time_of(TestResult::DrillFailed)
+    }
+
+    fn time_of(&self, result: TestResult) -> Option<Timestamp> {
+        self.verified.filter(|record| record.result == result).map(|record| record.time)
     }
 
     /// Its details as JSON.
@@ -159,6 +200,7 @@ impl BackupFile {
             "in_future": self.is_in_future(),
             "manifest": self.manifest.as_ref().ok(),
             "reason": self.valid_manifest().err(),
+            "drill_failed_at": self.drill_failed_at().map(whole_seconds),
             "verified_at": self.verified_at().map(whole_seconds),
         })
     }

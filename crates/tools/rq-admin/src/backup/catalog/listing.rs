@@ -3,7 +3,8 @@
 use std::{collections::HashSet, path::Path};
 
 use futures_util::{StreamExt as _, stream};
-use rq_backup::PIN_SUFFIX;
+use jiff::Timestamp;
+use rq_backup::{BackupPlace, PIN_SUFFIX};
 use rq_blob::codec::plain_name;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -11,16 +12,22 @@ use rq_terminal::{
 };
 
 use super::{
+    dating,
     empty::probe_empty,
     entry::{BackupFile, ManifestProblem},
+    links,
     location::{Directory, File},
     manifest::Manifest,
+    time::now,
     verified,
 };
 use crate::backup::cloud;
 
 /// Appended to a backup's name to name its manifest.
-pub(crate) const SUFFIX: &str = ".manifest.json";
+pub(crate) const SUFFIX: &str = rq_backup::MANIFEST_SUFFIX;
+
+/// The reason that is given for a file without a manifest.
+pub(super) const NO_MANIFEST: &str = "no manifest";
 
 /// The extensions that identify a backup without a manifest, before the suffixes of compression and encryption.
 const KNOWN_EXTENSIONS: &[&str] = &[".sqlite", ".sqlite3", ".db", ".sql"];
@@ -32,41 +39,53 @@ const PREVIOUS: &str = "; the previous backup is ";
 const CONCURRENT_READS: usize = 16;
 
 impl BackupFile {
-    /// Reads the metadata of one backup.
+    /// Reads the metadata of one backup, or of the target of a link.
     ///
     /// # Errors
     /// The file does not exist.
     pub(crate) async fn find(path: &Path) -> Result<Self, Failure> {
+        let target = links::target_of(path);
+        let path = target.as_deref().unwrap_or(path);
         let file = File::of(path)?;
         let (bytes, modified) = file.stat().await?;
         let manifest = read_manifest(&file, bytes).await?;
-        let is_empty = probe_empty(&file, bytes, manifest.as_ref().ok()).await;
-        let path = path.display().to_string();
-        let copy = Self {
+        let mut backup = Self::new(&file, (bytes, modified), manifest, now()).await;
+        backup.path = path.display().to_string();
+        backup.is_pinned = file.with_suffix(PIN_SUFFIX)?.stat().await.is_ok();
+        backup.verified = backup.read_verified().await;
+        Ok(backup)
+    }
+
+    /// Describes a backup, without its pin and its last verification.
+    async fn new(
+        file: &File,
+        (bytes, modified): (u64, Timestamp),
+        manifest: Result<Manifest, ManifestProblem>,
+        now: Timestamp,
+    ) -> Self {
+        let path = file.to_string();
+        Self {
+            estimated_time: dating::estimate(cloud::file_name(&path), modified, now),
+            is_empty: probe_empty(file, bytes, manifest.as_ref().ok()).await,
             path,
             bytes,
-            modified,
             manifest,
-            is_pinned: file.with_suffix(PIN_SUFFIX)?.stat().await.is_ok(),
-            is_empty,
+            is_pinned: false,
             verified: None,
-            estimated_time: None,
-        };
-        Ok(Self { verified: copy.read_verified().await, ..copy })
+            is_external: false,
+            place: BackupPlace::default(),
+        }
     }
 
     /// Extends a "backup is damaged" error with the name of the previous backup in the same directory.
     pub(crate) async fn with_advice(&self, failure: Failure) -> Failure {
-        if failure.message.contains(PREVIOUS) {
+        if failure.exit != Exit::Invalid || failure.message.contains(PREVIOUS) {
             return failure;
         }
-        let folder = cloud::parent(&self.path);
-        let others = match Directory::of(Path::new(&folder)) {
-            Ok(folder) if failure.exit == Exit::Invalid => list(&folder).await.unwrap_or_default(),
-            _ => return failure,
-        };
-        let older =
-            others.iter().rfind(|other| other.has_data() && other.sort_key() < self.sort_key());
+        let others = list_beside(Path::new(&self.path)).await;
+        let name = cloud::file_name(&self.path);
+        let lower = others.iter().take_while(|other| cloud::file_name(&other.path) != name);
+        let older = lower.filter(|other| other.has_data()).last();
         Failure { message: format!("{}{}", failure.message, advice(older)), ..failure }
     }
 }
@@ -81,7 +100,7 @@ async fn read_manifest(
     bytes: u64,
 ) -> Result<Result<Manifest, ManifestProblem>, Failure> {
     let Some(text) = file.with_suffix(SUFFIX)?.read().await? else {
-        return Ok(Err(ManifestProblem::none("no manifest")));
+        return Ok(Err(ManifestProblem::none(NO_MANIFEST)));
     };
     let mut manifest = Manifest::read(&text);
     if let Ok(old) = &mut manifest
@@ -95,12 +114,12 @@ async fn read_manifest(
         told if told == bytes => Ok(manifest),
         told => {
             let reason = format!("damaged: it has {bytes} bytes, but its manifest says {told}");
-            Err(ManifestProblem { reason, is_damaged: true })
+            Err(ManifestProblem { reason, mismatched: Some(Box::new(manifest)) })
         }
     }))
 }
 
-/// Lists the backups in a directory, oldest first.
+/// Lists the backups in a directory, with the most advanced last.
 ///
 /// # Errors
 /// It cannot be read.
@@ -108,9 +127,18 @@ pub(crate) async fn list(folder: &Directory) -> Result<Vec<BackupFile>, Failure>
     Ok(inventory(folder).await?.backups)
 }
 
+/// Lists the backups in the directory of a file. Errors are ignored, because credentials that may
+/// only write are enough for a backup. Restores make their own checks.
+pub(crate) async fn list_beside(path: &Path) -> Vec<BackupFile> {
+    match Directory::of(Path::new(&cloud::parent(&path.to_string_lossy()))) {
+        Ok(directory) if path != Path::new("-") => list(&directory).await.unwrap_or_default(),
+        _ => Vec::new(),
+    }
+}
+
 /// The content of a directory of backups.
 pub(crate) struct Inventory {
-    /// The backups, oldest first.
+    /// The backups, with the most advanced last.
     pub(crate) backups: Vec<BackupFile>,
     /// A message for each manifest whose backup is missing.
     pub(crate) missing: Vec<String>,
@@ -130,21 +158,28 @@ impl Inventory {
     }
 }
 
-/// Sorts each backup that is dated in the future directly after the last one that is known to be older, by its index in the
-/// same log.
-fn estimate_times(backups: &mut [BackupFile]) {
-    fn position(backup: &BackupFile) -> Option<(&Option<String>, u64)> {
-        let manifest = backup.manifest.as_ref().ok()?;
-        Some((&manifest.cluster, manifest.applied_index?))
+/// Sorts backups by [`rq_backup::order`], with the most advanced last.
+pub(crate) fn sort(backups: &mut [BackupFile], now: Timestamp) {
+    let facts: Vec<_> = backups.iter().map(BackupFile::facts).collect();
+    let places = rq_backup::order(&facts, now);
+    for (backup, place) in backups.iter_mut().zip(places) {
+        backup.place = place;
     }
-    let (future, past): (Vec<_>, Vec<_>) = backups.iter_mut().partition(|it| it.is_in_future());
-    for backup in future {
-        let older = past.iter().filter(|it| {
-            position(it).zip(position(backup)).is_some_and(|(a, b)| a.0 == b.0 && a.1 < b.1)
-        });
-        backup.estimated_time =
-            Some(older.map(|it| it.time()).max().unwrap_or(jiff::Timestamp::MIN));
+    backups.sort_by_key(|backup| backup.place.rank);
+}
+
+/// Adds the target of a link to a listing, unless it is listed already.
+async fn add_link_target(
+    backups: &mut Vec<BackupFile>,
+    target: &Path,
+    is_pinned: bool,
+) -> Result<(), Failure> {
+    if let Some(listed) = backups.iter_mut().find(|backup| Path::new(&backup.path) == target) {
+        listed.is_pinned |= is_pinned;
+    } else {
+        backups.push(BackupFile { is_external: true, ..BackupFile::find(target).await? });
     }
+    Ok(())
 }
 
 /// Lists the backups in a directory, and those that are missing from it.
@@ -157,32 +192,28 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
     entries.retain(|entry| !entry.name.starts_with("._"));
     let names: HashSet<_> = entries.iter().map(|entry| entry.name.as_str()).collect();
     let has = |name: &str, ending: &str| names.contains(format!("{name}{ending}").as_str());
-    let mut found = Vec::new();
-    for entry in &entries {
-        let is_known = has(&entry.name, SUFFIX);
-        if is_known || has_backup_name(&entry.name) {
-            found.push((entry, is_known));
+    let (mut found, mut linked, now) = (Vec::new(), Vec::new(), now());
+    for entry in
+        entries.iter().filter(|entry| has(&entry.name, SUFFIX) || has_backup_name(&entry.name))
+    {
+        let file = folder.file(&entry.name)?;
+        match file.local_path().and_then(links::target_of) {
+            // Releases before 0.8.0 put a pin next to the link.
+            Some(target) => linked.push((target, has(&entry.name, PIN_SUFFIX))),
+            None => found.push((entry, file)),
         }
     }
-    let read = found.into_iter().map(async |(entry, is_known)| {
-        let file = folder.file(&entry.name)?;
-        let manifest = if is_known {
-            read_manifest(&file, entry.bytes).await?
+    let read = found.into_iter().map(async |(entry, file)| {
+        let manifest = if !has(&entry.name, SUFFIX) {
+            Err(ManifestProblem::none(NO_MANIFEST))
+        } else if file.with_suffix(SUFFIX)?.is_forbidden() {
+            // One run as another user must not stop all later ones.
+            Err(ManifestProblem::none("this user may not read its manifest; change its owner"))
         } else {
-            Err(ManifestProblem::none("no manifest"))
+            read_manifest(&file, entry.bytes).await?
         };
-        let (bytes, modified) = (entry.bytes, entry.modified);
-        let is_empty = probe_empty(&file, bytes, manifest.as_ref().ok()).await;
-        let mut copy = BackupFile {
-            path: file.to_string(),
-            bytes,
-            modified,
-            manifest,
-            is_pinned: has(&entry.name, PIN_SUFFIX),
-            is_empty,
-            verified: None,
-            estimated_time: None,
-        };
+        let mut copy = BackupFile::new(&file, (entry.bytes, entry.modified), manifest, now).await;
+        copy.is_pinned = has(&entry.name, PIN_SUFFIX);
         if has(&entry.name, verified::SUFFIX) {
             copy.verified = copy.read_verified().await;
         }
@@ -190,8 +221,10 @@ pub(crate) async fn inventory(folder: &Directory) -> Result<Inventory, Failure> 
     });
     let read: Vec<_> = stream::iter(read).buffered(CONCURRENT_READS).collect().await;
     let mut copies = read.into_iter().collect::<Result<Vec<_>, Failure>>()?;
-    estimate_times(&mut copies);
-    copies.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
+    for (target, is_pinned) in linked {
+        add_link_target(&mut copies, &target, is_pinned).await?;
+    }
+    sort(&mut copies, now);
     let lost = names
         .iter()
         .filter_map(|name| name.strip_suffix(SUFFIX))

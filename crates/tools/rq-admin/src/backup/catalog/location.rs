@@ -2,9 +2,9 @@
 
 use std::{
     fmt,
-    fs::Permissions,
+    fs::{self, Permissions},
     io::{self, ErrorKind},
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown},
     path::Path,
     time::SystemTime,
 };
@@ -38,6 +38,17 @@ impl File {
     pub(crate) fn with_suffix(&self, suffix: &str) -> Result<Self, Failure> {
         let invalid = |error| Failure::new(Exit::Usage, format!("{self}{suffix}: {error}"));
         self.0.with_suffix(suffix).map(Self).map_err(invalid)
+    }
+
+    /// The path of a local file.
+    pub(super) fn local_path(&self) -> Option<&Path> {
+        self.0.local_path()
+    }
+
+    /// Whether this is a local file that this user may not read.
+    pub(super) fn is_forbidden(&self) -> bool {
+        let error = self.local_path().and_then(|path| fs::File::open(path).err());
+        error.is_some_and(|error| error.kind() == ErrorKind::PermissionDenied)
     }
 
     /// Returns the size and modification time.
@@ -120,6 +131,11 @@ impl fmt::Display for File {
 /// The file cannot be written.
 pub(crate) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
     let written = AtomicFile::with_content(path, content).and_then(|file| {
+        if let Ok(old) = path.metadata() {
+            // In a sticky directory, only the owner can replace the file, so root must not take it
+            // over. For other users, this fails.
+            drop(fchown(file.as_file(), Some(old.uid()), Some(old.gid())));
+        }
         file.as_file().set_permissions(Permissions::from_mode(mode))?;
         file.commit()
     });
@@ -172,6 +188,23 @@ impl Directory {
     /// The directory cannot be read.
     pub(crate) async fn find_unknown_data(&self) -> Result<Option<UnknownData>, Failure> {
         self.0.find_unknown_data().await.map_err(|error| read_failure(&self.0, &error))
+    }
+
+    /// Keeps a file that is about to be replaced under the name `to`.
+    ///
+    /// # Errors
+    /// The file cannot be linked, renamed or copied.
+    pub(super) async fn preserve(&self, from: &str, to: &str) -> Result<(), Failure> {
+        let (source, target) = (self.file(from)?, self.file(to)?);
+        let result = match source.local_path().zip(target.local_path()) {
+            // A link needs no space, but some file systems have none, and another user's file
+            // cannot be linked.
+            Some((from, to)) => {
+                fs::hard_link(from, to).or_else(|_| fs::rename(from, to)).map_err(Error::file(to))
+            }
+            None => self.0.copy(from, to).await,
+        };
+        result.map_err(|error| target.change_failure("written", &error))
     }
 
     /// The file with this name in the directory.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, fmt};
 
 use jiff::Timestamp;
+use rq_backup::BackupStamp;
 pub(crate) use rq_blob::codec::Compression;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
@@ -23,6 +24,12 @@ pub(crate) struct Manifest {
     pub(crate) time: Timestamp,
     /// The index of the last log entry in the backup, if the server reported it.
     pub(crate) applied_index: Option<u64>,
+    /// Whether a quorum confirmed that the backup has all acknowledged writes. Releases before 0.8.0 did not record this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmed: Option<bool>,
+    /// The backups that were in the directory before this one, although their time is later.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) follows: Vec<BackupStamp>,
     /// The source node: its ID if it was chosen with `--node`, otherwise its address.
     pub(crate) node: String,
     /// The cluster ID, if the server reported it.

@@ -3,12 +3,16 @@
 //! A backup made by `backup create` has a [`Manifest`] next to it. Automatic backups, and those of other tools, are
 //! recognized by their names.
 
+mod dating;
+mod doubts;
 mod empty;
 mod entry;
+mod links;
 mod listing;
 mod location;
 mod manifest;
 mod newest;
+mod preservation;
 mod time;
 mod verified;
 
@@ -19,19 +23,24 @@ use std::{
 };
 
 use rq_archive::At;
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
 
-#[cfg(test)]
-pub(crate) use self::entry::ManifestProblem;
-use self::listing::{Inventory, advice};
+use self::listing::advice;
 pub use self::time::now;
+#[cfg(test)]
+pub(crate) use self::{dating::TimeSource, entry::ManifestProblem, listing::sort};
 pub(crate) use self::{
+    doubts::{doubts, index_conflicts, lag_warning, misdated_predecessors, unsurpassed},
     empty::is_empty_database,
-    entry::BackupFile,
-    listing::{SUFFIX, inventory, list},
+    entry::{BackupFile, TestResult},
+    listing::{SUFFIX, inventory, list, list_beside},
     location::{Directory, File, is_directory, replace, unreadable},
     manifest::{Compression, Exclusions, Manifest},
     newest::{admit, hidden_by},
+    preservation::preserve_replaced,
     time::{age, name_by_time, time_in_name, whole_seconds},
 };
 
@@ -138,19 +147,15 @@ pub(crate) async fn resolve(path: &Path) -> Result<PathBuf, Failure> {
 /// # Errors
 /// No backup matches, or `at` is given and the path is not a directory.
 pub(crate) async fn resolve_at(path: &Path, at: Option<At>) -> Result<PathBuf, Failure> {
-    resolve_among(path, at, Inventory::with_warnings).await
+    resolve_among(path, at, true).await
 }
 
 /// Like [`resolve_at`], without warnings about other backups.
 pub(crate) async fn resolve_quietly(path: &Path, at: Option<At>) -> Result<PathBuf, Failure> {
-    resolve_among(path, at, |inventory| inventory.backups).await
+    resolve_among(path, at, false).await
 }
 
-async fn resolve_among(
-    path: &Path,
-    at: Option<At>,
-    backups: fn(Inventory) -> Vec<BackupFile>,
-) -> Result<PathBuf, Failure> {
+async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathBuf, Failure> {
     if at.is_some_and(|at| at != At::Latest)
         && !path.to_string_lossy().contains("://")
         && path != Path::new("-")
@@ -184,9 +189,15 @@ async fn resolve_among(
             let message = format!("--at requires a directory, and {} is not one", path.display());
             return Err(Failure::new(Exit::Usage, message));
         }
-        return Ok(path.to_owned());
+        return Ok(links::target_of(path).unwrap_or_else(|| path.to_owned()));
     }
-    let mut copies = backups(inventory(&Directory::of(path)?).await?);
+    choose(path, at, warns).await
+}
+
+/// Chooses the most advanced backup of a directory, among those taken up to `at`.
+async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result<PathBuf, Failure> {
+    let inventory = inventory(&Directory::of(path)?).await?;
+    let mut copies = if warns { inventory.with_warnings() } else { inventory.backups };
     if !copies.iter().all(BackupFile::may_be_script) {
         copies.retain(|copy| !copy.may_be_script());
     }
@@ -205,6 +216,11 @@ async fn resolve_among(
     }
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
+        if warns {
+            for warning in doubts(newest, &copies) {
+                warn(&warning);
+            }
+        }
     }
     match (newest, oldest) {
         (Some(newest), _) => Ok(newest.path.clone().into()),

@@ -5,9 +5,7 @@ use std::path::Path;
 use rq_backup::{NewestBackup, OtherBackup, split_preserved_name};
 use rq_terminal::failure::{Exit, Failure};
 
-use super::{
-    entry::BackupFile, listing::list, location::Directory, manifest::Manifest, time::whole_seconds,
-};
+use super::{entry::BackupFile, manifest::Manifest, time::whole_seconds};
 use crate::{backup::cloud, command_line};
 
 impl BackupFile {
@@ -43,7 +41,7 @@ pub(crate) fn hidden_by<'a>(
     backups: &[&'a BackupFile],
 ) -> Option<&'a BackupFile> {
     let others = backups.iter().map(|backup| OtherBackup {
-        has_earlier_data: backup.sort_key() < newest.sort_key() && backup.has_data(),
+        has_earlier_data: backup.place.rank < newest.place.rank && backup.has_data(),
         cluster: backup.cluster(),
         is_preserved: backup.is_preserved(),
     });
@@ -107,7 +105,8 @@ pub(crate) struct Admission {
     pub(crate) warning: Option<String>,
 }
 
-/// Decides whether a backup with this manifest may be stored at `path`. `destination` is what the operator named.
+/// Decides whether a backup with this manifest may be stored at `path`, next to `backups`. `destination` is what the
+/// operator named.
 ///
 /// # Errors
 /// It is empty, and would hide or replace a backup with data that is not known to be from the same cluster.
@@ -115,6 +114,7 @@ pub(crate) async fn admit(
     destination: &Path,
     path: &Path,
     manifest: &Manifest,
+    backups: &[BackupFile],
     force: bool,
 ) -> Result<Admission, Failure> {
     let is_empty = manifest.empty == Some(true);
@@ -122,11 +122,6 @@ pub(crate) async fn admit(
         return Ok(Admission::default());
     }
     let directory = &cloud::parent(&path.display().to_string());
-    // Credentials that may only write are enough for a backup, so errors are ignored. Restores make their own check.
-    let backups = match Directory::of(Path::new(directory)) {
-        Ok(directory) => list(&directory).await.unwrap_or_default(),
-        Err(_) => Vec::new(),
-    };
     let own = manifest.cluster.as_deref();
     let is_own = |backup: &BackupFile| own.is_some() && backup.cluster() == own;
     if is_empty {
@@ -149,6 +144,11 @@ pub(crate) async fn admit(
     }
     let mut with_data = backups.iter().rev().filter(|it| it.has_data() && it.cluster().is_some());
     let is_accepted = with_data.clone().next().is_some_and(|it| is_own(it) && it.is_successor());
+    // If this machine's clock is behind, the latest backups seem to be in the future, and rank too low.
+    let is_accepted = is_accepted
+        || backups
+            .iter()
+            .any(|backup| is_own(backup) && backup.is_successor() && backup.is_in_future());
     let Some(foreign) = with_data.find(|it| own.is_some() && !is_own(it)) else {
         return Ok(Admission::default());
     };

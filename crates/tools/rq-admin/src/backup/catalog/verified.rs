@@ -1,5 +1,5 @@
-//! Records the last verification of a backup in a file next to it: one line with its SHA-256, the word `damaged` if it
-//! failed, and the time.
+//! Records the last verification of a backup in a file next to it: one line with its SHA-256, the word `damaged` or
+//! `drill-failed` if it failed, and the time.
 //!
 //! The manifest is not rewritten for this: a new backup with the same name may have replaced it during the
 //! verification.
@@ -9,7 +9,7 @@ use std::path::Path;
 use rq_terminal::failure::Failure;
 
 use super::{
-    entry::{BackupFile, Verified},
+    entry::{BackupFile, TestResult, Verified},
     location::File,
     time::{now, whole_seconds},
 };
@@ -18,6 +18,7 @@ use super::{
 pub(super) const SUFFIX: &str = ".verified";
 
 const DAMAGED: &str = " damaged";
+const DRILL_FAILED: &str = " drill-failed";
 
 impl BackupFile {
     pub(super) fn note(&self) -> Result<File, Failure> {
@@ -28,18 +29,28 @@ impl BackupFile {
     pub(super) async fn read_verified(&self) -> Option<Verified> {
         let sha256 = &self.manifest.as_ref().ok()?.sha256;
         let line = String::from_utf8(self.note().ok()?.read().await.ok()??).ok()?;
-        let rest = line.strip_prefix(sha256)?;
-        let time = rest.trim_start_matches(DAMAGED).trim().parse().ok()?;
-        Some(Verified { is_valid: !rest.starts_with(DAMAGED), time })
+        let (word, time) = line.strip_prefix(sha256)?.trim_end().rsplit_once(' ')?;
+        let result = match word {
+            "" => TestResult::Passed,
+            DAMAGED => TestResult::Damaged,
+            DRILL_FAILED => TestResult::DrillFailed,
+            _ => return None,
+        };
+        Some(Verified { result, time: time.parse().ok()? })
     }
 
     /// Records the result of a verification. Does nothing for a backup without a valid manifest.
     ///
     /// # Errors
     /// The record cannot be written.
-    pub(crate) async fn set_verified(&self, is_valid: bool) -> Result<(), Failure> {
+    pub(crate) async fn set_verified(&self, result: TestResult) -> Result<(), Failure> {
         let Ok(manifest) = &self.manifest else { return Ok(()) };
-        let (word, time) = (if is_valid { "" } else { DAMAGED }, whole_seconds(now()));
+        let word = match result {
+            TestResult::Passed => "",
+            TestResult::Damaged => DAMAGED,
+            TestResult::DrillFailed => DRILL_FAILED,
+        };
+        let time = whole_seconds(now());
         self.note()?.write(format!("{}{word} {time}\n", manifest.sha256).into()).await
     }
 }

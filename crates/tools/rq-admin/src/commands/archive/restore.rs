@@ -112,6 +112,11 @@ impl ChosenPoint {
         Consent { confirm: None, ..context.consent }.ask(&change, &Danger::Moderate)
     }
 
+    /// The time of the point.
+    pub(crate) fn time(&self) -> jiff::Timestamp {
+        self.plan.point.time
+    }
+
     /// Its name in messages.
     pub(crate) fn name(&self) -> String {
         format!("tx{} in {}", self.plan.point.txid, self.catalog.archive)

@@ -22,7 +22,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The backup whose writes a database should have: the newest, or the one that the newest would hide.
 #[derive(Debug)]
 pub struct ReferenceBackup {
-    path: String,
+    /// The path or URL of the backup.
+    pub path: String,
     position: LogPosition,
 }
 
@@ -64,6 +65,9 @@ impl ReferenceBackup {
             all.iter().filter(|it| it.has_data() && it.position().is_some()).collect();
         let found = backups.last().copied().and_then(|newest| {
             let backup = catalog::hidden_by(newest, &backups).unwrap_or(newest);
+            for warning in catalog::index_conflicts(backup, &all) {
+                warn(&warning);
+            }
             Some(Self { path: backup.path.clone(), position: backup.position()? })
         });
         found.ok_or_else(|| {

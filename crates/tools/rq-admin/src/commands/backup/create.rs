@@ -26,8 +26,8 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
-    cron::{self, NewestBackup},
     exclude::{self, BackupContent},
+    job,
 };
 use crate::{
     Context,
@@ -42,6 +42,7 @@ use crate::{
     },
     cli::{BackupCreate, BackupFileFormat},
     cluster::{Cluster, ClusterRequests as _, MemberRequests as _},
+    commands::cron::{self, JobOutput},
     rqlite::RqliteNode,
     signals::unless_stopped,
 };
@@ -54,28 +55,26 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 
 /// `backup create`.
 pub async fn create(context: &Context, args: &BackupCreate) -> Result<(), Failure> {
-    let args = &BackupCreate {
-        destination: context.locate(&args.destination),
-        encrypt_to: chosen_recipients(context, args)?,
-        ..args.clone()
-    };
-    let params = params(args)?;
-    warn_about_name(args);
-    if context.global.dry_run {
-        return plan(context, args, &params).await;
-    }
-    if let Some(longest) = args.jitter {
-        sleep(longest.mul_f64(fastrand::f64())).await;
-    }
-    let ended = locked(context, args, &params).await;
-    cron::run_hook(args, ended).await
+    let destination = context.locate(&args.destination);
+    let location = destination.display().to_string();
+    let work = Box::pin(async {
+        let encrypt_to = chosen_recipients(context, args)?;
+        let args = &BackupCreate { destination, encrypt_to, ..args.clone() };
+        let params = params(args)?;
+        warn_about_name(args);
+        if context.global.dry_run {
+            return plan(context, args, &params).await.map(|()| JobOutput::default());
+        }
+        create_unless_recent(context, args, &params).await
+    });
+    cron::run(context, &args.cron, &job::describe(cloud::bare(&location)), work).await
 }
 
 /// The public keys of `--encrypt-to`, or else the profile's. Those do not apply to a name that promises a plain file.
 fn chosen_recipients(context: &Context, args: &BackupCreate) -> Result<Vec<String>, Failure> {
     let may_encrypt = catalog::is_directory(&args.destination)
         || cloud::bare(&args.destination.to_string_lossy()).ends_with(encryption::SUFFIX);
-    // Invalid settings fail the backup later, where the hooks and the metrics report that.
+    // Invalid settings fail the backup later, when it connects.
     match context.settings().ok().filter(|_| may_encrypt && args.encrypt_to.is_empty()) {
         None => Ok(recipients(&args.encrypt_to)?.keys()),
         Some(settings) => recipients(&settings.encrypt_to).map(|it| it.keys()).map_err(|failure| {
@@ -143,33 +142,12 @@ fn warn_about_name(args: &BackupCreate) {
     }
 }
 
-/// Makes the backup and writes the metrics while holding the `--lock`.
-async fn locked(
-    context: &Context,
-    args: &BackupCreate,
-    params: &Params,
-) -> Result<NewestBackup, Failure> {
-    let lock = match &args.lock {
-        Some(path) => cron::lock(context, path, args.lock_wait).await.map(Some),
-        None => Ok(None),
-    };
-    let run = cron::Run::begin(&args.destination);
-    let (_lock, ended) = match lock {
-        // The run that holds the lock writes the metrics.
-        Err(failure) if failure.exit == Exit::Locked => return Err(failure),
-        Err(failure) => (None, Err(failure)),
-        Ok(lock) => (lock, create_unless_recent(context, args, params).await),
-    };
-    let written = args.metrics.as_deref().map_or(Ok(()), |file| run.write_metrics(file, &ended));
-    ended.and_then(|copy| written.map(|()| copy))
-}
-
 /// Makes a backup, with retries, unless one within `--max-age` exists.
 async fn create_unless_recent(
     context: &Context,
     args: &BackupCreate,
     params: &Params,
-) -> Result<NewestBackup, Failure> {
+) -> Result<JobOutput, Failure> {
     if let Some(recent_backup) = recent_backup(context, args).await? {
         return Ok(recent_backup);
     }
@@ -201,14 +179,15 @@ async fn create_unless_recent(
 async fn recent_backup(
     context: &Context,
     args: &BackupCreate,
-) -> Result<Option<NewestBackup>, Failure> {
+) -> Result<Option<JobOutput>, Failure> {
     let Some(age) = args.max_age else { return Ok(None) };
-    let Some(copy) = cron::find_recent(context, args, age).await? else { return Ok(None) };
+    let finding = job::find_recent(context, args, age);
+    let Some(copy) = unless_stopped(finding, "no backup was made").await? else { return Ok(None) };
     let age = catalog::age(copy.time(), catalog::now());
     let text = format!("nothing to do: {} is {age} old", copy.path);
     let data = json!({ "path": copy.path, "created": false, "bytes": copy.bytes });
     context.done(&text, &copy.path, data)?;
-    Ok(Some(NewestBackup { time: copy.time(), bytes: copy.bytes, path: copy.path.into() }))
+    Ok(Some(job::output(PathBuf::from(&copy.path), copy.time(), copy.bytes)))
 }
 
 /// `--dry-run`: checks that a backup could be made, and prints its destination.
@@ -271,20 +250,28 @@ async fn attempt(
     args: &BackupCreate,
     params: &Params,
     client: &Client,
-) -> Result<NewestBackup, Failure> {
+) -> Result<JobOutput, Failure> {
     let time = catalog::now();
     let path = destination(args, time)?;
-    client.prefer_ready_host().await;
-    find_tables(client, &args.tables).await?;
-    let opening = BackupOutput::open(&path, args.force);
-    let mut target = unless_stopped(opening, "no backup was made").await?;
-    let copying = async {
-        let mut manifest = download(context, args, params, client, &mut target, time).await?;
-        let admission = catalog::admit(&args.destination, &path, &manifest, args.force).await?;
-        manifest.successor = admission.is_successor;
-        Ok((manifest, admission.warning))
+    let opening = async {
+        client.prefer_ready_host().await;
+        find_tables(client, &args.tables).await?;
+        BackupOutput::open(&path, args.force).await
     };
-    let (manifest, warning) = match unless_stopped(copying, "no backup was made").await {
+    let mut target = unless_stopped(opening, "no backup was made").await?;
+    let copying = Box::pin(async {
+        // Only a backup that exists before the download is certain to be earlier.
+        let earlier = catalog::list_beside(&path).await;
+        let mut manifest = download(context, args, params, client, &mut target, time).await?;
+        let admission =
+            catalog::admit(&args.destination, &path, &manifest, &earlier, args.force).await?;
+        manifest.successor = admission.is_successor;
+        manifest.follows = catalog::misdated_predecessors(&manifest, &earlier);
+        let is_preserved = args.force && catalog::preserve_replaced(&path, &manifest).await?;
+        let lag = catalog::lag_warning(&manifest, &earlier).filter(|_| !is_preserved);
+        Ok((manifest, admission.warning, lag))
+    });
+    let (manifest, warning, lag) = match unless_stopped(copying, "no backup was made").await {
         Ok(checked) => checked,
         Err(failure) => {
             if let Err(rest) = target.abandon().await {
@@ -298,13 +285,16 @@ async fn attempt(
         catalog::set_mode(&path, mode)?;
     }
     warn_about_plaintext(args, &path).await;
+    if let Some(lag) = lag {
+        warn(&lag);
+    }
     match warning {
         Some(warning) => warn(&warning),
         None if manifest.empty == Some(true) => warn("the backup has no tables"),
         None => {}
     }
     report(context, &path, &manifest)?;
-    Ok(NewestBackup { time, bytes: manifest.bytes, path })
+    Ok(job::output(path, time, manifest.bytes))
 }
 
 /// Streams the backup to `target`, checks it, and returns its manifest.
@@ -584,6 +574,10 @@ fn manifest(
         excluded,
         time,
         applied_index: metadata.index,
+        // Without `--node`, a node first catches up with a leader that a quorum has confirmed.
+        // rqlite, which sends no index, makes no such promise.
+        confirmed: metadata.index.map(|_| args.node.is_none()),
+        follows: Vec::new(),
         node: args.node.clone().unwrap_or(metadata.node),
         cluster: metadata.cluster,
         bytes: checksum.bytes,

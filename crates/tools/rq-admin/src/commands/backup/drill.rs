@@ -16,13 +16,17 @@ use rq_terminal::{
 };
 use serde_json::json;
 
-use super::verify::examine_and_record;
+use super::{
+    age::BackupAge,
+    verify::{examine_for_damage, record},
+};
 use crate::{
     Context,
     backup::{
+        catalog::{self, BackupFile, TestResult},
         input::BackupInput,
         inspector::Kind,
-        integrity::check_integrity,
+        integrity::{check_integrity, lack_of_resources},
         schema_check::warn_about_schema,
         temporary_node::{TemporaryNode, find_rqd},
     },
@@ -50,6 +54,16 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
     let identities = context.identities()?;
     let open = |database: &Path| BackupInput::examine(database, None, &identities);
     let chosen = RestoreSource::choose(context, &args.source, args.at.as_ref(), false).await?;
+    let (file, time) = match &chosen {
+        RestoreSource::Point(point) => (None, point.time()),
+        RestoreSource::Backup(backup) => {
+            // A pipe has no metadata. A missing file is reported below.
+            let file = backup.file().await.ok();
+            let time = file.as_ref().map_or_else(catalog::now, BackupFile::time);
+            (file, time)
+        }
+    };
+    let age = BackupAge::since(time);
     let (name, source) = match chosen {
         RestoreSource::Point(_) => {
             fetched = chosen.fetch(context).await?;
@@ -70,7 +84,7 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
         }
         RestoreSource::Backup(backup) => {
             let file = backup.file().await?;
-            examined = examine_and_record(context, &file).await?;
+            examined = examine_for_damage(context, &file).await?;
             (file.path, open(&examined.database)?)
         }
     };
@@ -86,9 +100,18 @@ pub(super) async fn drill(context: &Context, args: &BackupDrill) -> Result<(), F
         Ok(responses)
     };
     let responses =
-        unless_stopped(asking, "the temporary node was removed; the backup was not checked")
-            .await?;
-    report(context, &name, &checks, &responses)
+        unless_stopped(asking, "the temporary node was removed; the backup was not checked").await;
+    let result = match &responses {
+        Ok(reasons) if reasons.iter().all(Option::is_none) => Some(TestResult::Passed),
+        Ok(_) | Err(Failure { exit: Exit::Invalid, .. }) => Some(TestResult::DrillFailed),
+        // Any other failure says nothing about the backup.
+        Err(_) => None,
+    };
+    if let Some((file, result)) = file.zip(result) {
+        record(context, &file, result).await;
+    }
+    report(context, &name, age, &checks, &responses?)?;
+    age.check(&name, args.fail_older_than)
 }
 
 fn warn_if_empty(name: &str, source: &BackupInput) {
@@ -128,8 +151,11 @@ pub(crate) async fn load_into(
     }
     let progress = Progress::begin("loading", source.length, context.progress());
     let upload = Upload::stream(WithProgress { inner: source.reader, progress }, source.length);
-    let invalid =
-        |reason| Failure::new(Exit::Invalid, format!("the backup cannot be restored: {reason}"));
+    let invalid = |reason: String| {
+        lack_of_resources("the backup", &reason).unwrap_or_else(|| {
+            Failure::new(Exit::Invalid, format!("the backup cannot be restored: {reason}"))
+        })
+    };
     match context.without_default_timeout(client).load(upload).await {
         Err(rq_client::Error::Refused { code: Some(Code::InvalidRequest), message, .. }) => {
             Err(invalid(message))
@@ -192,6 +218,7 @@ fn excerpt(text: &str) -> String {
 fn report(
     context: &Context,
     path: &str,
+    age: BackupAge,
     checks: &[Check],
     responses: &[Option<String>],
 ) -> Result<(), Failure> {
@@ -207,7 +234,7 @@ fn report(
             response.as_ref().map_or_else(|| "ok".to_owned(), |why| format!("failed: {why}"));
         vec![format!("line {}", check.line), state, excerpt(&check.sql)]
     });
-    let mut text = format!("{path} is valid and was restored into a temporary node\n");
+    let mut text = format!("{path} is valid and was restored into a temporary node; it is {age}\n");
     if !checks.is_empty() {
         text.push_str(&table(&[], rows));
     }
@@ -215,7 +242,7 @@ fn report(
         json!({ "line": check.line, "statement": check.sql, "ok": response.is_none(), "reason": response })
     });
     context.print_unless_quiet(&Report {
-        data: json!({ "source": path, "loaded": true, "checks": data.collect::<Vec<_>>() }),
+        data: json!({ "source": path, "loaded": true, "age_seconds": age.seconds(), "checks": data.collect::<Vec<_>>() }),
         names: vec![path.to_owned()],
         text,
     })?;

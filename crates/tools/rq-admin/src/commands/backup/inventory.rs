@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use jiff::Timestamp;
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
     failure::{Exit, Failure},
@@ -49,7 +48,7 @@ pub(super) async fn list(context: &Context, place: &Path) -> Result<(), Failure>
             size,
             form,
             index,
-            ago(copy.verified_at()),
+            last_test(copy),
             if copy.is_pinned { format!("{state}, pinned") } else { state },
         ]
     };
@@ -84,7 +83,7 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
                 row("applied index", index),
                 row("node", manifest.node.clone()),
                 row("SHA-256", manifest.sha256.clone()),
-                row("verified", ago(copy.verified_at())),
+                row("verified", last_test(&copy)),
                 row("created by", manifest.tool.clone()),
             ]);
             rows.extend(manifest.cluster.clone().map(|cluster| row("cluster", cluster)));
@@ -113,11 +112,13 @@ pub(super) async fn show(context: &Context, path: &Path) -> Result<(), Failure> 
     })
 }
 
-fn ago(time: Option<Timestamp>) -> String {
-    time.map_or_else(
-        || "-".to_owned(),
-        |time| format!("{} ago", catalog::age(time, catalog::now())),
-    )
+/// When the backup was verified, or failed a drill.
+fn last_test(backup: &BackupFile) -> String {
+    let ago = |time| format!("{} ago", catalog::age(time, catalog::now()));
+    match backup.drill_failed_at() {
+        Some(time) => format!("DRILL FAILED {}", ago(time)),
+        None => backup.verified_at().map_or_else(|| "-".to_owned(), ago),
+    }
 }
 
 /// Describes a backup's format, compression and encryption.

@@ -1,11 +1,12 @@
 //! `backup`: creates, lists, verifies and prunes backups.
 
+mod age;
 mod compare;
 mod create;
-mod cron;
 mod drill;
 mod exclude;
 mod inventory;
+mod job;
 mod keygen;
 mod pin;
 mod prune;
@@ -29,10 +30,12 @@ pub async fn run(context: &Context, command: &Backup) -> Result<(), Failure> {
         Backup::Create(args) => create(context, args).await,
         Backup::List { place } => inventory::list(context, &context.locate(place)).await,
         Backup::Show { copy } => inventory::show(context, &context.locate(copy)).await,
-        Backup::Verify { copy, sample, all } if *all || sample.is_some() => {
-            verify::several(context, &context.locate(copy), *sample).await
+        Backup::Verify { copy, sample, all, fail_older_than } if *all || sample.is_some() => {
+            verify::several(context, &context.locate(copy), *sample, *fail_older_than).await
         }
-        Backup::Verify { copy, .. } => verify::verify(context, &context.locate(copy)).await,
+        Backup::Verify { copy, fail_older_than, .. } => {
+            verify::verify(context, &context.locate(copy), *fail_older_than).await
+        }
         Backup::Prune(args) => {
             prune::prune(
                 context,

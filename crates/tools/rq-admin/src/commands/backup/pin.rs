@@ -19,7 +19,14 @@ pub(super) async fn set(
     is_pinned: bool,
 ) -> Result<(), Failure> {
     let path = catalog::resolve(location).await?;
-    let backup = BackupFile::find(&path).await?;
+    let mut backup = BackupFile::find(&path).await?;
+    let mut pins = vec![File::of(&path)?.with_suffix(PIN_SUFFIX)?];
+    if !is_pinned && path != location && !catalog::is_directory(location) {
+        // Releases before 0.8.0 put the pin next to a link.
+        let pin = File::of(location)?.with_suffix(PIN_SUFFIX)?;
+        backup.is_pinned |= pin.stat().await.is_ok();
+        pins.push(pin);
+    }
     let (name, data) = (&backup.path, json!({ "path": backup.path, "pinned": is_pinned }));
     let (verb, state, inverse) =
         if is_pinned { ("pins", "pinned", "unpin") } else { ("unpins", "not pinned", "pin") };
@@ -29,11 +36,12 @@ pub(super) async fn set(
     if !context.agree(&format!("This {verb} {name}"), None, &[])? {
         return Ok(());
     }
-    let pin = File::of(&path)?.with_suffix(PIN_SUFFIX)?;
-    if is_pinned {
-        pin.write(format!("{}\n", catalog::whole_seconds(catalog::now())).into()).await?;
-    } else {
-        pin.remove().await?;
+    for pin in pins {
+        if is_pinned {
+            pin.write(format!("{}\n", catalog::whole_seconds(catalog::now())).into()).await?;
+        } else {
+            pin.remove().await?;
+        }
     }
     let undo = command_line(&["rqctl", "backup", inverse, name]);
     context.changed(&format!("{name} is {state} now"), name, data, &undo)

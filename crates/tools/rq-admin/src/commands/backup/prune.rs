@@ -34,9 +34,20 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     if copies.is_empty() {
         terminal::warn(&catalog::no_backups(&args.place).await.message);
     }
-    let decisions = apply_rules(copies, args, catalog::now());
+    let rules = rules(args);
+    if rules == Keep::default() {
+        terminal::warn(
+            "all retention rules are 0, so no backup is removed; to keep only the newest, use --keep-last 1",
+        );
+    }
+    if let Some(newest) = copies.iter().rfind(|backup| backup.has_data() && backup.is_complete()) {
+        for warning in catalog::index_conflicts(newest, &copies) {
+            terminal::warn(&warning);
+        }
+    }
+    let decisions = apply_rules(copies, rules, catalog::now());
     if !context.global.dry_run {
-        remove_partial_files(&args.place, None);
+        remove_partial_files(&args.place);
         leftovers::remove_temporary();
     }
     let old: Vec<_> = decisions.iter().filter(|decisions| decisions.reasons.is_empty()).collect();
@@ -77,22 +88,8 @@ pub(super) async fn prune(context: &Context, args: &BackupPrune) -> Result<(), F
     context.end_dry_run(context.global.dry_run && !old.is_empty())
 }
 
-/// Applies the retention rules per cluster and set of tables. Always keeps the newest full backup, the backup that it
-/// would hide, and backups that are damaged or have no manifest.
-fn apply_rules(
-    copies: Vec<BackupFile>,
-    args: &BackupPrune,
-    now: Timestamp,
-) -> Vec<RetentionDecision> {
-    let mut decisions: Vec<_> = copies
-        .into_iter()
-        .map(|copy| RetentionDecision {
-            reasons: copy.valid_manifest().err().into_iter().collect(),
-            copy,
-        })
-        .collect();
-
-    let rules = Keep {
+fn rules(args: &BackupPrune) -> Keep {
+    Keep {
         last: args.keep_last.unwrap_or_default(),
         hourly: args.keep_hourly.unwrap_or_default(),
         daily: args.keep_daily.unwrap_or_default(),
@@ -100,14 +97,28 @@ fn apply_rules(
         monthly: args.keep_monthly.unwrap_or_default(),
         yearly: args.keep_yearly.unwrap_or_default(),
         within: args.keep_within.as_ref().map(|within| within.period).unwrap_or_default(),
-    };
+    }
+}
+
+/// Applies the retention rules per cluster and set of tables. Always keeps the newest full backup, the backup that it
+/// would hide, each cluster's most advanced ones, and backups that are damaged or have no manifest.
+fn apply_rules(copies: Vec<BackupFile>, rules: Keep, now: Timestamp) -> Vec<RetentionDecision> {
+    let unsurpassed: Vec<_> =
+        catalog::unsurpassed(&copies).iter().map(|backup| backup.path.clone()).collect();
+    let mut decisions: Vec<_> = copies
+        .into_iter()
+        .map(|copy| RetentionDecision {
+            reasons: copy.valid_manifest().err().into_iter().collect(),
+            copy,
+        })
+        .collect();
     // Group by cluster, tables and emptiness, so that neither a partial backup nor one of a new, empty cluster
     // displaces a real one. Backups without a cluster ID belong to the oldest known cluster.
     let first = decisions
         .iter()
         .find_map(|decisions| decisions.copy.valid_manifest().ok()?.cluster.clone());
     let candidates = decisions.iter_mut().filter_map(|RetentionDecision { copy, reasons }| {
-        let manifest = copy.valid_manifest().ok()?;
+        let manifest = copy.valid_manifest().ok().filter(|_| !copy.is_external)?;
         let mut tables = manifest.tables.clone();
         tables.sort();
         let series = (
@@ -136,6 +147,20 @@ fn apply_rules(
         decisions.iter_mut().find(|decisions| Some(&decisions.copy.path) == hidden.as_ref());
     if let Some(hidden) = hidden.filter(|hidden| hidden.reasons.is_empty()) {
         hidden.reasons.push("last before an empty or new cluster".to_owned());
+    }
+    for RetentionDecision { copy, reasons } in &mut decisions {
+        let reason = if !reasons.is_empty() {
+            continue;
+        } else if copy.is_external {
+            "target of a link"
+        } else if rules == Keep::default() {
+            "no rule"
+        } else if unsurpassed.contains(&copy.path) {
+            "no later backup reaches its log index"
+        } else {
+            continue;
+        };
+        reasons.push(reason.to_owned());
     }
     decisions
 }
@@ -178,6 +203,8 @@ mod tests {
             version: 1,
             time,
             applied_index: None,
+            confirmed: None,
+            follows: Vec::new(),
             node: String::new(),
             cluster: None,
             bytes: 1,
@@ -192,37 +219,25 @@ mod tests {
             replacement: None,
             tool: String::new(),
         };
-        let manifest = if is_checked {
-            Ok(manifest)
-        } else {
-            Err(ManifestProblem { reason: "no manifest".to_owned(), is_damaged: false })
-        };
+        let manifest =
+            if is_checked { Ok(manifest) } else { Err(ManifestProblem::none("no manifest")) };
         BackupFile {
             path: time.to_string(),
             bytes: 1,
-            modified: time,
             manifest,
             is_empty: false,
             is_pinned: false,
             verified: None,
-            estimated_time: None,
+            estimated_time: (time, catalog::TimeSource::Recorded),
+            is_external: false,
+            place: rq_backup::BackupPlace::default(),
         }
     }
 
-    fn reasons(copies: Vec<BackupFile>, rules: [Option<usize>; 3]) -> Vec<String> {
-        let [keep_last, keep_daily, keep_weekly] = rules;
-        let place = "x".into();
-        let args = BackupPrune {
-            place,
-            keep_last,
-            keep_daily,
-            keep_weekly,
-            keep_hourly: None,
-            keep_yearly: None,
-            keep_monthly: None,
-            keep_within: None,
-        };
-        apply_rules(copies, &args, Timestamp::MAX)
+    fn reasons(mut copies: Vec<BackupFile>, rules: [Option<usize>; 3]) -> Vec<String> {
+        let [last, daily, weekly] = rules.map(Option::unwrap_or_default);
+        catalog::sort(&mut copies, Timestamp::MAX);
+        apply_rules(copies, Keep { last, daily, weekly, ..Keep::default() }, Timestamp::MAX)
             .into_iter()
             .map(|decisions| decisions.reasons.join(", "))
             .collect()
@@ -251,7 +266,10 @@ mod tests {
                 "newest, last 1, daily 2027-01-04, weekly 2027-W01"
             ]
         );
-        assert_eq!(reasons(copies(), [Some(0), None, None]), ["", "", "", "", "newest"]);
+        assert_eq!(
+            reasons(copies(), [Some(0), None, None]),
+            ["no rule", "no rule", "no rule", "no rule", "newest"]
+        );
         assert_eq!(reasons(copies(), [None, None, Some(99)])[0], "weekly 2026-W52");
     }
 
@@ -297,7 +315,7 @@ mod tests {
         );
         assert_eq!(
             reasons(copies, [Some(0), None, None]),
-            ["", "last before an empty or new cluster", "", "newest"]
+            ["no rule", "last before an empty or new cluster", "no rule", "newest"]
         );
     }
 

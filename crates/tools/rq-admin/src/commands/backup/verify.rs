@@ -1,6 +1,6 @@
 //! `backup verify`: reads a whole backup and checks its integrity.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use rq_api::status::friendly_bytes;
 use rq_terminal::{
@@ -9,18 +9,24 @@ use rq_terminal::{
 };
 use serde_json::json;
 
+use super::age::BackupAge;
 use crate::{
     Context,
     backup::{
-        catalog::{self, BackupFile, Directory},
+        catalog::{self, BackupFile, Directory, TestResult},
         integrity::{VerifiedBackup, examine},
     },
 };
 
 /// `backup verify`.
-pub(super) async fn verify(context: &Context, path: &Path) -> Result<(), Failure> {
+pub(super) async fn verify(
+    context: &Context,
+    path: &Path,
+    age_limit: Option<Duration>,
+) -> Result<(), Failure> {
     let copy = BackupFile::find(&catalog::resolve(path).await?).await?;
-    context.print_unless_quiet(&read(context, &copy).await?)
+    context.print_unless_quiet(&read(context, &copy).await?)?;
+    BackupAge::since(copy.time()).check(&copy.path, age_limit)
 }
 
 /// `backup verify --sample`, or `--all` without a `count`. Continues after a failure, and reports them all.
@@ -28,6 +34,7 @@ pub(super) async fn several(
     context: &Context,
     path: &Path,
     count: Option<u16>,
+    age_limit: Option<Duration>,
 ) -> Result<(), Failure> {
     if !catalog::is_directory(path) {
         return Err(Failure::new(
@@ -44,6 +51,9 @@ pub(super) async fn several(
     let mut failures: Vec<_> =
         missing.into_iter().map(|message| Failure::new(Exit::Invalid, message)).collect();
     let mut backups = inventory.with_warnings();
+    if let Some(newest) = backups.iter().rfind(|backup| backup.has_data()).or(backups.last()) {
+        failures.extend(BackupAge::since(newest.time()).check(&newest.path, age_limit).err());
+    }
     if let Some(count) = count {
         backups = fastrand::choose_multiple(backups, count.into());
     }
@@ -71,19 +81,23 @@ pub(super) async fn several(
     Err(Failure::new(worst.exit, messages.join("\n")))
 }
 
-/// Verifies a backup and records the result. If it cannot be recorded, as with read-only credentials, that is only a
-/// warning.
-pub(super) async fn examine_and_record(
+/// Records the result of a test. If that fails, as with read-only credentials, it is only a warning.
+pub(super) async fn record(context: &Context, backup: &BackupFile, result: TestResult) {
+    if !context.global.dry_run
+        && let Err(failure) = backup.set_verified(result).await
+    {
+        context.say(&format!("warning: the result was not recorded: {}", failure.message));
+    }
+}
+
+/// Verifies a backup, and records any damage.
+pub(super) async fn examine_for_damage(
     context: &Context,
     copy: &BackupFile,
 ) -> Result<VerifiedBackup, Failure> {
     let examined = examine(context, copy).await;
-    let is_judged = examined.as_ref().err().is_none_or(|failure| failure.exit == Exit::Invalid);
-    if is_judged
-        && !context.global.dry_run
-        && let Err(failure) = copy.set_verified(examined.is_ok()).await
-    {
-        context.say(&format!("warning: the result was not recorded: {}", failure.message));
+    if matches!(examined, Err(Failure { exit: Exit::Invalid, .. })) {
+        record(context, copy, TestResult::Damaged).await;
     }
     if copy.is_empty && examined.is_ok() {
         rq_terminal::terminal::warn(&format!(
@@ -95,17 +109,22 @@ pub(super) async fn examine_and_record(
 }
 
 async fn read(context: &Context, copy: &BackupFile) -> Result<Report, Failure> {
-    let examined = examine_and_record(context, copy).await?;
+    let examined = examine_for_damage(context, copy).await?;
+    // Only a drill can clear the failure of a drill.
+    if copy.drill_failed_at().is_none() {
+        record(context, copy, TestResult::Passed).await;
+    }
+    let age = BackupAge::since(copy.time());
     let (bytes, sha256) = (examined.checksum.bytes, &examined.checksum.sha256);
     let (has_manifest, compared) = match &copy.manifest {
         Ok(_) => (true, "matches its manifest".to_owned()),
         Err(doubt) => (false, format!("checksum not compared: {}", doubt.reason)),
     };
     Ok(Report {
-        data: json!({ "path": copy.path, "sound": true, "bytes": bytes, "sha256": sha256, "manifest": has_manifest }),
+        data: json!({ "path": copy.path, "sound": true, "bytes": bytes, "sha256": sha256, "manifest": has_manifest, "age_seconds": age.seconds() }),
         names: vec![copy.path.clone()],
         text: format!(
-            "{} is valid: {}, SHA-256 {sha256}, {compared}\n",
+            "{} is valid: {}, SHA-256 {sha256}, {compared}, {age}\n",
             copy.path,
             friendly_bytes(bytes)
         ),

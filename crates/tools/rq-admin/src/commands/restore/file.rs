@@ -71,7 +71,7 @@ pub(crate) async fn from_backup(
     let unwritable = |error: io::Error| {
         Failure::new(Exit::Failed, format!("{} cannot be written: {error}", to.display()))
     };
-    let file = AtomicFile::create(to, TemporaryName::Partial).map_err(unwritable)?;
+    let file = AtomicFile::create(to, TemporaryName::Upload).map_err(unwritable)?;
     let (temporary, source) = (file.temporary_path().to_owned(), name.clone());
     let mut reader = WithProgress {
         inner: reader,

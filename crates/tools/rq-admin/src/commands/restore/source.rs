@@ -68,7 +68,8 @@ impl RestoreSource {
             return Ok(Self::Point(Box::new(point)));
         }
         let path = catalog::resolve_at(location, at).await?;
-        if path != location
+        let is_from_directory = catalog::is_directory(location);
+        if is_from_directory
             && let Ok(manifest) = BackupFile::find(&path).await?.manifest
             && !manifest.excluded.is_empty()
         {
@@ -80,7 +81,10 @@ impl RestoreSource {
             );
             return Err(Failure::new(Exit::Refused, message));
         }
-        Ok(Self::Backup(ChosenBackup { is_from_directory: path != location, path }))
+        if path != location {
+            context.say(&format!("using {}", path.display()));
+        }
+        Ok(Self::Backup(ChosenBackup { is_from_directory, path }))
     }
 
     /// [`Self::choose`] for `restore plan` and `restore run`, where `--to` prefers an archive.

@@ -1,0 +1,76 @@
+//! Keeps a backup that `backup create FILE --force` would replace with one that may lack its data.
+
+use std::path::Path;
+
+use rq_backup::preserved_name;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    terminal::warn,
+};
+
+use super::{
+    entry::BackupFile,
+    listing::SUFFIX,
+    location::{Directory, File},
+    manifest::Manifest,
+};
+use crate::backup::cloud;
+
+/// Gives the backup at `path` another name, unless `new` continues it. Returns whether it did.
+///
+/// # Errors
+/// The backup cannot be examined or kept, and so must not be replaced.
+pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<bool, Failure> {
+    let location = path.display().to_string();
+    let name = cloud::file_name(&location);
+    let (suffix, reason) = match BackupFile::find(path).await {
+        Ok(old) => match reason_to_preserve(&old, new) {
+            Some(found) => found,
+            None => return Ok(false),
+        },
+        // Credentials that may not read are enough for a backup.
+        Err(Failure { exit: Exit::NotFound | Exit::Unauthorized, .. }) => return Ok(false),
+        Err(_) if File::of(path)?.with_suffix(SUFFIX)?.is_forbidden() => {
+            (".unreadable".to_owned(), "belongs to another user")
+        }
+        Err(failure) => return Err(failure),
+    };
+    let directory = Directory::of(Path::new(&cloud::parent(&location)))?;
+    let previous = format!("the previous backup at {location} {reason}");
+    let kept = keep(&directory, name, &suffix).await.map_err(|failure| {
+        let message = format!(
+            "no backup was made: {previous}, and cannot be kept: {}. Move it, or use another name",
+            failure.message
+        );
+        Failure { message, ..failure }
+    })?;
+    warn(&format!("{previous}, and may have data that the new one lacks. It is kept as {kept}"));
+    Ok(true)
+}
+
+/// The suffix for the name of a backup that must be kept, and the reason.
+fn reason_to_preserve(old: &BackupFile, new: &Manifest) -> Option<(String, &'static str)> {
+    let manifest = old.manifest.as_ref().ok().filter(|_| !old.is_empty)?;
+    let cluster = manifest.cluster.as_deref()?;
+    if manifest.cluster != new.cluster {
+        return Some((preserved_name("", cluster), "is from a different cluster"));
+    }
+    let index = manifest.applied_index?;
+    (index > new.applied_index?).then(|| (format!(".index-{index}"), "has a higher log index"))
+}
+
+/// Keeps a backup and its manifest under an unused name that ends with `suffix`.
+async fn keep(directory: &Directory, name: &str, suffix: &str) -> Result<File, Failure> {
+    let mut kept = format!("{name}{suffix}");
+    for number in 2_u64.. {
+        match directory.file(&kept)?.stat().await {
+            Ok(_) => kept = format!("{name}.{number}{suffix}"),
+            // S3 denies the request for a missing object to a client that may not list the bucket.
+            Err(Failure { exit: Exit::NotFound | Exit::Unauthorized, .. }) => break,
+            Err(failure) => return Err(failure),
+        }
+    }
+    directory.preserve(name, &kept).await?;
+    directory.preserve(&format!("{name}{SUFFIX}"), &format!("{kept}{SUFFIX}")).await?;
+    directory.file(&kept)
+}

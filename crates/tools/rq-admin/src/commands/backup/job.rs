@@ -1,0 +1,80 @@
+//! Supports `backup create` under cron: describes the job, and prevents needless runs.
+
+use std::{path::PathBuf, time::Duration};
+
+use jiff::Timestamp;
+use rq_terminal::failure::Failure;
+use tokio::time::timeout;
+
+use crate::{
+    Context,
+    backup::catalog::{self, BackupFile, Directory},
+    cli::BackupCreate,
+    cluster::MEMBER_TIMEOUT,
+    commands::cron::{Job, JobOutput},
+};
+
+/// Describes the job that backs up to `destination`.
+pub(super) fn describe(destination: &str) -> Job<'_> {
+    Job {
+        metric_prefix: "rq_backup",
+        label: ("destination", destination),
+        gauges: &[
+            ("last_success_timestamp_seconds", "Unix time of the newest backup."),
+            ("size_bytes", "Size of the newest backup in bytes."),
+        ],
+        achievement: "the backup exists",
+    }
+}
+
+/// The result of a run that has made or reused this backup.
+pub(super) fn output(path: PathBuf, time: Timestamp, bytes: u64) -> JobOutput {
+    JobOutput {
+        gauges: vec![time.as_second().to_string(), bytes.to_string()],
+        environment: vec![("RQ_BACKUP", path.into())],
+    }
+}
+
+/// Returns the newest valid backup of the same cluster, tables and recipients at the destination, if it is younger than `age`. A
+/// backup dated in the future does not count.
+///
+/// # Errors
+/// The destination cannot be read.
+pub(super) async fn find_recent(
+    context: &Context,
+    args: &BackupCreate,
+    age: Duration,
+) -> Result<Option<BackupFile>, Failure> {
+    let path = &args.destination;
+    let found = if catalog::is_directory(path) {
+        catalog::list(&Directory::of(path)?).await?
+    } else {
+        // A backup that cannot be read is no reason to skip the next one.
+        BackupFile::find(path).await.into_iter().collect()
+    };
+    let of = |copy: &BackupFile| copy.valid_manifest().ok()?.cluster.clone();
+    // If the cluster ID is unavailable, assume that any backup is from this cluster.
+    let cluster =
+        if found.iter().any(|copy| of(copy).is_some()) { cluster_id(context).await } else { None };
+    let all_are_empty = found.iter().all(|copy| copy.is_empty);
+    let is_like = |copy: &BackupFile| {
+        // An empty backup must not keep the next run from noticing that the data is missing, or is back.
+        (all_are_empty || !copy.is_empty)
+            && copy.valid_manifest().is_ok_and(|manifest| {
+                manifest.tables == args.tables
+                    && manifest.excluded == catalog::Exclusions::of(args)
+                    && manifest.recipients == args.encrypt_to
+            })
+            && of(copy).zip(cluster.as_ref()).is_none_or(|(its, ours)| its == *ours)
+    };
+    let newest = found.into_iter().filter(|copy| !copy.is_in_future()).rfind(is_like);
+    let now = catalog::now();
+    Ok(newest.filter(|copy| {
+        Duration::try_from(now.duration_since(copy.time())).is_ok_and(|passed| passed < age)
+    }))
+}
+
+async fn cluster_id(context: &Context) -> Option<String> {
+    let client = context.client().ok()?;
+    timeout(MEMBER_TIMEOUT, client.status()).await.ok()?.ok()?.store?.cluster_id
+}

@@ -1,0 +1,194 @@
+//! Which backup of a directory the commands choose, and which ones they keep.
+
+use rq_tests::{Node, Random, binaries};
+use tokio::runtime::Runtime;
+
+use crate::{
+    backup_search::{Incident, Subject, search, search_files},
+    buckets::{
+        aws_variables,
+        s3_server::{SECRET, Server},
+    },
+    desk::{Desk, after},
+};
+
+/// A node with the row `early`, and the empty directory `b`.
+pub(crate) fn start() -> (Desk, Node) {
+    let mut desk = Desk::new();
+    let node = Node::builder().flags(["-node-id=1"]).directory(&desk.path("node")).start();
+    desk.connect(&node);
+    desk.ok("mkdir b; rqsh -c \"CREATE TABLE t AS SELECT 'early' AS v\"");
+    (desk, node)
+}
+
+/// Runs `backup` after later writes, and then puts a disk snapshot from before them back.
+fn roll_back_after(desk: &Desk, node: &mut Node, backup: &str) {
+    node.stop();
+    desk.ok("cp -a node snapshot");
+    node.restart();
+    for _ in 0..200 {
+        node.execute(r#"["UPDATE t SET v = 'late'"]"#);
+    }
+    desk.ok(backup);
+    node.stop();
+    desk.ok("rm -r node; mv snapshot node");
+    node.restart();
+}
+
+#[test]
+fn every_command_prefers_the_higher_index_unless_a_quorum_confirms_the_lower() {
+    let (desk, mut node) = start();
+    let [ahead, lagging, confirmed] = [1, 2, 3].map(|day| format!("b/2026010{day}000000_db"));
+    roll_back_after(&desk, &mut node, &format!("rqctl backup create {ahead}"));
+    let config = serde_json::json!({ "type": "file", "timestamp": true, "sub": { "dir": desk.path("b"), "name": "db" } });
+    std::fs::write(desk.path("restore.json"), config.to_string()).unwrap();
+    for (backup, warning, chosen, value) in [
+        (format!("{lagging} --node 1"), "may be lagging", &ahead, "late"),
+        (confirmed.clone(), "was rolled back", &confirmed, "early"),
+    ] {
+        desk.expect(&format!("rqctl backup create -q {backup}"), 0, warning);
+        desk.expect("rqctl backup prune b -q --yes --keep-last 1", 0, "keeps both");
+        assert!(desk.path(&ahead).exists());
+        for command in [
+            "backup verify",
+            "backup drill",
+            "backup pin",
+            "backup unpin",
+            "backup create --max-age 1h",
+            "restore plan",
+            "restore run --confirm 1",
+            "boot --confirm 1",
+        ] {
+            desk.expect(&format!("rqctl {command} b -o json 2>/dev/null"), 0, chosen);
+        }
+        let restored = Node::builder().flags(["-auto-restore", &desk.name("restore.json")]).start();
+        assert_eq!(restored.value("SELECT v FROM t"), value);
+        assert!(restored.log().contains(chosen));
+        node.execute(r#"["UPDATE t SET v = 'early'"]"#);
+        node.stop();
+        desk.expect("rqctl recover inspect node --backups b -o json 2>/dev/null", 0, chosen);
+        node.restart();
+    }
+    // The manifests of earlier releases do not say whether a quorum has confirmed the backup.
+    desk.ok("for file in b/*.json; do jq 'del(.confirmed)' $file > edited; mv edited $file; done");
+    desk.expect(
+        "rqctl backup prune b -q --yes --keep-last 1",
+        0,
+        &format!("{ahead} counts as the newest"),
+    );
+    assert!(desk.path(&ahead).exists() && desk.path(&confirmed).exists());
+}
+
+#[test]
+fn a_link_is_its_target() {
+    let (desk, _node) = start();
+    for link in ["ln -s 1.db b/latest.db", "ln b/1.db b/latest.db"] {
+        desk.ok(&format!("rm -f b/*; rqctl backup create b/1.db; {link}"));
+        assert_eq!(desk.ok("rqctl backup list b -o name"), "b/1.db");
+        desk.expect("rqctl backup pin b/latest.db", 0, "b/1.db is pinned");
+        desk.ok("printf ! | dd of=b/1.db bs=1 seek=8191 conv=notrunc");
+        for source in ["b", "b/latest.db"] {
+            desk.expect(&format!("rqctl restore run {source} --confirm 1"), 8, "SHA-256");
+        }
+        desk.expect("rqctl load b/latest.db --confirm 1", 8, "SHA-256");
+        desk.expect("rqctl backup verify b", 8, "SHA-256");
+    }
+    desk.ok("rqctl backup create 0.db; ln -s ../0.db b/outside.db; rqctl backup create b/2.db");
+    desk.expect("rqctl backup prune b --yes --keep-last 1; test -e 0.db", 0, "target of a link");
+}
+
+#[test]
+fn modification_times_come_last_and_get_a_warning() {
+    let (desk, _node) = start();
+    desk.ok(
+        "rqctl backup create - > b/old.db; cp b/old.db b/new.db; touch -t 202001010000 b/old.db",
+    );
+    desk.expect(
+        "rqctl backup verify b -q",
+        0,
+        "b/new.db was chosen over b/old.db by modification time",
+    );
+    desk.ok("mv b/old.db b/app-20250313.db; cp b/new.db b/app-20250311.db");
+    desk.expect("rqctl backup verify b -q", 0, "b/app-20250313.db was chosen over b/new.db");
+    let output =
+        desk.expect("rm b/new.db; rqctl restore run b --confirm 1", 0, "using b/app-20250313.db");
+    assert!(!output.contains("warning"), "{output}");
+    desk.expect("rqctl restore plan b --at 2025-03-12T00:00Z", 0, "app-20250311.db");
+}
+
+#[test]
+fn force_keeps_a_backup_that_the_new_one_does_not_continue() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let variables = aws_variables(&server, SECRET).map(|(name, value)| format!("{name}={value}"));
+    let rqctl = format!("{} rqctl", variables.join(" "));
+    for file in ["b/db.gz", "s3://backups/b/db.gz"] {
+        let ((mut desk, mut node), (_other_desk, other)) = (start(), start());
+        let job = format!("{rqctl} backup create {file} --force --quiet");
+        roll_back_after(&desk, &mut node, &job);
+        let mut kept = Vec::new();
+        for (node, reason) in [
+            (&node, "higher log index"),
+            (&other, "cluster"),
+            (&node, "cluster"),
+            (&other, "cluster"),
+        ] {
+            desk.connect(node);
+            let name = after(&desk.expect(&job, 0, reason), "kept as ").to_owned();
+            desk.expect(&format!("{rqctl} backup verify {name}"), 0, "matches its manifest");
+            assert!(!kept.contains(&name), "{name} was replaced");
+            kept.push(name);
+            assert_eq!(desk.ok(&job), "");
+        }
+        desk.ok(&format!("{rqctl} restore run {} --confirm 1", kept[0]));
+        assert_eq!(other.value("SELECT v FROM t"), "late");
+    }
+}
+
+#[test]
+fn rules_that_are_all_zero_remove_nothing() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");
+    let prune = "rqctl backup prune b -q --yes --keep-daily 0";
+    desk.expect(&format!("{prune} --keep-last 0; test -e b/1.db"), 0, "rules are 0");
+    desk.ok(&format!("{prune} --keep-last 1; test ! -e b/1.db"));
+}
+
+/// Those within one cluster are the most frequent. An object store has no links.
+const INCIDENTS: [Incident; 11] = {
+    use Incident::*;
+    [
+        Link,
+        Copy,
+        LaggingNode,
+        LaggingNode,
+        WrongClock,
+        WrongClock,
+        Rollback,
+        Rollback,
+        LostDisk,
+        Recovery,
+        Recovery,
+    ]
+};
+
+#[test]
+fn tier2_random_months_in_a_directory() {
+    let (_, seed) = Random::from_environment(1);
+    for incidents in [&INCIDENTS[..3], &INCIDENTS[..8], &INCIDENTS] {
+        search_files(binaries::rqctl(), incidents, seed).unwrap();
+    }
+}
+
+#[test]
+fn tier2_random_months_in_a_bucket() {
+    let runtime = Runtime::new().unwrap();
+    let server = runtime.block_on(Server::start());
+    let subject = Subject {
+        rqctl: binaries::rqctl(),
+        environment: &aws_variables(&server, SECRET),
+        location: "s3://backups/b/",
+        directory: &server.object("b"),
+    };
+    search(&subject, &INCIDENTS[1..], Random::from_environment(1).1).unwrap();
+}
