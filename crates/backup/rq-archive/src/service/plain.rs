@@ -197,3 +197,9 @@ impl Database for PlainFile {
 pub(super) fn owner_of(path: &Path) -> String {
     format!("file {}", path.display())
 }
+
+/// Switches a database to WAL mode, unless that could lock its application out.
+pub(super) fn enable_wal(path: &Path, scratch: &Path) -> Result<(), Error> {
+    check_sharing(path)?;
+    Ok(WatchedDatabase::enable_wal(path, scratch)?)
+}

@@ -8,7 +8,6 @@ use std::{
 };
 
 use jiff::Timestamp;
-use rq_sqlite::WatchedDatabase;
 use rq_sync::lock;
 
 use super::{
@@ -23,8 +22,8 @@ use crate::{
     provenance::{ancestor_of, record_ancestor},
     service::{
         claim::{Claim, ClaimAttempt, claim},
+        plain::enable_wal,
         record::Recorder,
-        sharing::check_sharing,
         upload::Retries,
     },
 };
@@ -136,8 +135,7 @@ impl WatchedFile {
     fn prepare(&self) -> Result<(), Error> {
         let (shared, resources) = (&self.shared, &self.resources);
         if resources.options.enables_wal {
-            check_sharing(&self.plain.path)?;
-            WatchedDatabase::enable_wal(&self.plain.path, &shared.settings.scratch)?;
+            enable_wal(&self.plain.path, &shared.settings.scratch)?;
         }
         // A file that cannot be archived gets no archive.
         lock(&self.source).open(&self.plain, &resources.open_databases)?;

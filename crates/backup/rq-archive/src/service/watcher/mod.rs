@@ -25,8 +25,6 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::WatchedDatabase;
-
 pub use self::origin::{FileOrigin, Supersession};
 use self::{
     file::{Task, WatchedFile},
@@ -34,7 +32,7 @@ use self::{
     scan::Scanner,
 };
 use super::{POLL_INTERVAL, Settings, status::Status};
-use crate::{Archive, provenance::wal_metadata};
+use crate::{Archive, provenance::wal_metadata, service::plain::enable_wal};
 
 /// The longest time between two polls.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -163,7 +161,7 @@ impl Watcher {
         let options = &watcher.resources.options;
         for name in watcher.files.keys().filter(|_| options.enables_wal) {
             // The start of the file tries again, and reports a failure.
-            drop(WatchedDatabase::enable_wal(&options.path_of(name), &options.settings.scratch));
+            drop(enable_wal(&options.path_of(name), &options.settings.scratch));
         }
         watcher
     }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
-use rq_sqlite::{TrackedSnapshot, WatchedDatabase};
+use rq_sqlite::TrackedSnapshot;
 use rq_sync::lock;
 
 use super::{
@@ -13,7 +13,8 @@ use super::{
 use crate::{
     Database as _, Error,
     service::{
-        maintenance::Maintenance, proof, spool::FilePlan, temporary::create_scratch_directory,
+        maintenance::Maintenance, plain::enable_wal, proof, spool::FilePlan,
+        temporary::create_scratch_directory,
     },
 };
 
@@ -159,7 +160,7 @@ impl WatchedFile {
             source.recorded = None;
             source.close(self.has_other_connections());
             if self.resources.options.enables_wal && matches!(error, Error::NotInWalMode(_)) {
-                WatchedDatabase::enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
+                enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
             }
             // The application may have emptied its directory.
             drop(create_scratch_directory(&self.shared.settings.scratch));
