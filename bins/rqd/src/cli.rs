@@ -147,7 +147,7 @@ pub struct HttpFlags {
     /// HTTP address advertised to clients and other nodes. Default: -http-addr
     #[arg(long, value_name = "string", default_value = "")]
     pub http_adv_addr: String,
-    /// Value of the Access-Control-Allow-Origin header (CORS). Default: no header
+    /// Origin whose web pages may call the API, or * for all; sent as Access-Control-Allow-Origin (CORS). Default: none
     #[arg(long, value_name = "string", default_value = "")]
     pub http_allow_origin: String,
     /// CA certificates (PEM file) that verify HTTP clients; reloaded on change. Default: the system's trust

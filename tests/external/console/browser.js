@@ -28,6 +28,8 @@ export function launch() {
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-sync",
+    "--no-proxy-server",
+    "--host-resolver-rules=MAP *.test 127.0.0.1",
   ];
   return chromium.launch({ executablePath, args });
 }

@@ -66,7 +66,8 @@ const HEADERS: &[(&str, &str)] = &[
          base-uri 'none'; form-action 'self'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
     ),
     ("cache-control", "no-cache"),
-    ("referrer-policy", "no-referrer"),
+    // With `no-referrer`, a browser may send `Origin: null`, and the node would refuse the write.
+    ("referrer-policy", "same-origin"),
 ];
 
 /// `/`: redirects to the console.

@@ -5,7 +5,7 @@
 //! 3. The query string is checked, on any path.
 //! 4. The path leads to a route.
 //! 5. The caller's permissions are checked.
-//! 6. Cross-site requests that may write are rejected, unless `-http-allow-origin` is set.
+//! 6. A request that may write is rejected if a web page of a foreign origin has sent it.
 //! 7. The method is checked.
 //! 8. A request with SQL waits briefly if the node is still opening.
 //! 9. The handler reads the body and runs, or the request is relayed to the member that its path names.
@@ -48,7 +48,7 @@ use crate::{
         attribution,
         authorize::{self, Refusal},
         body::{self, BodyError, BodyReservation, RequestBody},
-        error,
+        error, origin,
         relay::{self, Recipient},
         respond::{CommonHeaders, Reply},
         routes::{self, Endpoint, Route},
@@ -243,9 +243,8 @@ impl Service {
         if let Err(refusal) = authorize::authorize_route(self, &head.headers, route).await {
             return Reply { quiet: is_script(&head.headers), ..refuse(route, refusal) };
         }
-        if is_cross_site(head) && self.options.allow_origin.is_none() {
-            let message = "cross-site requests may not write; see -http-allow-origin";
-            return error::not_done(StatusCode::FORBIDDEN, Code::InvalidRequest, message);
+        if !origin::is_permitted(head, self.options.allow_origin.as_deref()) {
+            return error::not_done(StatusCode::FORBIDDEN, Code::InvalidRequest, origin::REFUSAL);
         }
         if !route.methods.allow(&head.method) {
             return Reply { content_type: route.content_type, ..error::method_not_allowed() };
@@ -280,13 +279,6 @@ impl Service {
             reply.error.as_deref().is_some_and(|error| read_header(error).1 == Outcome::NotDone);
         Reply { writes: attribution::write_ids(&scope).filter(|_| !is_not_done), ..reply }
     }
-}
-
-/// Whether this is a cross-site request that may write. A browser would send it with its stored password and without
-/// the user's knowledge (CSRF).
-fn is_cross_site(head: &Parts) -> bool {
-    let is_read = head.method == Method::GET || head.method == Method::HEAD;
-    !is_read && head.headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site")
 }
 
 /// Whether a browser script sent this with credentials. A 401 must not trigger the login prompt then: the browser would

@@ -12,7 +12,7 @@ pub(super) mod member;
 
 use std::io::{self, Write as _};
 
-use http::{HeaderMap, HeaderValue, StatusCode, Version, request::Parts};
+use http::{HeaderMap, HeaderValue, StatusCode, Version, header::HOST, request::Parts};
 use percent_encoding::percent_decode_str;
 use rq_api::{
     error::Code,
@@ -90,6 +90,10 @@ fn parse(head: &Parts) -> Option<(String, Parts)> {
     let (id, _) = split(head.uri.path())?;
     let (_, target) = split(head.uri.path_and_query()?.as_str())?;
     let mut head = head.clone();
+    if let Some(authority) = head.uri.authority() {
+        // HTTP/2 has the host only in the URI, and the check of the origin needs it.
+        head.headers.insert(HOST, authority.as_str().parse().ok()?);
+    }
     head.uri = target.parse().ok()?;
     Some((percent_decode_str(id).decode_utf8().ok()?.into_owned(), head))
 }
