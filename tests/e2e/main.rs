@@ -57,6 +57,9 @@ mod bad_input;
 /// The memory that large writes need.
 mod large_writes;
 
+/// Exports of any size.
+mod large_exports;
+
 /// The process: exit codes, flags, streams, signals, the lock of the data directory.
 mod process;
 

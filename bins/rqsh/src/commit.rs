@@ -105,6 +105,7 @@ impl Shell {
             statements.iter().all(|one| sql::effect(&one.sql) == StatementEffect::Writes);
         let path = if only_writes { paths::EXECUTE } else { paths::REQUEST };
         self.call(&Call {
+            is_export: false,
             path,
             effect: Effect::Write,
             statements,

@@ -73,6 +73,8 @@ pub(crate) struct Call<'a> {
     pub(crate) statements: &'a [Statement],
     /// The query parameters.
     pub(crate) params: Params,
+    /// Whether the node is to stream the results without a size limit.
+    pub(crate) is_export: bool,
 }
 
 /// The metadata of a response.
@@ -289,14 +291,14 @@ impl Connection {
     /// Sends statements. If the host stops responding, a read is retried on another host; a write keeps waiting,
     /// because it may still be applied.
     async fn begin(&self, call: &Call<'_>) -> Result<Response, rq_client::Error> {
+        let mut client = self.client.clone();
+        if call.is_export {
+            client = client.with_header(headers::EXPORT, "1");
+        }
         loop {
             let host = self.client.preferred_host();
-            let mut sent = std::pin::pin!(self.client.begin(
-                call.path,
-                call.effect,
-                call.statements,
-                &call.params
-            ));
+            let mut sent =
+                std::pin::pin!(client.begin(call.path, call.effect, call.statements, &call.params));
             let silent = async {
                 loop {
                     tokio::time::sleep(PROBE_DELAY).await;

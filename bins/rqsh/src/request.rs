@@ -90,7 +90,9 @@ impl Shell {
     ) -> Result<Execution, Failure> {
         let (path, effect) =
             if reads { (paths::QUERY, Effect::Read) } else { (paths::EXECUTE, Effect::Write) };
-        self.call(&Call { path, effect, statements, params })
+        // An export holds a snapshot while its output waits, which a pager could do for hours.
+        let is_export = reads && self.target.viewport().is_none();
+        self.call(&Call { path, effect, statements, params, is_export })
     }
 
     /// Sends a request, preceded by the session's PRAGMAs, and prints its results.

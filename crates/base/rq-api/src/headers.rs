@@ -20,6 +20,8 @@ pub const CLUSTER: &str = "x-rq-cluster";
 pub const SHA256: &str = "x-rq-sha256";
 /// With the value 1 in a request, strings are never interpreted as BLOBs, and each failed result has an error code.
 pub const STRICT: &str = "x-rq-strict";
+/// With the value 1 in a query, the results have no size limit, and the query runs no faster than the client reads.
+pub const EXPORT: &str = "x-rq-export";
 /// The percent-encoded ID of the node that served a request below [`RELAY`](crate::paths::RELAY).
 pub const NODE: &str = "x-rq-node";
 /// In the refusal of a request for another [`CLUSTER`]: that cluster's ID, if the node's cluster was recovered from it.

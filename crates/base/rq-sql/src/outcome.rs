@@ -161,6 +161,18 @@ pub trait ResultSink {
     /// A row that does not fit, or cannot be represented; the statement then ends with that error.
     fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError>;
 
+    /// Whether a query must pause after this row, until [`Self::wait_for_client`] returns `true`.
+    /// The query's timeout starts again after each pause.
+    fn must_pause(&self) -> bool {
+        false
+    }
+
+    /// Waits at most `timeout` for the client to take earlier rows. Returns whether the query may
+    /// continue.
+    fn wait_for_client(&mut self, _timeout: Duration) -> bool {
+        true
+    }
+
     /// Receives the number of rows that a statement of the current string has visited in full scans.
     fn add_scanned_rows(&mut self, _rows: u64) {}
 

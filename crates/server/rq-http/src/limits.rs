@@ -107,6 +107,10 @@ pub(crate) const SMALL_BODY_BYTES: u64 = 64 << 10;
 /// which can be dozens of times as large.
 pub(crate) const CONTROL_BODY_BYTES: u64 = 1 << 20;
 
+/// How many exports may each hold a read connection while they wait for their clients. Further
+/// ones have the limits of ordinary queries.
+pub(crate) const EXPORTS_MAX: usize = 16;
+
 /// How long a client that has half-closed its connection can still get a response. After that its request is cancelled,
 /// because the client has most likely disconnected. (The two cases cannot be distinguished without sending.)
 pub(crate) const HALF_CLOSED_GRACE: Duration = Duration::from_secs(1);

@@ -164,6 +164,17 @@ impl Results {
         Self { share: Some(Share::new(room)), ..self }
     }
 
+    /// Replaces the limits: the response may grow by `bytes` from here, in any number of rows.
+    pub fn allow_further(&mut self, bytes: usize) {
+        let bytes_max = (self.taken + self.out.len()).saturating_add(bytes);
+        self.limits = Limits { rows_max: u64::MAX, bytes_max };
+    }
+
+    /// Whether the first result that failed has exceeded a limit on its size.
+    pub fn is_too_large(&self) -> bool {
+        self.code == Some(Code::ResultTooLarge)
+    }
+
     /// Whether there is no result yet.
     pub fn is_empty(&self) -> bool {
         self.taken == 0 && self.out.len() == OPENING.len()
@@ -171,7 +182,7 @@ impl Results {
 
     /// Whether the beginning may be sent before the end is known: not if the whole may still fail or be indented.
     pub fn is_divisible(&self) -> bool {
-        !self.options.pretty && !self.options.fail_on_infinity
+        !self.options.pretty && (self.options.exact || !self.options.fail_on_infinity)
     }
 
     /// The bytes that are held: all but those taken.

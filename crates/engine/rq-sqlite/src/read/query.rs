@@ -50,6 +50,9 @@ const STEPS_PER_CHECK: u64 = 1000;
 /// A step allowance also ends after this time, because [`cost`] does not count all work.
 const ALLOWANCE_TIME: Duration = Duration::from_millis(100);
 
+/// How often a query that waits for its client checks whether it must stop.
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// A read request.
 #[derive(Clone, Debug, Default)]
 pub struct Query<'a> {
@@ -486,6 +489,8 @@ pub(crate) struct QueryControl {
 #[derive(Debug, Default)]
 struct Limits {
     deadline: Option<Instant>,
+    /// The time from the start of the query to its first deadline.
+    timeout: Option<Duration>,
     cancel: Option<CancelFlag>,
     allowance: Option<u64>,
     /// When the progress handler was first called with an allowance.
@@ -504,6 +509,7 @@ impl QueryControl {
     fn start(&self, query: &Query<'_>, temporary_bytes: u64) {
         *self.limits() = Limits {
             deadline: query.deadline,
+            timeout: query.deadline.map(|end| end.saturating_duration_since(Instant::now())),
             cancel: query.cancel.clone(),
             allowance: query.step_allowance,
             first_check: None,
@@ -604,9 +610,26 @@ impl QueryControl {
                 message,
                 origin: Origin::Read,
             })?;
+            if sink.must_pause() {
+                self.pause(sink).map_err(StopReason::into_sql_error)?;
+            }
             more = statement.step().map_err(|error| self.explain(error))?;
         }
         Ok(End::Rows)
+    }
+
+    /// Waits for a slow client. The query keeps its snapshot and its memory meanwhile, so every
+    /// reason to stop still applies, except for the deadline.
+    fn pause(&self, sink: &mut dyn ResultSink) -> Result<(), StopReason> {
+        self.limits().deadline = None;
+        while !sink.wait_for_client(PAUSE_POLL_INTERVAL) {
+            if let Some(reason) = self.check() {
+                return Err(reason);
+            }
+        }
+        let mut limits = self.limits();
+        limits.deadline = limits.timeout.map(|timeout| Instant::now() + timeout);
+        Ok(())
     }
 
     /// Adapts the error of a statement's first step. VACUUM begins by attaching a database, which the authorizer

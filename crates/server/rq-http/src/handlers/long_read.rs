@@ -3,8 +3,14 @@
 //! Up to [`WHOLE_BYTES`] a response is sent as a whole. A larger one is sent in parts as they are produced. The query never
 //! waits for the client, because the WAL cannot be emptied while it runs: what the client has not taken yet stays in
 //! memory, and counts towards the limit for all responses.
+//!
+//! An [`Export`] is the exception. Its query pauses after each part until the client has caught up,
+//! so the response can have any size. `-limit-wal-bytes` cancels it like any other query.
 
-use std::time::Instant;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use http::{HeaderMap, HeaderValue, StatusCode};
 use rq_api::{
@@ -13,7 +19,7 @@ use rq_api::{
 };
 use rq_node::{Error, LongRead};
 use rq_sql::{Column, End, ErrorKind, ResultSink, SinkError, ValueRef};
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::{
     handlers::results::{self, ExecutionSummary, counted_body},
@@ -46,19 +52,53 @@ struct Sender {
     parts: Parts,
     /// Notified once; `None` after the first part has been sent.
     progress: Option<oneshot::Sender<ReadProgress>>,
+    export: Option<Export>,
+}
+
+/// The state of a read that runs no faster than its client.
+pub(super) struct Export {
+    /// The maximum size of one part, which limits the size of a row.
+    part_bytes_max: usize,
+    /// How long the client may accept no data; zero means no timeout.
+    write_timeout: Duration,
+    /// When the last part was sent, until the client has caught up.
+    paused_since: Option<Instant>,
+    has_timed_out: bool,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Export {
+    /// Returns `None` if too many exports are running.
+    pub(super) fn admit(call: &HttpCall<'_>) -> Option<Self> {
+        let limits = call.service.limits();
+        Some(Self {
+            part_bytes_max: match limits.result_bytes_max {
+                0 => usize::MAX,
+                limit => limit.saturating_add(WHOLE_BYTES),
+            },
+            write_timeout: limits.request_time_max,
+            paused_since: None,
+            has_timed_out: false,
+            _permit: Arc::clone(&call.service.exports).try_acquire_owned().ok()?,
+        })
+    }
 }
 
 /// Runs the read, and replies when it has ended or its first part is ready.
-pub(crate) async fn reply(
+pub(super) async fn reply(
     call: &HttpCall<'_>,
     read: LongRead,
-    results: Results,
+    mut results: Results,
     done: ExecutionSummary,
+    export: Option<Export>,
 ) -> Reply {
+    if let Some(export) = &export {
+        results.allow_further(export.part_bytes_max);
+    }
     let (parts, stream) = Parts::new(Some(read.cancel_on_drop()));
     let (sender, progress) = oneshot::channel();
     let (began, raft_index) = (call.began, done.index.filter(|_| call.params.raft_index));
-    let sender = Sender { results, parts, progress: Some(sender) };
+    let sender = Sender { results, parts, progress: Some(sender), export };
     tokio::task::spawn_blocking(move || sender.run(&read, began, raft_index));
     match progress.await {
         Ok(ReadProgress::Whole(Ok(results))) => results::reply(call, results, done),
@@ -106,6 +146,10 @@ impl Sender {
             return Ok(());
         }
         let part = self.results.take_part();
+        if let Some(export) = &mut self.export {
+            self.results.allow_further(export.part_bytes_max);
+            export.paused_since = Some(Instant::now());
+        }
         if let Some(progress) = self.progress.take() {
             drop(progress.send(ReadProgress::Sending));
         }
@@ -121,11 +165,31 @@ impl ResultSink for Sender {
     }
 
     fn row(&mut self, row: &[ValueRef<'_>]) -> Result<(), SinkError> {
+        if self.export.as_ref().is_some_and(|export| export.has_timed_out) {
+            let message = "export cancelled: the client stopped reading (-limit-request-time)";
+            return Err(SinkError { kind: ErrorKind::Cancelled, message: message.to_owned() });
+        }
         self.results.row(row)?;
         self.send()
     }
 
-    fn end(&mut self, end: End, elapsed: std::time::Duration) {
+    fn must_pause(&self) -> bool {
+        self.export.as_ref().is_some_and(|export| export.paused_since.is_some())
+    }
+
+    fn wait_for_client(&mut self, timeout: Duration) -> bool {
+        let Some(export) = &mut self.export else { return true };
+        if self.parts.wait_until_taken(timeout) {
+            export.paused_since = None;
+            return true;
+        }
+        // The connection monitor does not watch the streams of HTTP/2.
+        export.has_timed_out = !export.write_timeout.is_zero()
+            && export.paused_since.is_some_and(|since| since.elapsed() > export.write_timeout);
+        export.has_timed_out
+    }
+
+    fn end(&mut self, end: End, elapsed: Duration) {
         self.results.end(end, elapsed);
         // A disconnected client is detected at the next row, or at the end of the response.
         drop(self.send());

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use http::Method;
-use rq_api::params::Level as AskedLevel;
-use rq_node::{Level, Request, RequestKind};
+use rq_api::{headers, params::Level as AskedLevel};
+use rq_node::{Error, Level, Node, Request, RequestKind};
 use rq_sql::Statement;
 
 use crate::{
     handlers::{
-        archived, long_read,
+        archived,
+        long_read::{self, Export},
         results::{self, ExecutionSummary, Unit},
         statements,
     },
@@ -38,6 +39,12 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
     if statements.is_empty() {
         return results::reply(call, results, ExecutionSummary::nothing());
     }
+    if kind == RequestKind::Query
+        && call.head.headers.get(headers::EXPORT).is_some_and(|value| value == "1")
+    {
+        let reply = Box::pin(export(call, node, request(call, kind, statements))).await;
+        return reply.unwrap_or_else(|error| error::json_reply(call, &error));
+    }
     let unit = match kind {
         RequestKind::Query => Unit::Reads,
         RequestKind::Execute | RequestKind::Unified => {
@@ -52,10 +59,39 @@ pub(crate) async fn run(call: &mut HttpCall<'_>, kind: RequestKind) -> Reply {
     let written = summary.index.filter(|_| unit != Unit::Reads);
     let reply = match accepted.write_results(&mut results).await {
         Ok(None) => results::reply(call, results, summary),
-        Ok(Some(read)) => long_read::reply(call, read, results, summary).await,
+        Ok(Some(read)) => long_read::reply(call, read, results, summary, None).await,
         Err(error) => return error::json_reply(call, &error),
     };
     archived::wait(call, written, reply).await
+}
+
+/// Runs a query whose results may have any size.
+///
+/// Most such results are small, so the query begins like any other. Only a read on a thread of
+/// this node can wait for its client. If the results come from the leader or from a short read,
+/// and do not fit, the query therefore runs again.
+async fn export(call: &HttpCall<'_>, node: &Node, mut query: Request) -> Result<Reply, Error> {
+    let (kind, route) = (query.kind, call.route());
+    let mut results = results::encoder(call, kind);
+    let accepted = node.run(query.clone(), &route).await?;
+    let mut served = accepted.served.clone();
+    let mut read = accepted.write_results(&mut results).await?;
+    if results.is_too_large() {
+        if served.served_by.is_some() {
+            // A follower serves this level itself. The index keeps the guarantee of a strong read.
+            query.level = Level::Linearizable;
+            query.min_index = query.min_index.max(served.index);
+        }
+        results = results::encoder(call, kind);
+        let accepted = node.run(query, &route).await?;
+        served = accepted.served.clone();
+        read = accepted.write_known_results(&mut results).await?;
+    }
+    let summary = ExecutionSummary::served(served, kind, Unit::Reads);
+    Ok(match read {
+        Some(read) => long_read::reply(call, read, results, summary, Export::admit(call)).await,
+        None => results::reply(call, results, summary),
+    })
 }
 
 async fn receive(call: &mut HttpCall<'_>, kind: RequestKind) -> Result<Vec<Statement>, Reply> {

@@ -147,6 +147,7 @@ impl Bound {
             health_requests: AtomicUsize::new(0),
             last_backup_ms: AtomicI64::new(0),
             streams_unread: AtomicUsize::new(0),
+            exports: Arc::new(tokio::sync::Semaphore::new(crate::limits::EXPORTS_MAX)),
             body_bytes: AtomicU64::new(0),
             response_memory,
             monitor: Arc::clone(&monitor),

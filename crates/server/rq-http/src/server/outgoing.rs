@@ -5,7 +5,7 @@
 //! last, its connection is closed and the thread ends. An aborted response lacks the terminator that HTTP requires, so
 //! no client mistakes it for a complete one.
 //!
-//! [`Parts`] is for producers that must not wait for the client; it limits buffered memory in another way.
+//! [`Parts`] is for producers that must not wait for the client, or only briefly; they limit buffered memory themselves.
 
 use std::{
     io::{self, Write},
@@ -97,6 +97,13 @@ impl Parts {
     /// The client hung up.
     pub(crate) fn send(&self, data: Bytes) -> io::Result<()> {
         self.0.try_send(Chunk::Data(data)).map_err(|_| hung_up())
+    }
+
+    /// Blocks for at most `timeout`, until only a few parts are left for the client or the client
+    /// has hung up. Returns `false` at the timeout.
+    pub(crate) fn wait_until_taken(&self, timeout: Duration) -> bool {
+        let free_slots = self.0.reserve_many(self.0.max_capacity() - CHUNKS_BUFFERED);
+        Handle::current().block_on(tokio::time::timeout(timeout, free_slots)).is_ok()
     }
 
     /// Ends the response. If this is not called, the response is aborted.

@@ -85,6 +85,8 @@ pub(crate) struct Service {
     pub(crate) streams_unread: AtomicUsize,
     /// Permits for change streams.
     pub(crate) followers: Arc<tokio::sync::Semaphore>,
+    /// Permits for exports that wait for their clients.
+    pub(crate) exports: Arc<tokio::sync::Semaphore>,
     pub(crate) body_bytes: AtomicU64,
     /// Permits for decoding large bodies.
     pub(crate) decoders: tokio::sync::Semaphore,

@@ -74,6 +74,20 @@ impl AcceptedRequest<'_> {
         }
     }
 
+    /// Like [`Self::write_results`], but also returns a read that is short.
+    ///
+    /// # Errors
+    /// As [`Self::write_results`].
+    pub async fn write_known_results(
+        self,
+        sink: &mut (dyn ResultSink + Send),
+    ) -> Result<Option<LongRead>, Error> {
+        match self.stage {
+            Stage::ToRead(reads, request) => reads.long_read(request).map(Some),
+            Stage::Done(_) => self.write_results(sink).await,
+        }
+    }
+
     /// Returns the read, to be run on a blocking thread; or the results, if they are already known.
     pub(crate) fn into_read(self) -> Result<ResultSource, Error> {
         match self.stage {

@@ -253,6 +253,14 @@ impl ResultSink for CountingSink<'_> {
         self.sink.row(row)
     }
 
+    fn must_pause(&self) -> bool {
+        self.sink.must_pause()
+    }
+
+    fn wait_for_client(&mut self, timeout: Duration) -> bool {
+        self.sink.wait_for_client(timeout)
+    }
+
     fn add_scanned_rows(&mut self, rows: u64) {
         self.current.scanned_rows += rows;
     }
