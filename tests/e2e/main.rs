@@ -91,6 +91,9 @@ mod deep_statements;
 /// The history of writes, and undoing writes.
 mod history;
 
+/// `rqctl batch`.
+mod batch;
+
 /// `rqctl diff`.
 mod diff;
 

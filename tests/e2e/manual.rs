@@ -48,6 +48,7 @@ executed! {
     monitoring "monitoring",
     operation "operation",
     rows "rows",
+    large_tables "large-tables",
     changes "changes",
     local_reads "local-reads",
     troubleshooting "troubleshooting",

@@ -75,6 +75,7 @@ impl Shell {
             return Err(Failure { message: format!("{executed}{}", failure.message), ..failure });
         }
         self.describe(&done);
+        self.suggest_batches(&text, &done);
         Ok(())
     }
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use rq_admin::commands::batch::is_worthwhile;
 use rq_api::results::stream::ResultEnd;
+use rq_sql::batch::would_help;
 use rq_terminal::{
     failure::Failure,
     terminal::{print, say},
@@ -66,6 +68,16 @@ impl Execution {
 }
 
 impl Shell {
+    /// Suggests `.batch` after a typed statement that has held up other writes.
+    pub(crate) fn suggest_batches(&self, sql: &str, done: &Execution) {
+        let (Some(rows), _) = done.totals() else { return };
+        if self.is_typed() && is_worthwhile(rows, done.response.waited) && would_help(sql) {
+            self.say(
+                "other writes had to wait for this statement; with .batch before it, they continue",
+            );
+        }
+    }
+
     /// Prints a result's summary: row count, time, serving node and read level.
     pub(crate) fn describe(&mut self, done: &Execution) {
         let response = &done.response;

@@ -58,6 +58,7 @@ write_rows() {
   rqsh -c '.import rows.csv imported --create'
   rqctl load rows.csv --table notes
   rqsh -c 'DELETE FROM notes' -c '.undo --yes' -c '.writes notes'
+  rqctl batch 'UPDATE notes SET text = trim(text)' --yes
   rqsh -c "UPDATE notes SET text = 'wrong'"
   rqctl undo "$(rqctl history --limit 1 -o name)" --yes
   has_notes 'first\+imported'

@@ -18,7 +18,7 @@ const TASKS: [(&str, &[&str]); 10] = [
     ("Manage a cluster", &["node", "leader", "transaction", "snapshot", "recover"]),
     ("Prevent, find and undo a mistake", &["rehearse", "history", "diff", "undo"]),
     ("Back up", &["backup", "archive", "store"]),
-    ("Restore and load data", &["restore", "boot", "load"]),
+    ("Restore, load and change data", &["restore", "boot", "load", "batch"]),
     ("Run applications", &["app", "mount", "handover"]),
     ("Connect to a cluster", &["profile", "auth", "api"]),
     ("Read the documentation", &["manual", "runbook"]),
@@ -114,7 +114,8 @@ mod tests {
     fn every_example_is_a_valid_command_line() {
         for example in EXAMPLES.lines() {
             // Every second part is in quotes, and so is one word.
-            let parts = example.split('\'').enumerate();
+            let quote = if example.contains('"') { '"' } else { '\'' };
+            let parts = example.split(quote).enumerate();
             let words = parts.flat_map(|(position, part)| match position % 2 {
                 0 => part.split_whitespace().collect(),
                 _ => vec![part],

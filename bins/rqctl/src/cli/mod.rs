@@ -14,8 +14,8 @@ use clap::{
     builder::PossibleValuesParser, error::ErrorKind,
 };
 use rq_admin::cli::{
-    Archive, Backup, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node, Query,
-    Rehearse, Restore, Snapshot, Status, Store, Transaction, Undo,
+    Archive, Backup, Batch, Boot, Diff, Doctor, GlobalOptions, Health, History, Leader, Load, Node,
+    Query, Rehearse, Restore, Snapshot, Status, Store, Transaction, Undo,
 };
 use rq_app::cli::{App, Mount};
 use rq_terminal::{level::ReadLevel, terminal::colours};
@@ -104,6 +104,10 @@ pub enum Command {
     /// List and abort open transactions
     #[command(subcommand, arg_required_else_help = true)]
     Transaction(Transaction),
+    /// Run a large UPDATE or DELETE in batches, so that other writes continue
+    ///
+    /// The job is not atomic. It prints the commands that continue and undo it. See: rqctl manual large-tables
+    Batch(Batch),
     /// List recent writes: who changed which rows, when, and with which statement
     History(History),
     /// Revert wrong writes or a bad migration, and keep all later writes

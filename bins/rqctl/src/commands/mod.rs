@@ -22,6 +22,7 @@ use rq_admin::{
         activity::query,
         archive,
         backup::{self, store},
+        batch,
         comparison::{diff, rehearse},
         history,
         maintenance::{snapshot, transaction},
@@ -67,6 +68,7 @@ pub async fn run(context: &Context, command: Command) -> Result<u8, Failure> {
             snapshot::reap(context, node.as_deref()).await
         }
         Command::Transaction(command) => transaction::run(context, &command).await,
+        Command::Batch(args) => batch::run(context, &args).await,
         Command::History(args) => history::run(context, &args).await,
         Command::Undo(args) => {
             history::undo(context, &args).await.map(drop).map_err(|error| error.failure)

@@ -16,7 +16,7 @@ macro_rules! documents {
 }
 
 /// The name and text of each page, in the order of the table of contents.
-pub const PAGES: [(&str, &str); 43] = documents! { "man":
+pub const PAGES: [(&str, &str); 44] = documents! { "man":
     "tutorial"
     "install"
     "production"
@@ -39,6 +39,7 @@ pub const PAGES: [(&str, &str); 43] = documents! { "man":
     "monitoring"
     "operation"
     "rows"
+    "large-tables"
     "changes"
     "local-reads"
     "apps"

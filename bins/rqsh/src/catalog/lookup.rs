@@ -6,7 +6,7 @@ use super::table::{ArgumentKind, COMMANDS, Command};
 use crate::similar::nearest;
 
 /// The commands that change the database.
-pub(crate) const DATA_COMMANDS: [&str; 5] = ["undo", "import", "restore", "load", "boot"];
+pub(crate) const DATA_COMMANDS: [&str; 6] = ["undo", "batch", "import", "restore", "load", "boot"];
 
 /// The commands that change the cluster.
 pub(crate) const CLUSTER_COMMANDS: [&str; 4] = ["remove", "stepdown", "snapshot", "reap"];

@@ -99,6 +99,7 @@ commands! {
     Param "param" or "parameter" ("[set NAME VALUE | unset NAME | clear]") ArgumentKind::Words(&["set", "unset", "clear", "list"]), "Show and set the bind parameters :name, @name, $name and ?1";
     Tx "tx" ("[list | try | retry | edit | drop NUMBER | save FILE]") ArgumentKind::Words(&["list", "try", "retry", "edit", "drop", "save"]), "List, edit or rerun the statements since BEGIN";
     Edit "edit" or "e" ("[FILE]") ArgumentKind::File, "Edit the last statement or a file in $VISUAL or $EDITOR, then run it";
+    Batch "batch" ("[--dry-run] [--for TIME] ... SQL") ArgumentKind::Sql, "Run a large UPDATE or DELETE in batches, so that other writes continue; .batch --help lists all flags", abbreviable: false;
     Watch "watch" ("[SECONDS] [--count NUMBER] [--until-empty] [--diff] [SQL]") ArgumentKind::Sql, "Repeat a query, or the last one, until Ctrl-C, a number of times, or until it returns no rows; --diff prints added and removed rows";
     Query "query" ("[NAME [[VARIABLE=]VALUE ...] | save NAME | drop NAME]") ArgumentKind::Query, "List or run saved queries, or save the last statement under a name";
     Diff "diff" ("[levels] SQL") ArgumentKind::Sql, "Compare a query's result on every node, or at every level, to find replication lag or divergence";

@@ -23,7 +23,7 @@ pub(super) enum Effect {
     Reads,
     /// It sends a change, which may still take effect after Ctrl-C.
     Changes,
-    /// It inserts rows in batches, handles Ctrl-C itself, and reports how far it got.
+    /// It writes rows in batches, handles Ctrl-C itself, and reports how far it got.
     Imports,
 }
 

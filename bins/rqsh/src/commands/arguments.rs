@@ -37,25 +37,7 @@ impl<'a> Arguments<'a> {
         if command.takes_text() {
             return Ok(Self { command, name, words: Vec::new(), rest });
         }
-        let mut words = Vec::new();
-        let mut word: Option<String> = None;
-        let mut quote = None;
-        for c in rest.chars() {
-            match quote {
-                Some(open) if c == open => quote = None,
-                Some(_) => word.get_or_insert_default().push(c),
-                None if matches!(c, '\'' | '"') => {
-                    quote = Some(c);
-                    word.get_or_insert_default();
-                }
-                None if c.is_whitespace() => words.extend(word.take()),
-                None => word.get_or_insert_default().push(c),
-            }
-        }
-        words.extend(word);
-        if quote.is_some() {
-            return Err(usage(command, "unterminated quote"));
-        }
+        let mut words = split_words(rest).ok_or_else(|| usage(command, "unterminated quote"))?;
         if matches!(command.takes, ArgumentKind::File | ArgumentKind::FileAndTable)
             || command.name == "tx"
         {
@@ -123,6 +105,27 @@ impl<'a> Arguments<'a> {
             Some(other) => Err(self.wrong(&format!("{other:?} is neither on nor off"))),
         }
     }
+}
+
+/// Splits text into words without their quotes; `None` if a quote is not closed.
+pub(super) fn split_words(text: &str) -> Option<Vec<String>> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote = None;
+    for c in text.chars() {
+        match quote {
+            Some(open) if c == open => quote = None,
+            Some(_) => word.get_or_insert_default().push(c),
+            None if matches!(c, '\'' | '"') => {
+                quote = Some(c);
+                word.get_or_insert_default();
+            }
+            None if c.is_whitespace() => words.extend(word.take()),
+            None => word.get_or_insert_default().push(c),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
 }
 
 /// Expands a leading `~/` to the home directory.

@@ -2,6 +2,7 @@
 
 mod admin;
 pub(crate) mod arguments;
+mod batch;
 mod cluster;
 mod compare;
 pub(crate) mod edit;
@@ -77,6 +78,7 @@ fn handler(id: CommandId) -> Handler {
         CommandId::Param => run::param,
         CommandId::Tx => run::tx,
         CommandId::Edit => edit::edit,
+        CommandId::Batch => batch::batch,
         CommandId::Watch => watch::watch,
         CommandId::Query => queries::query,
         CommandId::Diff => compare::diff,

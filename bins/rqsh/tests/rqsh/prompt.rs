@@ -450,6 +450,25 @@ fn tier2_a_large_paste_arrives_whole() {
 }
 
 #[test]
+fn a_large_delete_suggests_batches() {
+    let node = Server::start(|seen| match seen.body.ends_with(b"many;\"]") {
+        true => http_response("200 OK", r#"{"results":[{"rows_affected":100000}]}"#),
+        false => interactive_node(seen),
+    });
+    let mut terminal = Terminal::start(&home(), &node.address);
+    terminal.expect("weak> ");
+    for (sql, is_suggested) in [
+        ("DELETE FROM t WHERE many;", true),
+        ("DELETE FROM t WHERE few;", false),
+        ("INSERT INTO t SELECT * FROM many;", false),
+    ] {
+        terminal.type_keys(&format!("{sql}\r"));
+        terminal.expect("rows affected");
+        assert_eq!(terminal.expect("weak> ").contains(".batch"), is_suggested, "{sql}");
+    }
+}
+
+#[test]
 fn results_fit_the_current_terminal_size() {
     let body = crate::ROW.replace("\"x\"", &format!("\"{}\"", "x".repeat(5000)));
     let node = Server::start(move |seen| match seen.body.ends_with(b"wide;\"]") {

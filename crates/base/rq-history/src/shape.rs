@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use rq_sql::{
+    batch::job_of,
     classify::begins_with,
     export::has_keyword,
     split::statements,
@@ -21,6 +22,8 @@ const NAMED_MAX: usize = 20;
 #[derive(Clone, Debug)]
 pub struct Shape {
     model: WriteId,
+    /// The job of `rqctl batch` to which the write belongs.
+    job: Option<String>,
     statements: BTreeSet<String>,
     /// Whether the record lacks the end of a statement other than `INSERT … VALUES`.
     has_unknown_end: bool,
@@ -48,6 +51,7 @@ impl Shape {
             |sql: &str| begins_with(sql, &["insert", "replace"]) && has_keyword(sql, "VALUES");
         Self {
             model: write.id,
+            job: job(write).map(str::to_owned),
             has_unknown_end: shortened.any(|span| !span.is_empty && !lists_rows(span.text)),
             statements: shapes.filter(|shape| !shape.is_empty()).collect(),
             effects,
@@ -58,6 +62,10 @@ impl Shape {
 
     /// Whether a write has exactly these statements. A write that has only some is remembered.
     pub(crate) fn matches(&mut self, write: &Write) -> bool {
+        if self.job.is_some() {
+            // The marker identifies a batch even if its statement is shortened.
+            return job(write) == self.job.as_deref();
+        }
         let other = Self::of(write);
         // The changed rows are the only evidence of the statements that a record omits.
         let is_shortened = write.statements.iter().any(|sql| sql.ends_with('…'));
@@ -96,6 +104,10 @@ impl Shape {
             self.model
         ))
     }
+}
+
+fn job(write: &Write) -> Option<&str> {
+    write.statements.iter().find_map(|sql| job_of(sql))
 }
 
 /// The number by which a member of version 0.6.0 requests the writes of one shape.

@@ -10,6 +10,7 @@
 //!   and to recognise the few kinds that need special treatment. Never used to judge whether
 //!   SQL is valid: that is SQLite's business.
 //! - [`access`]: whether a statement writes.
+//! - [`batch`]: whether a statement can run in batches of rows.
 //! - [`export`]: the statements with which other programs export a database.
 //! - [`literal`]: values as SQL expressions.
 //! - [`messages`]: errors that another process recognizes by their text.
@@ -26,6 +27,7 @@ mod statement;
 pub mod token;
 
 pub mod access;
+pub mod batch;
 pub mod classify;
 pub mod export;
 pub mod literal;

@@ -23,6 +23,26 @@ impl fmt::Display for NotAuthorized<'_> {
     }
 }
 
+/// The error for a write that has exceeded this number of steps.
+#[derive(Clone, Copy, Debug)]
+pub struct StepsExceeded(pub u64);
+
+impl StepsExceeded {
+    const PREFIX: &'static str = "statement stopped: its request needs more than ";
+    const SUFFIX: &'static str = " steps, the limit of one request's work";
+
+    /// Whether `message` includes this error.
+    pub fn matches(message: &str) -> bool {
+        message.contains(Self::PREFIX) && message.contains(Self::SUFFIX)
+    }
+}
+
+impl fmt::Display for StepsExceeded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", Self::PREFIX, self.0, Self::SUFFIX)
+    }
+}
+
 /// The message with which a node logs this SQL error. `rqctl rehearse` reads the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoggedError<'a>(pub &'a str);

@@ -246,12 +246,18 @@ impl Context {
 
     /// Formats another `rqctl` command line with the same connection flags.
     pub fn command(&self, words: &[&str]) -> String {
+        self.command_with_hosts(words, None)
+    }
+
+    /// Like [`Self::command`], with other hosts if any are given.
+    pub(crate) fn command_with_hosts(&self, words: &[&str], hosts: Option<Vec<String>>) -> String {
         let flags = &self.global.settings;
         let mut settings = flags.clone().expand_url().unwrap_or_else(|_| flags.clone());
         (settings.level, settings.store) = (None, None);
         if let Some(client) = &self.client {
             settings.hosts = vec![client.preferred_host().to_string()];
         }
+        settings.hosts = hosts.unwrap_or(settings.hosts);
         let mut line: Vec<_> =
             ["rqctl"].iter().chain(words).map(|word| (*word).to_owned()).collect();
         line.extend(self.global.profile.iter().map(|name| format!("--profile={name}")));

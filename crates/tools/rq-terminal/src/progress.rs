@@ -49,13 +49,21 @@ impl ProgressMode {
     }
 }
 
-/// The progress of a running transfer.
+/// What a [`Progress`] counts.
+#[derive(Clone, Copy, Debug)]
+enum Unit {
+    Bytes,
+    Rows,
+}
+
+/// The progress of a running transfer or job.
 #[derive(Debug)]
 pub struct Progress {
     bar: ProgressBar,
     shown: ProgressMode,
     what: &'static str,
-    bytes: u64,
+    unit: Unit,
+    done: u64,
     length: Option<u64>,
     /// When the next line is due; `None` if there are no lines.
     line_at: Option<Instant>,
@@ -64,28 +72,46 @@ pub struct Progress {
 impl Progress {
     /// Starts reporting a transfer of `length` bytes, if that is known.
     pub fn begin(what: &'static str, length: Option<u64>, shown: ProgressMode) -> Self {
+        Self::new(what, Unit::Bytes, length, shown)
+    }
+
+    /// Starts reporting work on `length` rows, if that is known.
+    pub fn of_rows(what: &'static str, length: Option<u64>, shown: ProgressMode) -> Self {
+        Self::new(what, Unit::Rows, length, shown)
+    }
+
+    fn new(what: &'static str, unit: Unit, length: Option<u64>, shown: ProgressMode) -> Self {
         let bar = if shown.has_bar() {
             length.map_or_else(ProgressBar::no_length, ProgressBar::new)
         } else {
             ProgressBar::hidden()
         };
-        let template = match length {
-            Some(_) => {
+        let template = match (unit, length) {
+            (Unit::Rows, Some(_)) => "{msg} {wide_bar} {human_pos}/{human_len} rows, {eta} left",
+            (Unit::Rows, None) => "{msg} {spinner} {human_pos} rows, after {elapsed}",
+            (Unit::Bytes, Some(_)) => {
                 "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta} left"
             }
-            None => "{msg} {spinner} {decimal_bytes}, {decimal_bytes_per_sec}, after {elapsed}",
+            (Unit::Bytes, None) => {
+                "{msg} {spinner} {decimal_bytes}, {decimal_bytes_per_sec}, after {elapsed}"
+            }
         };
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
         bar.set_message(what);
         bar.enable_steady_tick(TICK);
         let line_at = shown.interval().map(|interval| Instant::now() + interval);
-        Self { bar, shown, what, bytes: 0, length, line_at }
+        Self { bar, shown, what, unit, done: 0, length, line_at }
     }
 
-    /// Counts bytes that were transferred.
-    pub fn add(&mut self, bytes: u64) {
-        self.bytes += bytes;
-        self.bar.inc(bytes);
+    /// Prints a message without disturbing the bar.
+    pub fn say_above(&self, text: &str) {
+        self.bar.suspend(|| terminal::say(text));
+    }
+
+    /// Counts bytes or rows that are done.
+    pub fn add(&mut self, count: u64) {
+        self.done += count;
+        self.bar.inc(count);
         if self.line_at.is_some_and(|line_at| line_at <= Instant::now()) {
             self.say();
             self.line_at = self.shown.interval().map(|interval| Instant::now() + interval);
@@ -94,11 +120,17 @@ impl Progress {
 
     /// Prints a progress line.
     fn say(&self) {
-        let Self { what, bytes, length, .. } = self;
+        let Self { what, done, length, .. } = self;
+        let (unit, amount) = match self.unit {
+            Unit::Bytes => ("bytes", friendly_bytes(*done)),
+            Unit::Rows => ("rows", rq_text::counted(done, "row")),
+        };
         if self.shown == ProgressMode::Json {
-            terminal::say_json(&json!({ "progress": what, "bytes": bytes, "total_bytes": length }));
+            terminal::say_json(
+                &json!({ "progress": what, unit: done, format!("total_{unit}"): length }),
+            );
         } else {
-            terminal::say(&format!("{what}: {} so far", friendly_bytes(*bytes)));
+            terminal::say(&format!("{what}: {amount} so far"));
         }
     }
 }

@@ -2,24 +2,24 @@
 
 use crate::token::{Token, TokenKind, tokens};
 
-pub(super) fn significant_tokens(sql: &str) -> Vec<Token<'_>> {
+pub(crate) fn significant_tokens(sql: &str) -> Vec<Token<'_>> {
     tokens(sql).filter(Token::is_significant).collect()
 }
 
 /// The unread tokens of a definition, or of a part of one.
 #[derive(Clone, Copy)]
-pub(super) struct Cursor<'a> {
-    pub(super) sql: &'a str,
-    pub(super) tokens: &'a [Token<'a>],
+pub(crate) struct Cursor<'a> {
+    pub(crate) sql: &'a str,
+    pub(crate) tokens: &'a [Token<'a>],
 }
 
 impl<'a> Cursor<'a> {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.tokens.is_empty()
     }
 
     /// The text from the first token to the last.
-    pub(super) fn text(&self) -> &'a str {
+    pub(crate) fn text(&self) -> &'a str {
         match (self.tokens.first(), self.tokens.last()) {
             (Some(first), Some(last)) => &self.sql[first.start..last.start + last.text.len()],
             _ => "",
@@ -27,12 +27,12 @@ impl<'a> Cursor<'a> {
     }
 
     /// The tokens that were read since the cursor was at `start`.
-    pub(super) fn since(&self, start: Self) -> Self {
+    pub(crate) fn since(&self, start: Self) -> Self {
         Self { tokens: &start.tokens[..start.tokens.len() - self.tokens.len()], ..start }
     }
 
     /// Reads a phrase of keywords or punctuation, such as `NOT NULL`, if that phrase is next.
-    pub(super) fn accept(&mut self, phrase: &str) -> bool {
+    pub(crate) fn accept(&mut self, phrase: &str) -> bool {
         let mut ahead = *self;
         let matches = phrase
             .split(' ')
@@ -43,36 +43,36 @@ impl<'a> Cursor<'a> {
         matches
     }
 
-    pub(super) fn accept_any(&mut self, phrases: &[&'static str]) -> Option<&'static str> {
+    pub(crate) fn accept_any(&mut self, phrases: &[&'static str]) -> Option<&'static str> {
         phrases.iter().copied().find(|phrase| self.accept(phrase))
     }
 
-    pub(super) fn expect(&mut self, phrase: &str) -> Option<()> {
+    pub(crate) fn expect(&mut self, phrase: &str) -> Option<()> {
         self.accept(phrase).then_some(())
     }
 
-    pub(super) fn is_at_any(&self, phrases: &[&'static str]) -> bool {
+    pub(crate) fn is_at_any(&self, phrases: &[&'static str]) -> bool {
         let mut ahead = *self;
         ahead.accept_any(phrases).is_some()
     }
 
-    pub(super) fn token(&mut self) -> Option<Token<'a>> {
+    pub(crate) fn token(&mut self) -> Option<Token<'a>> {
         self.tokens.split_off_first().copied()
     }
 
-    pub(super) fn name(&mut self) -> Option<String> {
+    pub(crate) fn name(&mut self) -> Option<String> {
         Some(self.token()?.name()?.into_owned())
     }
 
     /// Reads `[IF NOT EXISTS] [schema.]name`.
-    pub(super) fn object_name(&mut self) -> Option<String> {
+    pub(crate) fn object_name(&mut self) -> Option<String> {
         self.accept("IF NOT EXISTS");
         let name = self.name()?;
         if self.accept(".") { self.name() } else { Some(name) }
     }
 
     /// Reads a pair of parentheses if one is next, and returns the tokens between them.
-    pub(super) fn group(&mut self) -> Option<Self> {
+    pub(crate) fn group(&mut self) -> Option<Self> {
         let mut ahead = *self;
         ahead.expect("(")?;
         let start = ahead;
@@ -92,14 +92,14 @@ impl<'a> Cursor<'a> {
     }
 
     /// Skips one token, or a pair of parentheses with its contents.
-    pub(super) fn skip(&mut self) {
+    pub(crate) fn skip(&mut self) {
         if self.group().is_none() {
             self.token();
         }
     }
 
     /// Splits a list at the commas that are outside parentheses.
-    pub(super) fn items(mut self) -> Vec<Self> {
+    pub(crate) fn items(mut self) -> Vec<Self> {
         let mut items = Vec::new();
         while !self.is_empty() {
             let start = self;
@@ -113,7 +113,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// The column that a term of a key or index names; `None` if the term is an expression.
-    pub(super) fn indexed_column(mut self) -> Option<String> {
+    pub(crate) fn indexed_column(mut self) -> Option<String> {
         while self.accept("(") {}
         let name = self.name()?;
         while !self.is_empty() {

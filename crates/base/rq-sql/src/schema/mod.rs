@@ -4,7 +4,7 @@
 //! rejected. Names are returned without their quotes.
 
 mod comparison;
-mod cursor;
+pub(crate) mod cursor;
 mod index;
 mod spelling;
 mod table;

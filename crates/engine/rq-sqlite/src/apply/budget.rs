@@ -223,9 +223,7 @@ impl PageLimit {
 
 /// The error for a statement that used more steps than were left of its request's budget `steps`.
 pub(crate) fn steps_exceeded(steps: u64, origin: Origin) -> SqlError {
-    let message = format!(
-        "statement stopped: its request needs more than {steps} steps, the limit of one request's work"
-    );
+    let message = rq_sql::messages::StepsExceeded(steps).to_string();
     SqlError { kind: ErrorKind::Budget, message, origin }
 }
 

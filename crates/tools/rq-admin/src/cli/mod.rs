@@ -3,6 +3,7 @@
 mod activity;
 mod archive;
 mod backup;
+mod batch;
 mod cluster;
 mod comparison;
 mod cron;
@@ -23,6 +24,7 @@ pub use self::{
         Backup, BackupCreate, BackupDrill, BackupFileFormat, BackupPrune, Restore, RestoreFrom,
         parse_location,
     },
+    batch::Batch,
     cluster::{Health, Leader, Node, NodeState, Roll, Snapshot, Status, Transaction},
     comparison::{Diff, Rehearse},
     cron::CronOptions,

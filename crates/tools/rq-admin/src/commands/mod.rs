@@ -3,6 +3,7 @@
 pub mod activity;
 pub mod archive;
 pub mod backup;
+pub mod batch;
 pub mod comparison;
 pub(crate) mod cron;
 pub mod history;

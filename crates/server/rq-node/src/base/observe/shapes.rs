@@ -9,7 +9,12 @@ use std::{
     time::Duration,
 };
 
-use rq_sql::{Column, End, ResultSink, SinkError, Statement, ValueRef, messages::LoggedError};
+use rq_sql::{
+    Column, End, ErrorKind, ResultSink, SinkError, SqlError, Statement, ValueRef,
+    batch::would_help,
+    messages::{LoggedError, StepsExceeded},
+    split::statements,
+};
 use rq_sync::lock;
 
 use super::shape_text::without_values;
@@ -87,6 +92,20 @@ pub(crate) struct Run {
     pub(crate) scanned_rows: u64,
     pub(crate) error: Option<String>,
     pub(crate) elapsed: Duration,
+}
+
+impl Shape {
+    /// Suggests batches in the error of a write that has exceeded `-limit-write-steps`. The engine
+    /// cannot do that, because the apply rules fix its results.
+    pub(crate) fn add_advice(&self, error: &mut SqlError) {
+        if error.kind == ErrorKind::Budget
+            && StepsExceeded::matches(&error.message)
+            && statements(&self.sql).any(|statement| would_help(statement.text))
+        {
+            error.message += " (-limit-write-steps); run a large UPDATE or DELETE with rqctl batch, \
+                              or .batch in rqsh";
+        }
+    }
 }
 
 impl Shapes {

@@ -96,7 +96,7 @@ impl Writes {
         }
         self.leases.wait_until_reconnected().await;
         let shapes = self.shapes.of(&request.statements);
-        let proposed = match parts::of(&request) {
+        let mut proposed = match parts::of(&request) {
             _ if let Some(mark) = unless_changed => {
                 accepted(self.batcher.propose_unless_changed(request, tag, mark).await?)?
             }
@@ -106,6 +106,11 @@ impl Writes {
             Some(parts) => self.propose_parts(&request, parts, timeout).await?,
             None => self.propose_one(request, tag, timeout).await?,
         };
+        for (shape, result) in shapes.iter().zip(&mut proposed.outcome.results) {
+            if let Outcome::Error(error) = &mut result.outcome {
+                shape.add_advice(error);
+            }
+        }
         self.count(&shapes, &proposed.outcome.results);
         self.leases.wait_until_visible(proposed.index, None).await;
         Ok(proposed)

@@ -32,11 +32,15 @@ pub(super) async fn stores_directories(client: &Client) -> Result<bool, Failure>
 /// Lists the tables, indexes, views and triggers of the database.
 pub(crate) async fn definitions_of_cluster(client: &Client) -> Result<Vec<SchemaObject>, Failure> {
     let statement = Statement::new(rq_sql::tables::LIST_DEFINITIONS);
-    let rows = first_rows(client.query(&[statement], &Params::default()).await?)?;
+    first_rows(client.query(&[statement], &Params::default()).await?).map(definitions)
+}
+
+/// Converts the result of [`rq_sql::tables::LIST_DEFINITIONS`].
+pub(crate) fn definitions(rows: Vec<Vec<Cell>>) -> Vec<SchemaObject> {
     let text = |cell: Cell| if let Cell::Text(text) = cell { text } else { String::new() };
     let object = |row: Vec<Cell>| {
         let [kind, name, sql, table] = <[Cell; 4]>::try_from(row).ok()?.map(text);
         Some(SchemaObject { kind: ObjectKind::parse(&kind)?, name, table, sql })
     };
-    Ok(rows.into_iter().filter_map(object).collect())
+    rows.into_iter().filter_map(object).collect()
 }

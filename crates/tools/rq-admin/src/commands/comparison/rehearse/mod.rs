@@ -3,6 +3,7 @@
 mod copy;
 mod environment;
 mod findings;
+mod long_writes;
 mod migration;
 mod migration_tool;
 mod piped;
@@ -116,13 +117,23 @@ async fn observe(
         }
         outcome => outcome,
     };
-    Ok(Observations {
+    let mut observed = Observations {
         outcome,
         longest_wait,
         cluster_change: unless_stopped(async { Ok(checking.await) }, INTERRUPTED).await?,
         has_run_statements: copy::count_statements(&node.client).await? != earlier_statements,
         sql_errors: if is_tool { copy::sql_errors(node).await? } else { Vec::new() },
-    })
+        advice: long_writes::batch_advice(&node.client, longest_wait).await,
+    };
+    if is_tool {
+        observed.advice.extend(long_writes::steps_advice(&observed.sql_errors));
+        observed.advice.extend(long_writes::lock_advice(
+            &setup.flags,
+            longest_wait,
+            &observed.sql_errors,
+        ));
+    }
+    Ok(observed)
 }
 
 async fn warn_of_cluster_change(

@@ -27,6 +27,8 @@ pub(super) struct Observations {
     /// How the migration has ended.
     pub(super) outcome: Result<(), Failure>,
     pub(super) longest_wait: Duration,
+    /// How to shorten that wait, or to keep it from aborting the migration.
+    pub(super) advice: Vec<String>,
     pub(super) has_run_statements: bool,
     /// The last errors that the copy has returned to a tool.
     pub(super) sql_errors: Vec<String>,
@@ -68,6 +70,7 @@ impl Rehearsal {
         let data = &mut report.data;
         findings::add_to_json(damage, data);
         data["wait_seconds"] = json!(observed.longest_wait.as_secs_f64());
+        data["advice"] = json!(observed.advice);
         data["sql_errors"] = json!(observed.sql_errors);
         data["cannot_undo"] = json!(undo_obstacle);
         let change = observed.cluster_change.as_ref();
@@ -94,6 +97,7 @@ impl Rehearsal {
         lines.extend(self.observed.sql_errors.iter().map(|error| format!("SQL error: {error}")));
         let wait = format_seconds(self.observed.longest_wait.as_secs_f64());
         lines.push(format!("Other writes would have waited up to {wait}"));
+        lines.extend(self.observed.advice.iter().cloned());
         if let Some(reason) = &self.undo_obstacle {
             lines.push(format!("Undo could not revert this migration: {reason}"));
         } else if !self.difference.is_empty() {

@@ -1,0 +1,182 @@
+//! Compares what a statement reads with what it changes.
+
+use super::{
+    effects::{Effect, Operation, Schema, lowercase},
+    references::{Names, function_among, has_conflict_action, names, tables_read},
+    statement::{BatchStatement, second_read},
+};
+use crate::schema::{ObjectKind, SchemaObject};
+
+/// Checks that batches in the order of the columns `key` have the result of the whole statement.
+///
+/// # Errors
+/// The reason why they might not, with advice.
+pub fn check(
+    statement: &BatchStatement,
+    key: &[String],
+    objects: &[SchemaObject],
+    enforces_foreign_keys: bool,
+) -> Result<(), String> {
+    let schema = Schema::new(objects, enforces_foreign_keys);
+    let (target, key) = (statement.table.to_ascii_lowercase(), lowercase(key));
+    let changed = schema.changed_columns(&target, &statement.assigned);
+    if let Some(column) = changed.intersection(&key).next() {
+        return Err(format!(
+            "it changes the key {column}, so a later batch could find a row again; run the \
+             statement on its own"
+        ));
+    }
+    let definition = schema.tables.get(&target).map(|(_, sql)| *sql).unwrap_or_default();
+    for action in ["REPLACE", "IGNORE"] {
+        let applies = !statement.is_delete() && statement.on_conflict.is_none();
+        if applies && has_conflict_action(definition, action) {
+            return Err(format!(
+                "{target} has ON CONFLICT {action}, whose result depends on the order of the \
+                 rows; override that with UPDATE OR ABORT"
+            ));
+        }
+    }
+    let selection = statement.selection();
+    let (mut tables, texts) = sources(&schema, &selection);
+    if let Some(name) = texts.iter().find_map(|sql| function_among(sql, &["random", "randomblob"]))
+    {
+        return Err(format!(
+            "the choice of rows depends on {name}(), and is made twice for each row; use a \
+             condition on the key, such as id % 10 = 0"
+        ));
+    }
+    let assignments = statement.assignments.as_deref().unwrap_or_default();
+    tables.extend(sources(&schema, assignments).0);
+    if tables.contains(&target) {
+        return Err(second_read(&statement.table));
+    }
+    let columns = [key, names(&selection), names(assignments)].into_iter().flatten().collect();
+    check_consequences(&schema, statement, &tables, &columns)
+}
+
+/// Checks that no trigger or foreign key changes the other `tables` that the statement reads, or
+/// the `columns` of the target that it uses.
+fn check_consequences(
+    schema: &Schema<'_>,
+    statement: &BatchStatement,
+    tables: &Names,
+    columns: &Names,
+) -> Result<(), String> {
+    for (Effect { table, operation, .. }, cause) in schema.consequences(Effect::of(statement))? {
+        if !table.eq_ignore_ascii_case(&statement.table) {
+            if operation != Operation::Check && tables.contains(&table) {
+                return Err(format!(
+                    "{cause} changes {table}, which the statement reads; store what the statement \
+                     needs in another table first, and read that table"
+                ));
+            }
+            continue;
+        }
+        let problem = match operation {
+            Operation::Insert => format!("inserts rows into {table}"),
+            Operation::Delete => format!("deletes further rows of {table}"),
+            Operation::Check => "could be violated between two batches".to_owned(),
+            Operation::Update(assigned) => {
+                let changed = schema.changed_columns(&table, &assigned);
+                let Some(column) = changed.intersection(columns).next() else { continue };
+                format!("changes {table}.{column}, which the statement uses")
+            }
+        };
+        return Err(format!("{cause} {problem}; run the statement on its own"));
+    }
+    Ok(())
+}
+
+/// The tables that `sql` reads, also through views and virtual tables, and the text of `sql` and of
+/// those views.
+fn sources<'a>(schema: &Schema<'a>, sql: &'a str) -> (Names, Vec<&'a str>) {
+    let (mut tables, mut texts) = (Names::new(), vec![sql]);
+    let mut pending = Vec::from_iter(tables_read(sql));
+    while let Some(name) = pending.pop() {
+        if !tables.insert(name.clone()) {
+            continue;
+        }
+        if let Some(view) = schema.objects.iter().find(|view| view.is(ObjectKind::View, &name)) {
+            texts.push(&view.sql);
+            pending.extend(tables_read(&view.sql));
+        }
+        for (other, (table, _)) in
+            schema.tables.iter().filter(|(_, (table, _))| table.module.is_some())
+        {
+            if *other == name {
+                // An argument may name a table, as the external content of a full-text index does.
+                pending.extend(table.module_arguments.iter().flat_map(|argument| names(argument)));
+            } else if name.starts_with(&format!("{other}_")) {
+                // A shadow table changes with its virtual table.
+                pending.push(other.clone());
+            }
+        }
+    }
+    (tables, texts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each line has a statement, a part of its refusal or `ok`, and further definitions.
+    const CASES: &str = "\
+        DELETE FROM t WHERE a IS DISTINCT FROM t.b AND a IN (SELECT a FROM u); -- end | ok
+        UPDATE t AS x SET (a, b) = (a + 1, random()) FROM u WHERE u.a = x.id | ok
+        SELECT 1 | expected UPDATE
+        WITH c AS (SELECT 1) INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 1 | expected UPDATE
+        DELETE FROM t WHER a | expected UPDATE
+        DELETE FROM t; DELETE FROM u | several
+        DELETE FROM t WHERE a LIMIT 5 | LIMIT
+        UPDATE t SET a = 1 RETURNING a | RETURNING
+        UPDATE t SET (a, [ID]) = (1, 2) | the key id
+        UPDATE t SET oid = 1 | the key id
+        UPDATE t SET a = total_changes() | total_changes()
+        UPDATE OR IGNORE t SET a = 1 | OR IGNORE
+        UPDATE w SET a = 1 | ON CONFLICT REPLACE | TABLE w (a UNIQUE ON CONFLICT REPLACE)
+        UPDATE OR ABORT w SET a = 1 | ok | TABLE w (a UNIQUE ON CONFLICT REPLACE)
+        DELETE FROM t WHERE \"random\" () > 0 | random()
+        DELETE FROM t WHERE a IN v | random() | VIEW v AS SELECT random()
+        UPDATE t SET a = (SELECT max(a) FROM main.T) | second time
+        UPDATE t SET a = 1 FROM u, t AS x | second time
+        WITH c AS (SELECT a FROM t) DELETE FROM t WHERE a IN c | second time
+        UPDATE t SET b = a IN v | second time | VIEW v AS SELECT a FROM u NATURAL JOIN t
+        DELETE FROM t WHERE a IN f | second time | VIRTUAL TABLE f USING fts5(a, content='t')
+        DELETE FROM t | ok | TABLE w (a REFERENCES t ON DELETE CASCADE)
+        DELETE FROM t WHERE id NOT IN w | ok | TABLE w (a REFERENCES t)
+        DELETE FROM t WHERE a IN w | from w to t changes w | TABLE w (a REFERENCES t ON DELETE SET NULL)
+        DELETE FROM w | further rows | TABLE w (id PRIMARY KEY, a REFERENCES w ON DELETE CASCADE)
+        DELETE FROM w | violated | TABLE w (id PRIMARY KEY, a REFERENCES w)
+        UPDATE t SET a = 1 | ok | TRIGGER x UPDATE ON t BEGIN UPDATE t SET b = 1; END
+        UPDATE t SET a = g | t.g | TRIGGER x UPDATE ON t BEGIN SELECT 1; UPDATE t SET b = 1; END
+        UPDATE t SET a = 1 | ok | TRIGGER x UPDATE OF b ON t BEGIN DELETE FROM t; END
+        UPDATE t SET a = 1 | further rows | TRIGGER x UPDATE ON t BEGIN UPDATE OR REPLACE t SET b = 1; END
+        DELETE FROM t | trigger y inserts | TRIGGER x DELETE ON t BEGIN INSERT INTO u VALUES (1) \
+            ON CONFLICT DO UPDATE SET a = 2; END | TRIGGER y UPDATE OF a ON u BEGIN INSERT INTO t (a) VALUES (1); END";
+
+    fn object(definition: &str) -> SchemaObject {
+        let words: Vec<_> = definition.trim_start_matches("VIRTUAL ").split(' ').collect();
+        let table = words.iter().skip_while(|word| **word != "ON").nth(1).unwrap_or(&words[1]);
+        SchemaObject {
+            kind: ObjectKind::parse(words[0]).unwrap(),
+            name: words[1].to_owned(),
+            table: (*table).to_owned(),
+            sql: format!("CREATE {definition}"),
+        }
+    }
+
+    #[test]
+    fn only_statements_that_keep_their_meaning_are_accepted() {
+        let tables = ["TABLE t (id INTEGER PRIMARY KEY, a, b, g AS (h), h AS (b))", "TABLE u (a)"];
+        for case in CASES.lines() {
+            let parts: Vec<_> = case.split(" | ").collect();
+            let objects: Vec<_> = tables.iter().chain(&parts[2..]).map(|sql| object(sql)).collect();
+            let checked = BatchStatement::parse(parts[0])
+                .and_then(|statement| check(&statement, &["id".to_owned()], &objects, true));
+            match checked {
+                Ok(()) => assert_eq!(parts[1], "ok", "{case}"),
+                Err(reason) => assert!(reason.contains(parts[1]), "{case}: {reason}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Finds the tables, columns and functions to which SQL text may refer.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    schema::cursor::significant_tokens,
+    token::{Token, TokenKind},
+};
+
+/// Names in lowercase.
+pub(super) type Names = BTreeSet<String>;
+
+/// The reserved words after which a comma no longer separates tables.
+const AFTER_TABLES: [&str; 7] = ["SELECT", "VALUES", "WHERE", "GROUP", "HAVING", "ORDER", "LIMIT"];
+
+/// Every token that could be a name. SQLite also accepts a string as one.
+pub(super) fn names(sql: &str) -> Names {
+    significant_tokens(sql).iter().filter_map(lowercase_name).collect()
+}
+
+/// The names that are in the place of a table: in a `FROM` clause, or directly after `IN`.
+pub(super) fn tables_read(sql: &str) -> Names {
+    let tokens = significant_tokens(sql);
+    let mut tables = Names::new();
+    let (mut expects_table, mut is_in_from) = (false, false);
+    // The value of `is_in_from` outside each open parenthesis.
+    let mut enclosing = Vec::new();
+    for (position, token) in tokens.iter().enumerate() {
+        let follows = |word| position > 0 && tokens[position - 1].is_word(word);
+        let precedes = |text| tokens.get(position + 1).is_some_and(|next| next.text == text);
+        if token.kind == TokenKind::OpenParenthesis {
+            enclosing.push(is_in_from);
+            // In the place of a table, parentheses may hold a list of tables.
+            is_in_from = expects_table;
+        } else if token.kind == TokenKind::CloseParenthesis {
+            (expects_table, is_in_from) = (false, enclosing.pop().unwrap_or_default());
+        } else if token.is_word("JOIN") || (token.is_word("FROM") && !follows("DISTINCT")) {
+            (expects_table, is_in_from) = (true, true);
+        } else if AFTER_TABLES.iter().any(|word| token.is_word(word)) {
+            (expects_table, is_in_from) = (false, false);
+        } else if token.is_word("IN") {
+            expects_table = !precedes("(");
+        } else if token.text == "," {
+            expects_table = is_in_from;
+        } else if expects_table && token.text != "." && !precedes(".") {
+            tables.extend(lowercase_name(token));
+            expects_table = false;
+        }
+    }
+    tables
+}
+
+/// The first of these functions that the text calls.
+pub(super) fn function_among(sql: &str, functions: &[&str]) -> Option<String> {
+    significant_tokens(sql)
+        .windows(2)
+        .filter(|pair| pair[1].kind == TokenKind::OpenParenthesis)
+        .filter_map(|pair| lowercase_name(&pair[0]))
+        .find(|name| functions.contains(&name.as_str()))
+}
+
+/// Whether the definition of a table has `ON CONFLICT` with this action.
+pub(super) fn has_conflict_action(definition: &str, action: &str) -> bool {
+    let tokens = significant_tokens(definition);
+    tokens.windows(2).any(|pair| pair[0].is_word("CONFLICT") && pair[1].is_word(action))
+}
+
+fn lowercase_name(token: &Token<'_>) -> Option<String> {
+    Some(token.name()?.to_ascii_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_are_distinguished_from_columns() {
+        for (sql, expected) in [
+            ("SELECT x, y FROM a AS x, main.[B] JOIN 'c' USING (x, y), d ORDER BY x, y", "a b c d"),
+            ("FROM (a, (b)), (SELECT x, y FROM c) JOIN d ON f(x, y), e", "a b c d e"),
+            ("x IN a AND x NOT IN main.b AND x IN (y, z) AND x IS DISTINCT FROM y", "a b"),
+            ("FROM (WITH x AS (SELECT 1 FROM a) SELECT y, z FROM b)", "a b with"),
+        ] {
+            assert_eq!(Vec::from_iter(tables_read(sql)).join(" "), expected, "{sql}");
+        }
+    }
+}

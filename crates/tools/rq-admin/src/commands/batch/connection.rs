@@ -1,0 +1,234 @@
+//! Sends the requests of a job to a member that works, and watches the replication lag.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use rq_api::{
+    error::Code,
+    headers,
+    params::{Level, Params},
+    paths,
+    results::{Cell, Received, StatementResult},
+};
+use rq_client::{Client, Effect, Statement};
+use rq_history::WriteId;
+use rq_terminal::{
+    failure::{Exit, Failure, of_code},
+    results::rows,
+};
+use tokio::time::timeout;
+
+use crate::cluster::{
+    Cluster, ClusterRequests as _, MEMBER_TIMEOUT, MemberRequests as _, MemberStatus,
+};
+
+/// How often the members are listed again, which finds those that have returned or joined.
+const MEMBERS_AGE_MAX: Duration = Duration::from_secs(30);
+
+pub(super) type Rows = Vec<Vec<Cell>>;
+
+/// A job's connection to the cluster.
+pub(super) struct Connection {
+    configured: Client,
+    /// The client that takes the requests.
+    pub(super) client: Client,
+    /// The node ID and a client of each running member.
+    members: Vec<(String, Client)>,
+    listed_at: Instant,
+    failures: usize,
+    /// The settings that precede each request.
+    pragmas: Vec<Statement>,
+    /// The level of reads. Only `strong` is certain to see a write whose outcome is unknown.
+    pub(super) level: Level,
+}
+
+/// The failure of a request or of one of its statements.
+pub(super) struct RequestError {
+    pub(super) failure: Failure,
+    code: Option<Code>,
+}
+
+/// A committed batch.
+pub(super) struct Written {
+    pub(super) rows: u64,
+    pub(super) id: Option<WriteId>,
+    pub(super) index: u64,
+}
+
+impl Connection {
+    pub(super) fn new(client: Client, pragmas: Vec<Statement>) -> Self {
+        Self {
+            configured: client.clone(),
+            client,
+            members: Vec::new(),
+            listed_at: Instant::now(),
+            failures: 0,
+            pragmas,
+            level: Level::Strong,
+        }
+    }
+
+    /// Lists the members, and turns to a follower. If the leader fails, the follower finds out
+    /// whether a forwarded write was committed, which a client of the leader cannot.
+    pub(super) async fn find_members(&mut self) -> Result<(), Failure> {
+        self.listed_at = Instant::now();
+        let (mut cluster, lister) = match Cluster::list(&self.configured).await {
+            Ok(cluster) => (cluster, self.configured.clone()),
+            Err(_) => (Cluster::list(&self.client).await?, self.client.clone()),
+        };
+        cluster.members.sort_by_key(|member| (!member.node.is_voter, member.is_leader()));
+        self.members.clear();
+        for member in &cluster.members {
+            if let Ok(client) = member.client(&lister) {
+                self.members.push((member.node.id.clone(), client));
+            }
+        }
+        if let Some((_, client)) = self.members.first()
+            && let Ok(Ok(status)) = timeout(MEMBER_TIMEOUT, client.status()).await
+            && MemberStatus::read(status).is_ready
+            && !client.is_relayed().await
+        {
+            self.client = client.clone();
+        }
+        Ok(())
+    }
+
+    /// Turns to the next member after a failure. The configured hosts come last.
+    pub(super) fn fail_over(&mut self) {
+        self.failures += 1;
+        let member = self.members.get(self.failures % (self.members.len() + 1));
+        self.client = member.map_or(&self.configured, |(_, client)| client).clone();
+    }
+
+    /// The hosts for a later command, if the configured ones have failed and a member works.
+    pub(super) async fn replacement_hosts(&self) -> Option<Vec<String>> {
+        let responds = async |client: &Client| {
+            matches!(timeout(MEMBER_TIMEOUT, client.status()).await, Ok(Ok(_)))
+        };
+        if responds(&self.configured).await || !responds(&self.client).await {
+            return None;
+        }
+        Some(
+            self.client
+                .hosts()
+                .iter()
+                .chain(self.configured.hosts())
+                .map(ToString::to_string)
+                .collect(),
+        )
+    }
+
+    /// The ID of a running member that has not applied the entry at `index`.
+    pub(super) async fn lagging_member(&mut self, index: u64) -> Option<String> {
+        if self.listed_at.elapsed() > MEMBERS_AGE_MAX {
+            // After a failure, the previous list remains.
+            drop(self.find_members().await);
+        }
+        let requests =
+            self.members.iter().map(|(_, client)| timeout(MEMBER_TIMEOUT, client.status()));
+        let responses = join_all(requests).await;
+        let mut lagging = None;
+        for (member, response) in std::mem::take(&mut self.members).into_iter().zip(responses) {
+            // A member that times out is left out until the next listing, or it would delay every check.
+            let Ok(status) = response else { continue };
+            if status.is_ok_and(|status| MemberStatus::read(status).applied_index < index) {
+                lagging = Some(member.0.clone());
+            }
+            self.members.push(member);
+        }
+        lagging
+    }
+
+    /// Runs queries in order, and returns the rows of each.
+    pub(super) async fn read<const N: usize>(
+        &self,
+        queries: [&str; N],
+        time_limit: Duration,
+    ) -> Result<[Rows; N], RequestError> {
+        let params = Params {
+            level: self.level,
+            exact: true,
+            db_timeout: time_limit.into(),
+            ..Params::default()
+        };
+        let statements = [&self.pragmas[..], &queries.map(Statement::new)].concat();
+        let results = self.own_results(self.client.query(&statements, &params).await?)?;
+        let tables = results.into_iter().map(rows).collect::<Result<Vec<_>, _>>()?;
+        tables.try_into().map_err(|_| unexpected_response().into())
+    }
+
+    /// Runs one batch as a transaction.
+    pub(super) async fn write(&self, batch: Statement) -> Result<Written, RequestError> {
+        let params = Params { transaction: true, raft_index: true, ..Params::default() };
+        let statements = [self.pragmas.clone(), vec![batch]].concat();
+        let mut response =
+            self.client.begin(paths::EXECUTE, Effect::Write, &statements, &params).await?;
+        let received = Received::decode(&response.bytes().await?)
+            .map_err(|error| response.lost(format!("invalid response: {error}")))?;
+        if let Some(message) = received.error {
+            return Err(response.failure(message).into());
+        }
+        let index = received.raft_index.unwrap_or_default();
+        let id =
+            response.headers().get(headers::WRITE).and_then(|id| id.to_str().ok()?.parse().ok());
+        match self.own_results(received)?[..] {
+            [StatementResult::Done { rows_affected, .. }] => {
+                Ok(Written { rows: rows_affected, id, index })
+            }
+            _ => Err(response.lost(unexpected_response().message).into()),
+        }
+    }
+
+    /// The results after those of the PRAGMAs, unless a statement has failed.
+    fn own_results(&self, received: Received) -> Result<Vec<StatementResult>, RequestError> {
+        for result in &received.results {
+            if let StatementResult::Error { message, code } = result {
+                let code = code.as_deref().and_then(Code::from_name);
+                let failure = Failure::new(code.map_or(Exit::Sql, of_code), message);
+                return Err(RequestError { failure, code });
+            }
+        }
+        Ok(received.results.into_iter().skip(self.pragmas.len()).collect())
+    }
+}
+
+/// The only value of a result.
+pub(super) fn integer(rows: &Rows) -> Result<i64, Failure> {
+    match rows.first().map(Vec::as_slice) {
+        Some([Cell::Integer(integer)]) => Ok(*integer),
+        _ => Err(unexpected_response()),
+    }
+}
+
+pub(super) fn unexpected_response() -> Failure {
+    Failure::new(Exit::Incompatible, "the server returned an unexpected result; check its version")
+}
+
+impl RequestError {
+    /// Whether the request has exceeded a limit that one with fewer rows may meet.
+    pub(super) fn is_too_large(&self) -> bool {
+        matches!(self.code, Some(Code::BudgetExceeded | Code::ResultTooLarge | Code::BodyTooLarge))
+    }
+
+    pub(super) fn is_query_timeout(&self) -> bool {
+        self.code == Some(Code::QueryTimeout)
+    }
+}
+
+impl From<rq_client::Error> for RequestError {
+    fn from(error: rq_client::Error) -> Self {
+        Self { code: error.code(), failure: error.into() }
+    }
+}
+
+impl From<Failure> for RequestError {
+    fn from(failure: Failure) -> Self {
+        Self { failure, code: None }
+    }
+}
+
+impl From<RequestError> for Failure {
+    fn from(error: RequestError) -> Self {
+        error.failure
+    }
+}

@@ -1,0 +1,279 @@
+//! Runs the batches of a plan: searches for keys, waits, writes, and moves the position.
+//!
+//! The position moves only past rows whose batch is known to be committed. Everything except a
+//! write can therefore be abandoned or repeated at any moment.
+
+use std::{
+    future::pending,
+    pin::{Pin, pin},
+    time::{Duration, Instant},
+};
+
+use rq_api::params::Level;
+use rq_terminal::{
+    failure::{Exit, Failure},
+    progress::Progress,
+};
+use tokio::time::{sleep, sleep_until};
+
+use super::{
+    connection::{Connection, RequestError, integer},
+    key::Key,
+    pace::{BatchSize, Retries},
+    plan::{self, Plan, QUERY_TIMEOUT, SCHEMA_VERSION, within},
+    position::{KeyRange, Position},
+    queries::Queries,
+};
+use crate::{Context, cli::Batch, signals::stopped};
+
+const DEFAULT_BATCH_TIME: Duration = Duration::from_millis(50);
+const DEFAULT_ROWS_MAX: u32 = 20_000;
+const DEFAULT_LAG_MAX: Duration = Duration::from_secs(1);
+/// How long a job waits for a cluster that is unavailable.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
+const LAG_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// One search examines the rows of at most this many full batches, so its snapshot is short-lived.
+const WINDOW_BATCHES: u64 = 10;
+
+/// One run of a job.
+pub(super) struct Job<'a> {
+    pub(super) context: &'a Context,
+    pub(super) args: &'a Batch,
+    pub(super) connection: Connection,
+    pub(super) queries: Queries,
+    pub(super) position: Position,
+    /// The rows that this run is known to have changed, without triggers and cascades.
+    pub(super) rows: u64,
+    /// The batches that changed those rows.
+    pub(super) batches: u64,
+    /// The number of batches whose outcome is unknown.
+    pub(super) unknown_batches: u64,
+    /// The keys of the batch whose unknown outcome has stopped the job.
+    pub(super) in_doubt: Vec<Key>,
+    /// Whether the rows may have other keys now, so that the job can never continue.
+    pub(super) has_lost_position: bool,
+    /// The hosts for the printed commands, if the configured ones have failed during the run.
+    pub(super) hosts: Option<Vec<String>>,
+    size: BatchSize,
+    /// How many rows one search may examine; `None` if so few match that it may use any index.
+    window_rows: Option<u64>,
+    /// The last key of the rows that are being searched.
+    window_end: Option<Key>,
+    next_write_at: Instant,
+    /// The log index and the time of a batch, until all running members have applied that batch.
+    lag_mark: Option<(u64, Instant)>,
+    last_notice: String,
+}
+
+impl<'a> Job<'a> {
+    pub(super) fn new(
+        context: &'a Context,
+        args: &'a Batch,
+        connection: Connection,
+        plan: Plan,
+    ) -> Self {
+        let rows_max = args.max_rows.unwrap_or(DEFAULT_ROWS_MAX);
+        let has_many_rows = plan.rows.is_none_or(|rows| rows > rows_max.into());
+        Self {
+            context,
+            args,
+            connection,
+            queries: plan.queries,
+            position: plan.position,
+            rows: 0,
+            batches: 0,
+            unknown_batches: 0,
+            in_doubt: Vec::new(),
+            has_lost_position: false,
+            hosts: None,
+            size: BatchSize::new(rows_max, args.batch_time.unwrap_or(DEFAULT_BATCH_TIME)),
+            window_rows: has_many_rows.then_some(WINDOW_BATCHES * u64::from(rows_max)),
+            window_end: None,
+            next_write_at: Instant::now(),
+            lag_mark: None,
+            last_notice: String::new(),
+        }
+    }
+
+    /// Runs until the job is complete, or the time of `--for` is over.
+    pub(super) async fn run(&mut self, mut progress: Progress) -> Result<(), Failure> {
+        let time_limit = self.args.time_limit;
+        let mut time_is_over = pin!(async {
+            match time_limit {
+                Some(limit) => sleep(limit).await,
+                None => pending().await,
+            }
+        });
+        let mut signal = pin!(stopped());
+        let mut retries = Retries::new(FAILOVER_TIMEOUT, self.args.retries);
+        let (mut delay, mut last_result) = (Duration::ZERO, Ok(()));
+        while self.position.range.is_some() {
+            let prepared = tokio::select! {
+                biased;
+                failure = &mut signal => return Err(failure),
+                // A run that ends during an outage has not succeeded.
+                () = &mut time_is_over => return last_result,
+                prepared = self.prepare(delay, &progress) => prepared,
+            };
+            let result = match prepared {
+                Ok(keys) if keys.is_empty() => Ok(()),
+                Ok(keys) => self.write(keys, signal.as_mut(), &mut progress).await,
+                Err(error) => Err(error),
+            };
+            (delay, last_result) = (Duration::ZERO, Ok(()));
+            match result {
+                Ok(()) => retries.reset(),
+                Err(error) if !self.in_doubt.is_empty() => return Err(error.failure),
+                Err(error) if error.is_too_large() && self.size.shrink() => {}
+                Err(error) if error.is_query_timeout() && self.shrink_window() => {}
+                Err(RequestError { failure, .. }) => {
+                    delay = retries.delay_after(&failure).ok_or_else(|| failure.clone())?;
+                    self.notify(&progress, format!("retrying after: {}", failure.message));
+                    self.connection.fail_over();
+                    last_result = Err(failure);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the keys of the next batch once it may be written. There may be none yet.
+    async fn prepare(
+        &mut self,
+        delay: Duration,
+        progress: &Progress,
+    ) -> Result<Vec<Key>, RequestError> {
+        if !delay.is_zero() {
+            sleep(delay).await;
+        }
+        let keys = self.search().await?;
+        if keys.is_empty() {
+            return Ok(keys);
+        }
+        sleep_until(self.next_write_at.into()).await;
+        if let Some((index, written_at)) = self.lag_mark
+            && written_at.elapsed() >= self.args.max_lag.unwrap_or(DEFAULT_LAG_MAX)
+        {
+            while let Some(id) = Box::pin(self.connection.lagging_member(index)).await {
+                self.notify(progress, format!("waiting for node {id} to catch up (--max-lag)"));
+                sleep(LAG_POLL_INTERVAL).await;
+            }
+            self.lag_mark = None;
+        }
+        Ok(keys)
+    }
+
+    /// Finds the next matching keys in the current window, or else moves past that window.
+    async fn search(&mut self) -> Result<Vec<Key>, RequestError> {
+        let Some(range) = self.position.range.clone() else { return Ok(Vec::new()) };
+        if let (Some(rows), None) = (self.window_rows, &self.window_end) {
+            let limit = format!("1 OFFSET {rows}");
+            let sql = self.queries.select_keys(&within(&self.queries, &range), "", &limit);
+            self.window_end = Some(self.read_keys(&sql).await?.pop().unwrap_or(range.end.clone()));
+        }
+        let (matches, window) = match self.window_end.clone() {
+            Some(end) => (self.queries.matches_without_index(), KeyRange { end, ..range }),
+            None => (self.queries.matches(), range),
+        };
+        let condition = format!("{} AND {matches}", within(&self.queries, &window));
+        let sql = self.queries.select_keys(&condition, "", &self.size.rows.to_string());
+        let keys = self.read_keys(&sql).await?;
+        if keys.is_empty() {
+            self.window_end = None;
+            self.position.advance(window.end);
+        }
+        self.connection.level = Level::Linearizable;
+        Ok(keys)
+    }
+
+    /// Runs a query for keys. If the schema has changed, checks the statement again.
+    async fn read_keys(&mut self, sql: &str) -> Result<Vec<Key>, RequestError> {
+        let [rows, version] = self.connection.read([sql, SCHEMA_VERSION], QUERY_TIMEOUT).await?;
+        if integer(&version)? != self.queries.schema_version {
+            let queries = Box::pin(plan::analyze(&self.connection, &self.args.sql)).await?;
+            if !queries.key.is_stable || queries.key != self.queries.key {
+                self.has_lost_position = true;
+                return Err(plan::lost_position(&queries).into());
+            }
+            self.queries = queries;
+        }
+        Ok(plan::keys(rows)?)
+    }
+
+    /// Searches fewer rows at a time after a timeout. Returns `false` if that is impossible.
+    fn shrink_window(&mut self) -> bool {
+        let rows = self.window_rows.unwrap_or(DEFAULT_ROWS_MAX.into());
+        (self.window_rows, self.window_end) = (Some(rows / 10), None);
+        rows > 0
+    }
+
+    /// Writes a batch. The first signal waits for its outcome, and a second one abandons it.
+    async fn write(
+        &mut self,
+        keys: Vec<Key>,
+        signal: Pin<&mut impl Future<Output = Failure>>,
+        progress: &mut Progress,
+    ) -> Result<(), RequestError> {
+        let (rows_before, mut interruption) = (self.rows, None);
+        let abandoned = async {
+            interruption = Some(signal.await);
+            progress.say_above("stopping after this batch (Ctrl-C again stops waiting)");
+            stopped().await;
+        };
+        let result = tokio::select! {
+            result = self.commit(&keys) => result,
+            () = abandoned => Err(Failure::new(Exit::OutcomeUnknown, "interrupted during a batch").into()),
+        };
+        progress.add(self.rows - rows_before);
+        if result.as_ref().is_err_and(|error| error.failure.exit == Exit::OutcomeUnknown) {
+            self.unknown_batches += 1;
+            self.connection.level = Level::Strong;
+            if !self.is_repeatable() {
+                self.in_doubt = keys;
+                return result;
+            }
+        }
+        interruption.map_or(result, |failure| Err(failure.into()))
+    }
+
+    async fn commit(&mut self, keys: &[Key]) -> Result<(), RequestError> {
+        let list = Key::list(keys);
+        let (key_bytes, began) = (list.len(), Instant::now());
+        let written =
+            self.connection.write(self.queries.write(&self.position.job_id(), list)).await?;
+        let (elapsed, now) = (began.elapsed(), Instant::now());
+        self.next_write_at = now + self.args.pause.unwrap_or(elapsed / 2);
+        self.lag_mark.get_or_insert((written.index, now));
+        if written.rows == 0 {
+            // Either the rows no longer match, or the write has met another schema. In the second
+            // case the position stays, and the next search deals with the change.
+            let [version] = self.connection.read([SCHEMA_VERSION], QUERY_TIMEOUT).await?;
+            if integer(&version)? != self.queries.schema_version {
+                return Ok(());
+            }
+        } else {
+            self.rows += written.rows;
+            self.batches += 1;
+            self.position.batches += 1;
+            self.position.first_write = self.position.first_write.or(written.id);
+        }
+        self.size.record(keys.len(), key_bytes, elapsed);
+        if let Some(last) = keys.last() {
+            self.position.advance(last.clone());
+        }
+        Ok(())
+    }
+
+    /// Whether a batch may run twice.
+    pub(super) fn is_repeatable(&self) -> bool {
+        self.args.repeatable || self.queries.statement.is_delete()
+    }
+
+    /// Says why the job waits, unless that is unchanged.
+    fn notify(&mut self, progress: &Progress, notice: String) {
+        if notice != self.last_notice && !self.context.global.quiet {
+            progress.say_above(&notice);
+        }
+        self.last_notice = notice;
+    }
+}

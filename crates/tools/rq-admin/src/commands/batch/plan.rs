@@ -1,0 +1,219 @@
+//! Checks a statement against the cluster's schema, and finds the range of keys that it changes.
+
+use std::time::Duration;
+
+use rq_api::results::Cell;
+use rq_sql::{
+    batch::{self, BatchStatement, ROWID_NAMES},
+    literal::quote_text,
+    quote_identifier,
+    schema::{ConstraintKind, ObjectKind, SchemaObject, TableDefinition},
+    tables::LIST_DEFINITIONS,
+    token::{TokenKind, tokens},
+};
+use rq_terminal::failure::{Exit, Failure};
+
+use super::{
+    connection::{Connection, RequestError, Rows, integer, unexpected_response},
+    key::Key,
+    position::{KeyRange, Position},
+    queries::{Queries, TableKey},
+};
+use crate::{
+    cli::Batch,
+    commands::{history::text::quantity, restore::objects::definitions},
+};
+
+/// The timeout of each query. The plan does without a count that takes longer, and the search
+/// examines fewer rows at a time.
+pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+
+pub(super) const SCHEMA_VERSION: &str = "PRAGMA schema_version";
+
+/// What a run is about to do.
+pub(super) struct Plan {
+    pub(super) queries: Queries,
+    pub(super) position: Position,
+    /// The number of rows that match, unless counting them takes too long.
+    pub(super) rows: Option<u64>,
+}
+
+impl Plan {
+    pub(super) async fn make(connection: &Connection, args: &Batch) -> Result<Self, Failure> {
+        let queries = analyze(connection, &args.sql).await?;
+        let position = match &args.resume {
+            Some(text) => Position::decode(text, &args.sql, &queries.key)?,
+            None => Position {
+                job: fastrand::u64(..1 << 48),
+                range: match find_range(connection, &queries, &queries.matches()).await {
+                    Err(error) if error.is_query_timeout() => {
+                        find_range(connection, &queries, "1").await?
+                    }
+                    range => range?,
+                },
+                schema_version: queries.schema_version,
+                ..Position::default()
+            },
+        };
+        if position.schema_version != queries.schema_version && !queries.key.is_stable {
+            return Err(lost_position(&queries));
+        }
+        let Some(range) = &position.range else {
+            return Ok(Self { queries, position, rows: Some(0) });
+        };
+        let condition = format!("{} AND {}", queries.matches(), within(&queries, range));
+        let rows =
+            match connection.read([&queries.select("count(*)", &condition)], QUERY_TIMEOUT).await {
+                Err(error) if error.is_query_timeout() => None,
+                counted => Some(integer(&counted?[0])?.unsigned_abs()),
+            };
+        Ok(Self { queries, position, rows })
+    }
+
+    /// The change in one line, for the prompt.
+    pub(super) fn change(&self) -> String {
+        let statement = &self.queries.statement;
+        let verb = if statement.is_delete() { "deletes" } else { "updates" };
+        let rows =
+            self.rows.map_or("an unknown number of rows".to_owned(), |rows| quantity(rows, "row"));
+        let key = self.queries.key.columns.join(", ");
+        format!("This {verb} {rows} of {} in batches, in the order of {key}", statement.table)
+    }
+
+    /// How the job differs from the single statement.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let table = &self.queries.statement.table;
+        let mut notes = vec![
+            "The job is not atomic: each batch commits on its own, and has its own 'now'"
+                .to_owned(),
+        ];
+        if !self.queries.key.is_stable {
+            notes.push(format!(
+                "{table} has no NOT NULL primary key, so VACUUM or a change of the schema stops the job"
+            ));
+        }
+        if self.queries.ignores_foreign_keys {
+            notes.push(format!("Foreign keys refer to {table}, and are enforced only with --fk"));
+        }
+        notes
+    }
+}
+
+/// Reads the schema, and checks that the statement can run in batches.
+pub(super) async fn analyze(connection: &Connection, sql: &str) -> Result<Queries, Failure> {
+    let statement = BatchStatement::parse(sql).map_err(|reason| refusal(&reason))?;
+    if let Some(parameter) = tokens(sql).find(|token| token.kind == TokenKind::Variable) {
+        return Err(refusal(&format!("it has the parameter {}; write its value", parameter.text)));
+    }
+    let name = quote_text(&statement.table);
+    let key_columns = format!(
+        "SELECT list.name, part.name, part.coll, info.\"notnull\" FROM pragma_index_list({name}) AS list, \
+         pragma_index_xinfo(list.name) AS part JOIN pragma_table_xinfo({name}) AS info USING (cid) \
+         WHERE list.origin = 'pk' AND part.key ORDER BY part.seqno"
+    );
+    // The version comes first, so that any later change of the schema is noticed.
+    let compiled = format!("EXPLAIN QUERY PLAN {sql}");
+    let queries =
+        [SCHEMA_VERSION, LIST_DEFINITIONS, &compiled, &key_columns, "PRAGMA foreign_keys"];
+    let [version, objects, _, key_columns, foreign_keys] =
+        connection.read(queries, QUERY_TIMEOUT).await?;
+    let (objects, enforces_foreign_keys) = (definitions(objects), integer(&foreign_keys)? != 0);
+    let table = objects
+        .iter()
+        .find(|object| object.is(ObjectKind::Table, &statement.table))
+        .and_then(|object| TableDefinition::parse(&object.sql))
+        .filter(|table| table.module.is_none())
+        .ok_or_else(|| {
+            refusal(&format!(
+                "{} is not an ordinary table; run the statement on its own",
+                statement.table
+            ))
+        })?;
+    let key = primary_key(&table, &key_columns).or_else(|| rowid_key(&table)).ok_or_else(|| {
+        refusal("the columns rowid, _rowid_ and oid hide the row ID; rename one of them")
+    })?;
+    batch::check(&statement, &key.columns, &objects, enforces_foreign_keys)
+        .map_err(|reason| refusal(&reason))?;
+    let ignores_foreign_keys = !enforces_foreign_keys && is_parent(&objects, &table.name);
+    Ok(Queries { statement, key, schema_version: integer(&version)?, ignores_foreign_keys })
+}
+
+/// The primary key, if it has an index and cannot be NULL.
+fn primary_key(table: &TableDefinition, key_columns: &Rows) -> Option<TableKey> {
+    let mut key =
+        TableKey { columns: Vec::new(), collations: Vec::new(), index: None, is_stable: true };
+    for row in key_columns {
+        let [Cell::Text(index), Cell::Text(name), Cell::Text(collation), Cell::Integer(1)] =
+            &row[..]
+        else {
+            return None;
+        };
+        let column = table.columns.iter().find(|column| column.name == *name)?;
+        let is_own =
+            column.collation.as_deref().unwrap_or("BINARY").eq_ignore_ascii_case(collation);
+        key.collations.push(if is_own {
+            String::new()
+        } else {
+            format!(" COLLATE {}", quote_identifier(collation))
+        });
+        key.columns.push(name.clone());
+        key.index = Some(index.clone());
+    }
+    key.index.is_some().then_some(key)
+}
+
+fn rowid_key(table: &TableDefinition) -> Option<TableKey> {
+    let is_free =
+        |name: &&str| !table.columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
+    let name = table.rowid_alias.as_deref().or(ROWID_NAMES.into_iter().find(is_free))?;
+    Some(TableKey {
+        columns: vec![name.to_owned()],
+        collations: vec![String::new()],
+        index: None,
+        is_stable: table.rowid_alias.is_some(),
+    })
+}
+
+fn is_parent(objects: &[SchemaObject], name: &str) -> bool {
+    let tables = objects.iter().filter_map(|object| TableDefinition::parse(&object.sql));
+    tables.flat_map(|table| table.constraints).any(|constraint| {
+        matches!(constraint.kind, ConstraintKind::ForeignKey(parent) if parent.table.eq_ignore_ascii_case(name))
+    })
+}
+
+/// The range from the lowest to the highest key that meets a condition.
+async fn find_range(
+    connection: &Connection,
+    queries: &Queries,
+    condition: &str,
+) -> Result<Option<KeyRange>, RequestError> {
+    let [lowest, highest] =
+        ["", " DESC"].map(|direction| queries.select_keys(condition, direction, "1"));
+    let [lowest, highest] = connection.read([&lowest, &highest], QUERY_TIMEOUT).await?;
+    let bounds = keys(lowest)?.pop().zip(keys(highest)?.pop());
+    Ok(bounds.map(|(start, end)| KeyRange { start, excludes_start: false, end }))
+}
+
+pub(super) fn keys(rows: Rows) -> Result<Vec<Key>, Failure> {
+    rows.into_iter().map(|row| Key::from_row(row).ok_or_else(unexpected_response)).collect()
+}
+
+/// The condition that a row's key is in a range.
+pub(super) fn within(queries: &Queries, range: &KeyRange) -> String {
+    let operator = if range.excludes_start { ">" } else { ">=" };
+    format!("{} AND {}", queries.compare(operator, &range.start), queries.compare("<=", &range.end))
+}
+
+/// The failure of a job whose keys may no longer name the same rows.
+pub(super) fn lost_position(queries: &Queries) -> Failure {
+    let message = format!(
+        "the job cannot continue, because VACUUM or a change of the schema may have given the rows \
+         of {} other keys. Start a new job, with a condition that excludes the rows that are done",
+        queries.statement.table
+    );
+    Failure::new(Exit::Refused, message)
+}
+
+fn refusal(reason: &str) -> Failure {
+    Failure::new(Exit::Refused, format!("the statement cannot run in batches: {reason}"))
+}

@@ -1,0 +1,141 @@
+//! Builds the SQL of a job: the searches for keys, and the write of one batch.
+
+use rq_client::{Statement, Value};
+use rq_sql::{
+    batch::{BatchStatement, marker},
+    quote_identifier,
+};
+
+use super::key::{self, Key};
+
+/// A statement that was checked against one version of the schema, and the key of its table.
+#[derive(Clone, Debug)]
+pub(super) struct Queries {
+    pub(super) statement: BatchStatement,
+    pub(super) key: TableKey,
+    pub(super) schema_version: i64,
+    /// Whether foreign keys refer to the table, and are not enforced.
+    pub(super) ignores_foreign_keys: bool,
+}
+
+/// The columns in whose order a job visits the rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct TableKey {
+    pub(super) columns: Vec<String>,
+    /// The `COLLATE` clause of each column. It is empty if the key has the column's own collation.
+    pub(super) collations: Vec<String>,
+    /// The index of the primary key; `None` if the key is the row ID.
+    pub(super) index: Option<String>,
+    /// Whether `VACUUM` leaves the values unchanged.
+    pub(super) is_stable: bool,
+}
+
+impl Queries {
+    /// The condition that the statement changes a row.
+    pub(super) fn matches(&self) -> String {
+        let condition = self.statement.condition.as_deref().unwrap_or("1");
+        match &self.statement.from {
+            Some(from) => format!("EXISTS (SELECT 1 FROM {from} WHERE {condition})"),
+            None => format!("({condition})"),
+        }
+    }
+
+    /// Like [`Self::matches`], but SQLite can use no index for it. With an index other than the
+    /// key's, each batch would visit all matching rows.
+    pub(super) fn matches_without_index(&self) -> String {
+        format!("CASE WHEN {} THEN 1 END", self.matches())
+    }
+
+    /// The condition that compares a row's key with `key`.
+    pub(super) fn compare(&self, operator: &str, key: &Key) -> String {
+        let (columns, values) = (self.columns().join(", "), self.collated(&key.literals(), ""));
+        format!("({columns}) {operator} ({values})")
+    }
+
+    /// A query on the target table.
+    pub(super) fn select(&self, results: &str, condition: &str) -> String {
+        let sql = format!("SELECT {results} FROM {} WHERE {condition}", self.target());
+        self.after_with_clause(&sql)
+    }
+
+    /// A query for encoded keys. `direction` is empty or ` DESC`.
+    pub(super) fn select_keys(&self, condition: &str, direction: &str, limit: &str) -> String {
+        let mut results = self.columns();
+        if self.key.index.is_some() {
+            results = results.iter().map(|column| key::encode(column)).collect();
+        }
+        let order = self.collated(&self.columns(), direction);
+        format!("{} ORDER BY {order} LIMIT {limit}", self.select(&results.join(", "), condition))
+    }
+
+    /// The write of one batch, given [`Key::list`]. It changes nothing if the schema has changed.
+    ///
+    /// All batches have the same text. The job's ID is also an alias in it, because `undo --like`
+    /// ignores comments on nodes before 0.8.0.
+    pub(super) fn write(&self, job: &str, keys: String) -> Statement {
+        let BatchStatement { verb, assignments, from, condition, .. } = &self.statement;
+        let mut sql = format!("{verb} {}", self.target());
+        let condition = if from.is_some() {
+            // The join needs the indexes of the other tables, so only the target's are ruled out.
+            sql += &match &self.key.index {
+                Some(index) => format!(" INDEXED BY {}", quote_identifier(index)),
+                None => " NOT INDEXED".to_owned(),
+            };
+            format!("({})", condition.as_deref().unwrap_or("1"))
+        } else {
+            self.matches_without_index()
+        };
+        sql.extend(assignments.iter().map(|assignments| format!(" SET {assignments}")));
+        sql.extend(from.iter().map(|from| format!(" FROM {from}")));
+        let (columns, values) = self.operands_of_in();
+        sql += &format!(
+            " WHERE {condition} AND ({columns}) IN (SELECT {values} FROM json_each(?1) AS batch_{job}) \
+             AND (SELECT schema_version FROM pragma_schema_version) = ?2"
+        );
+        Statement::with(
+            format!("{} {}", marker(job), self.after_with_clause(&sql)),
+            [Value::text(keys), Value::Integer(self.schema_version)],
+        )
+    }
+
+    /// SQLite uses the key's index only if the collation is on the left for one column, and on the
+    /// right for several.
+    fn operands_of_in(&self) -> (String, String) {
+        let columns = self.columns();
+        if self.key.index.is_none() {
+            return (columns.concat(), "value".to_owned());
+        }
+        if columns.len() == 1 {
+            return (self.collated(&columns, ""), key::decode("value"));
+        }
+        let values: Vec<_> =
+            (0..columns.len()).map(|number| key::decode(&format!("value ->> {number}"))).collect();
+        (columns.join(", "), self.collated(&values, ""))
+    }
+
+    fn after_with_clause(&self, sql: &str) -> String {
+        format!("{} {sql}", self.statement.with).trim_start().to_owned()
+    }
+
+    fn target(&self) -> String {
+        let table = quote_identifier(&self.statement.table);
+        match &self.statement.alias {
+            Some(alias) => format!("main.{table} AS {}", quote_identifier(alias)),
+            None => format!("main.{table}"),
+        }
+    }
+
+    fn columns(&self) -> Vec<String> {
+        let table =
+            quote_identifier(self.statement.alias.as_ref().unwrap_or(&self.statement.table));
+        self.key.columns.iter().map(|name| format!("{table}.{}", quote_identifier(name))).collect()
+    }
+
+    /// Lists one expression for each column of the key, with its collation and `suffix`.
+    fn collated(&self, expressions: &[String], suffix: &str) -> String {
+        let pairs = expressions.iter().zip(&self.key.collations);
+        let terms: Vec<_> =
+            pairs.map(|(sql, collation)| format!("{sql}{collation}{suffix}")).collect();
+        terms.join(", ")
+    }
+}
