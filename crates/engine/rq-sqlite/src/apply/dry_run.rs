@@ -157,12 +157,14 @@ impl Writer {
         self.end_dry_run().map_err(DryRunError::Local)?;
         let has_new_floors = raise_floors(&mut transcript.floors, self.id_reservations().floors());
         let compares = valid_at != Some(self.base()) || has_new_floors;
+        let mut plan = Plan::default();
+        plan.spares_savepoints = transcript.reserves_ids;
         let run = DryRun {
             transcript,
             valid_at: valid_at.filter(|index| *index <= self.base()),
             settings,
             writes: Vec::new(),
-            plan: Plan::default(),
+            plan,
             suspended: None,
             has_moved_rows: false,
         };

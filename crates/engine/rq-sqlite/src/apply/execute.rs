@@ -399,6 +399,17 @@ impl<'a> Execution<'a> {
         ordinal: usize,
     ) -> Result<StatementResult, Stop> {
         let writes = statement.compiled.statement.as_ref().is_some_and(|it| !it.is_read_only());
+        // A savepoint also makes full-text tables write their buffers.
+        self.plan.spares_savepoints &=
+            !statement.facts.uses_virtual_tables && !self.session.has_new_schema();
+        if self.plan.spares_savepoints {
+            let ran = self.step_checked(statement, ordinal)?;
+            if self.has_partial_changes {
+                self.plan.spares_savepoints = false;
+                return Err(Stop::Retry);
+            }
+            return Ok(ran);
+        }
         if !(self.plan.statement_savepoints || (self.plan.write_savepoints && writes)) {
             let ran = self.step_checked(statement, ordinal)?;
             if self.has_partial_changes && self.session.rules() >= PLAIN_SQL {

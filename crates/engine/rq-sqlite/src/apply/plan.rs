@@ -31,6 +31,9 @@ pub(crate) struct Plan {
     /// Run each write within a client's transaction under a savepoint from the start, because the client of an
     /// interactive transaction has seen the results of the first attempt.
     pub(crate) write_savepoints: bool,
+    /// Omit those savepoints as long as that changes no result. A concurrent transaction repeats its
+    /// writes for each statement, and their savepoints would spill to a temporary file each time.
+    pub(crate) spares_savepoints: bool,
     /// Set the exact page limit for each request. (Depends on the connection's history, but has no visible effect.)
     pub(crate) exact_pages: bool,
     /// The reason why the entry cannot be committed. Its requests then fail, but its index is still recorded as

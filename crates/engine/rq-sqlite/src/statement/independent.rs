@@ -18,8 +18,8 @@ pub(crate) fn is_independent_of_data(sql: &str) -> bool {
         Kind::Explain => true,
         Kind::Pragma { name, .. } => pragma::describes_connection(&name),
         _ => {
-            ["pragma_", "sqlite_", "fts5_"].iter().any(|prefix| mentions(sql, prefix))
-                && access(sql) == Access::Query
+            access(sql) == Access::Query
+                && ["pragma_", "sqlite_", "fts5_"].iter().any(|prefix| mentions(sql, prefix))
                 && reads_only_the_node(sql)
         }
     }

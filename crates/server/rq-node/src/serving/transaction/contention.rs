@@ -17,8 +17,6 @@ use tokio::time::Instant;
 
 /// The most statements that are tracked.
 const STATEMENTS_MAX: usize = 1024;
-/// After this time, a precaution falls by one step.
-const RELAXATION_INTERVAL: Duration = Duration::from_secs(10);
 /// A precaution rises at this score. A conflict adds its weight, and a commit subtracts 1.
 const SCORE_MAX: u32 = 32;
 /// A precaution also rises with each conflict from this many on, if they happen one after the other
@@ -53,6 +51,11 @@ impl Precaution {
             Self::QueueByShape => Self::QueueByValues,
             Self::Lock => Self::QueueByShape,
         }
+    }
+
+    /// After this time, the precaution falls by one step. The cheapest one lasts longest.
+    fn duration(self) -> Duration {
+        Duration::from_secs(if self == Self::QueueByValues { 60 } else { 10 })
     }
 
     /// The first step costs little, and is taken if one transaction in nine conflicts. The others
@@ -98,7 +101,7 @@ impl ConflictRecord {
             }
             self.assessment.precaution = self.assessment.precaution.weaker();
             self.score = 0;
-            self.relaxes_at += RELAXATION_INTERVAL;
+            self.relaxes_at += self.assessment.precaution.duration();
         }
         true
     }
@@ -131,7 +134,7 @@ impl Contention {
     /// Records a conflict of a statement that ran under the assessment `earlier`.
     pub(super) fn record_conflict(&self, kind: StatementKind, earlier: Assessment) {
         let now = Instant::now();
-        let relaxes_at = now + RELAXATION_INTERVAL;
+        let relaxes_at = now + Precaution::None.duration();
         let mut records = lock(&self.0);
         records.retain(|_, record| record.relax(now));
         if records.len() >= STATEMENTS_MAX && !records.contains_key(&kind) {
@@ -150,7 +153,7 @@ impl Contention {
         if record.score >= SCORE_MAX || *streak >= STREAK_MAX {
             *precaution = precaution.stronger();
             record.score = 0;
-            record.relaxes_at = relaxes_at;
+            record.relaxes_at = now + precaution.duration();
         }
     }
 }

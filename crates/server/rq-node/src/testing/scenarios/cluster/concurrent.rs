@@ -349,3 +349,17 @@ async fn members_that_store_much_end_their_group() {
     assert_eq!(leader.transaction_counters().lock_fallbacks.get(), 0);
     cluster.close().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_statement_that_fails_halfway_leaves_no_rows() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    let mut client = begin(&leader, &[INSERT]).await;
+    client.code("INSERT OR IGNORE INTO t VALUES (7), ('text')").await;
+    for _ in 0..2 {
+        assert_eq!(client.value("SELECT group_concat(n) FROM t").await, Value::text("1"));
+        done(&leader, &["INSERT INTO other VALUES (1)"]).await;
+    }
+    client.run(&["COMMIT"]).await;
+    assert_eq!(count(&leader, Level::Linearizable).await, Ok(1));
+    cluster.close().await;
+}

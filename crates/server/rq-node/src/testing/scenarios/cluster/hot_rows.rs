@@ -85,7 +85,7 @@ async fn only_the_same_statement_waits_and_only_for_a_bounded_time() {
     assert_eq!(idle.code("COMMIT").await, BUSY_SNAPSHOT);
 
     // Without further conflicts, the waiting ends.
-    sleep(Duration::from_secs(10)).await;
+    sleep(Duration::from_secs(60)).await;
     let _first = begin(&follower, &[READ]).await;
     let _second = begin(&follower, &[READ]).await;
     assert_eq!(waits(), waits_before + 1);
