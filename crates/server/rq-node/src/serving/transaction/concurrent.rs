@@ -43,6 +43,16 @@ impl Transactions {
         ConcurrentCall { needs_confirmation, tag, wait }: ConcurrentCall,
         shape: Option<&Shape>,
     ) -> Result<Reply, SessionError> {
+        let arrival = self.freshness.now();
+        if let Some(wait) = wait {
+            let keys: Vec<_> = wait.shape_queue.into_iter().chain([wait.values_queue]).collect();
+            let waits = &self.base.metrics.transactions.conflict_waits;
+            if !self.queues.join(call.id, &keys, waits).await || wait.takes_lock {
+                return Ok(Reply::TakeLock);
+            }
+        }
+        // In a queue, the commits of the earlier transactions are usually the confirmation.
+        let needs_confirmation = needs_confirmation && !self.freshness.covers(arrival);
         self.writes.leases.wait_until_reconnected().await;
         let applied = self.state.progress.applied();
         // A follower can apply an entry before the leader does.
@@ -57,13 +67,6 @@ impl Transactions {
                 );
             };
             return self.commit_in_group(transcript, call.valid_at, tag).await;
-        }
-        if let Some(wait) = wait {
-            let keys: Vec<_> = wait.shape_queue.into_iter().chain([wait.values_queue]).collect();
-            let waits = &self.base.metrics.transactions.conflict_waits;
-            if !self.queues.join(call.id, &keys, waits).await || wait.takes_lock {
-                return Ok(Reply::TakeLock);
-            }
         }
         let mut outcome = self.advance_without_lock(&call, shape).await?;
         if matches!(outcome, Ok(WriterOutcome::NeedsTurn | WriterOutcome::Unprepared)) {

@@ -133,6 +133,8 @@ impl Clients {
             0 => self.transact(node, "BEGIN IMMEDIATE", Instant::now()).await,
             1 => self.write_at_once(node).await,
             2 => timeout(Duration::from_secs(30), self.take_ids(node)).await.unwrap_or(Ok(())),
+            // An early commit overtakes the rest of its burst.
+            3..=5 => self.transact(node, "BEGIN CONCURRENT", Instant::now()).await,
             _ => self.transact(node, "BEGIN CONCURRENT", commit_at).await,
         }
     }
