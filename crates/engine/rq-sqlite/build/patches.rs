@@ -138,6 +138,7 @@ const WAL_IO: &[(&str, &str)] = &[
         "if( isCommit && pWal->iReCksum ){",
         "rc = rq_flush_frames(pWal, &rq_run, iOffset); if( rc ) return rc; if( isCommit && pWal->iReCksum ){",
     ),
+    ("pWal->hdr.iChange++;", "pWal->hdr.iChange++; rq_announce_commit();"),
     ("rc = sqlite3OsRead(pWal->pWalFd, zBuf, szPage, iOffset);", ""),
     (
         "rc = sqlite3OsWrite(pWal->pDbFd, zBuf, szPage, iOffset);",

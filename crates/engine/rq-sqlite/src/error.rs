@@ -163,6 +163,11 @@ pub(crate) struct SqliteError {
 }
 
 impl SqliteError {
+    /// The error of a statement that was interrupted.
+    pub(crate) fn interrupted() -> Self {
+        Self { code: ffi::SQLITE_INTERRUPT, message: "interrupted".to_owned() }
+    }
+
     /// The error that the last call into SQLite has reported.
     pub(crate) fn from_last_call(code: c_int, message: String) -> Self {
         if code == ffi::SQLITE_NOMEM && meter::has_stopped() {

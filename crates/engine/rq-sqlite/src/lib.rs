@@ -123,6 +123,7 @@ pub use apply::group::GroupVerdict;
 pub use apply::history::HistorySink;
 pub use apply::pages::PageRejection;
 pub use apply::position::Position;
+pub use apply::reach::Reach;
 pub use apply::replay::{Conflict, ConflictKind};
 pub use apply::rescue::Rescue;
 pub use apply::rows::ResultLimits;

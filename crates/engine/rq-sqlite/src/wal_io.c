@@ -67,3 +67,14 @@ static int rq_backfill_page(Wal *wal, RqPageRun *run, u32 frame, u32 page){
   run->count++;
   return SQLITE_OK;
 }
+
+/* The function that this thread calls before it publishes a commit in the index of the WAL. */
+static _Thread_local void (*rq_commit_observer)(void);
+
+void rq_observe_commits(void (*observer)(void)){
+  rq_commit_observer = observer;
+}
+
+static void rq_announce_commit(void){
+  if( rq_commit_observer ) rq_commit_observer();
+}

@@ -23,3 +23,4 @@ static int rq_append_frame(struct Wal *wal, RqFrameRun *run, struct PgHdr *page,
 static int rq_flush_frames(struct Wal *wal, RqFrameRun *run, long long end);
 static int rq_backfill_page(struct Wal *wal, RqPageRun *run, unsigned int frame, unsigned int page);
 static int rq_flush_pages(struct Wal *wal, RqPageRun *run);
+static void rq_announce_commit(void);

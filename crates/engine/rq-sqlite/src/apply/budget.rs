@@ -48,7 +48,7 @@ pub(crate) struct StepBudget {
     is_exceeded: AtomicBool,
     checks_left: AtomicU64,
     calls: AtomicU64,
-    /// Interrupts a dry run. Never set while an entry is applied.
+    /// Interrupts a dry run, or an entry that is being cancelled. Never set during a commit.
     cancel: Mutex<Option<CancelFlag>>,
     /// Whether a client's statement is running, with or without a budget.
     is_running: AtomicBool,
@@ -117,7 +117,8 @@ impl StepBudget {
         self.has_yielded()
     }
 
-    fn is_cancelled(&self) -> bool {
+    /// Whether the flag of [`Self::set_cancel`] is set.
+    pub(crate) fn is_cancelled(&self) -> bool {
         lock(&self.cancel).as_ref().is_some_and(CancelFlag::is_cancelled)
     }
 

@@ -332,6 +332,10 @@ impl<'a> Execution<'a> {
         statement: &mut ClientStatement,
         arguments: &mut Arguments<'_>,
     ) -> Result<StatementResult, Stop> {
+        // Short statements never reach the progress handler, however many there are.
+        if self.session.steps.is_cancelled() {
+            return Err(SqliteError::interrupted().into());
+        }
         let ordinal = self.statements_begun;
         self.statements_begun += 1;
         self.has_partial_changes = false;

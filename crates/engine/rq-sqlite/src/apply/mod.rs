@@ -17,6 +17,7 @@ pub(crate) mod maintenance;
 pub(crate) mod pages;
 pub(crate) mod plan;
 pub(crate) mod position;
+pub(crate) mod reach;
 pub(crate) mod replay;
 pub(crate) mod rescue;
 pub(crate) mod rows;

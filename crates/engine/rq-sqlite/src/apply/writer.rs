@@ -46,7 +46,7 @@ use crate::{
     meter::Meter,
     options::Options,
     page_commit::PageCommit,
-    read::readers::Readers,
+    read::readers::{CancelFlag, Readers},
     rules::RULES_5,
     vfs::disk_full,
 };
@@ -79,6 +79,9 @@ pub enum ApplyError {
     /// either this node's file or the entry, which then fails on every node.
     #[error(transparent)]
     Persistent(LocalError),
+    /// The flag of [`Writer::set_interrupt`] was set before the commit began.
+    #[error("interrupted")]
+    Interrupted,
     /// A sync failed, or the engine was misused. Retrying does not help.
     #[error("{0}")]
     Fatal(String),
@@ -134,6 +137,8 @@ pub struct Writer {
     listener: Option<Arc<dyn ChangeListener>>,
     /// Receives the writes of the next entry.
     history: Option<Arc<dyn HistorySink>>,
+    /// Interrupts the next entry.
+    interrupt: Option<CancelFlag>,
 }
 
 impl Writer {
@@ -182,6 +187,7 @@ impl Writer {
             options,
             listener: files.listener,
             history: None,
+            interrupt: None,
         })
     }
 
@@ -244,13 +250,13 @@ impl Writer {
         self.metadata.skips()
     }
 
-    /// Records durably that these entries are skipped.
+    /// Records durably that these entries are skipped. Those in `cancelled` have not failed.
     ///
     /// # Errors
     /// A local failure.
-    pub fn record_skips(&mut self, indexes: &[u64]) -> Result<(), LocalError> {
+    pub fn record_skips(&mut self, indexes: &[u64], cancelled: &[u64]) -> Result<(), LocalError> {
         self.metadata
-            .add_skips(indexes)
+            .add_skips(indexes, cancelled)
             .map_err(|error| local_error("recording a skipped entry", &error))
     }
 
@@ -280,6 +286,15 @@ impl Writer {
     /// receives nothing for such entries.
     pub fn set_history(&mut self, sink: Option<Arc<dyn HistorySink>>) {
         self.history = sink;
+    }
+
+    /// Sets the flag that interrupts entries from now on. It has no effect on VACUUM.
+    pub fn set_interrupt(&mut self, interrupt: Option<CancelFlag>) {
+        self.interrupt = interrupt;
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.interrupt.as_ref().is_some_and(CancelFlag::is_cancelled)
     }
 
     /// Applies the next entry. Results are built only if `wants_results` is set; otherwise [`Applied::requests`] is
@@ -512,6 +527,14 @@ impl Writer {
                 Err(stop) => stop,
             };
             self.abandon(entry.id)?;
+            // A failed sync must stop the node in any case.
+            let is_fatal =
+                matches!(&stop, Stop::Failed(error) if error.local_kind() == Some(LocalKind::Sync));
+            if self.is_interrupted() && !is_fatal {
+                // A virtual table may have been interrupted while it was loading its caches.
+                self.session.schema_changed();
+                return Err(ApplyError::Interrupted);
+            }
             let Stop::Failed(error) = stop else { continue };
             let disk_is_full = disk_full::refused_writes() != refused_writes;
             let hit_page_guard =
@@ -553,7 +576,14 @@ impl Writer {
             self.session.guard_pages(entry.settings.budget)?;
         }
         debug_assert!(!self.connection().is_autocommit(), "an entry runs in a transaction");
-        let outcomes = run(&mut self.session, plan)?;
+        self.session.steps.set_cancel(self.interrupt.clone());
+        let outcomes = run(&mut self.session, plan);
+        self.session.steps.set_cancel(None);
+        let outcomes = outcomes?;
+        // A virtual table may have turned the interrupt into a result, which no other node has.
+        if self.is_interrupted() {
+            return Err(SqliteError::interrupted().into());
+        }
         self.notify_listener(entry);
         self.state.set_applied(self.session.connection(), entry.id, self.metadata.file())?;
         let failed_allocations = memory::failed_allocations();

@@ -357,8 +357,8 @@ impl Metadata {
     ///
     /// # Errors
     /// The metadata cannot be written.
-    pub(crate) fn add_skips(&self, indexes: &[u64]) -> io::Result<()> {
-        self.change(|content| content.skips.indexes.extend(indexes))
+    pub(crate) fn add_skips(&self, indexes: &[u64], cancelled: &[u64]) -> io::Result<()> {
+        self.change(|content| content.skips.add(indexes, cancelled))
     }
 
     /// Records that the history of writes is forgotten up to this time.

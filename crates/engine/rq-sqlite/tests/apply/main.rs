@@ -16,6 +16,7 @@ mod fuzz;
 mod harness;
 mod hazards;
 mod hostile;
+mod interrupts;
 mod limits;
 mod memory;
 mod neighbours;
