@@ -116,7 +116,7 @@ pub(crate) struct BenchArguments {
     /// measurements, three failovers and a database of 100 MB.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// The size of the database for `data`, `pauses`, `mount`, `app` and `archive`.
+    /// The size of the database for `data`, `pauses`, `mount`, `app`, `archive` and `maintenance`.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) megabytes: u64,
     /// For `writes` and `transactions`, puts the results into man/performance.md.
@@ -231,6 +231,8 @@ pub(crate) enum Benchmark {
     Encryption,
     /// The cost of recording writes, and the time to find and to undo one.
     History,
+    /// Reads and writes beside an index build, an update of all rows, `rqctl batch` and a cancel; compares with Postgres.
+    Maintenance,
     /// Comparing two databases, beside `sqldiff`.
     Diff,
     /// The requests that an archive sends to S3, for a busy and an idle database, and the time until a new leader archives.

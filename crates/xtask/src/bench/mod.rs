@@ -21,6 +21,7 @@ mod endurance;
 mod figures;
 mod growth;
 mod history;
+mod maintenance;
 mod mount;
 mod outages;
 mod pauses;
@@ -151,6 +152,7 @@ pub(crate) fn run(arguments: &BenchArguments) -> Result<(), Failure> {
         Benchmark::Watcher => watcher::measure(&bench, arguments.quick)?,
         Benchmark::Encryption => encryption::measure(&bench, arguments.megabytes)?,
         Benchmark::History => history::measure(&bench, arguments.quick)?,
+        Benchmark::Maintenance => maintenance::measure(&bench, arguments.megabytes)?,
         Benchmark::Diff => diff::measure(&bench, arguments.megabytes)?,
         Benchmark::Requests => requests::measure(&bench, arguments.minutes)?,
         Benchmark::Shell => shell::measure(&mut bench, arguments)?,
@@ -191,6 +193,7 @@ impl Bench {
             Benchmark::Archive
             | Benchmark::Encryption
             | Benchmark::Diff
+            | Benchmark::Maintenance
             | Benchmark::Mount
             | Benchmark::App
             | Benchmark::Compose

@@ -127,7 +127,8 @@ impl Postgres {
         rate.ok_or_else(|| Failure::program("pgbench", format!("printed no rate: {printed}")))
     }
 
-    fn client(&self, name: &str) -> Command {
+    /// The command of a client program that connects to this server.
+    pub(super) fn client(&self, name: &str) -> Command {
         let (host, port) = self.address.rsplit_once(':').unwrap_or_default();
         let mut command = Command::new(self.programs.join(name));
         // Variables such as PGOPTIONS could change the settings.
