@@ -10,24 +10,26 @@ use crate::members::{three, wait};
 
 /// A client of one stream, which may send each request to another node.
 #[derive(Clone)]
-struct Stream {
+pub(crate) struct Stream {
     baton: Value,
     token: &'static str,
+    /// The options at the start of each path, such as `/lock/hold`.
+    pub(crate) options: &'static str,
 }
 
 impl Stream {
-    fn new(token: &'static str) -> Self {
-        Self { baton: Value::Null, token }
+    pub(crate) fn new(token: &'static str) -> Self {
+        Self { baton: Value::Null, token, options: "" }
     }
 
     fn request(&self, path: &str, mut body: Value) -> Request {
         body["baton"] = self.baton.clone();
-        Request::post(path, body.to_string())
+        Request::post(&format!("{}{path}", self.options), body.to_string())
             .header("Authorization", &format!("Bearer {}", self.token))
     }
 
     /// Runs a statement, and returns its first value, `ok` if it has none, or the code of its error.
-    fn run(&mut self, node: &Node, sql: &str) -> String {
+    pub(crate) fn run(&mut self, node: &Node, sql: &str) -> String {
         let body = json!({ "requests": [{ "type": "execute", "stmt": { "sql": sql } }] });
         let response = node.request(&self.request("/v2/pipeline", body));
         let body = response.json();
@@ -41,7 +43,7 @@ impl Stream {
     }
 
     #[track_caller]
-    fn all(&mut self, node: &Node, statements: &[&str]) {
+    pub(crate) fn all(&mut self, node: &Node, statements: &[&str]) {
         for sql in statements {
             assert_eq!(self.run(node, sql), "ok", "{sql}");
         }

@@ -194,4 +194,5 @@ mod reporting;
 mod backups;
 
 /// The commands of `README.md`, the manual and the runbooks, executed.
+mod long_writes;
 mod manual;

@@ -166,7 +166,7 @@ impl Shell {
             ),
             TransactionFate::Unknown => (
                 Exit::OutcomeUnknown,
-                "The transaction may have been committed; check the data before you retry",
+                "The transaction may have been committed; check the data before you retry, at level strong",
             ),
         };
         Failure::new(

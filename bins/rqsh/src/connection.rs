@@ -4,7 +4,10 @@ use std::{
     convert::Infallible,
     env,
     io::{self, Read},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -29,7 +32,7 @@ use tokio::{
     sync::watch,
 };
 
-use crate::{diagnostic, own_writes::OwnWrites, server::Server};
+use crate::{cancel, diagnostic, own_writes::OwnWrites, server::Server};
 
 /// The timeout for listing the members.
 const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,12 +46,17 @@ const PROBE_DELAY: Duration = Duration::from_secs(2);
 /// The timeout of that probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A script catches Ctrl-C only during a write that has taken this long.
+const LONG_WRITE: Duration = Duration::from_millis(200);
+
 /// The shell's connection to the cluster.
 pub(crate) struct Connection {
     runtime: Runtime,
     client: Client,
     interrupt: watch::Sender<bool>,
     catches_interrupts: bool,
+    /// Whether Ctrl-C terminates the program; empty until a handler is installed.
+    interrupt_terminates: OnceLock<Arc<AtomicBool>>,
     members: Arc<Mutex<Members>>,
     /// The server program, once it is known.
     pub(crate) server: Option<Server>,
@@ -122,6 +130,7 @@ impl Connection {
             own_writes: OwnWrites::default(),
             interrupt,
             catches_interrupts: false,
+            interrupt_terminates: OnceLock::new(),
             members,
             server: None,
         })
@@ -139,6 +148,10 @@ impl Connection {
     pub(crate) fn record_writes(&mut self, group: u64, result: &Result<(), Failure>) {
         let is_unknown =
             result.as_ref().is_err_and(|failure| matches!(failure.exit, Exit::OutcomeUnknown));
+        if is_unknown {
+            // That write may still be running, and a later Ctrl-C is not meant for it.
+            self.client = cancel::with_new_key(self.client.clone());
+        }
         let ids = self.client.take_write_ids().into_iter().map(|id| id.parse().ok());
         self.own_writes.end_group(group, ids.chain(is_unknown.then_some(None)));
     }
@@ -150,17 +163,32 @@ impl Connection {
 
     /// Installs a handler so that Ctrl-C interrupts the current operation instead of terminating the program.
     pub(crate) fn catch_interrupts(&mut self) {
-        if std::mem::replace(&mut self.catches_interrupts, true) {
-            return;
-        }
-        let interrupt = self.interrupt.clone();
-        self.runtime.spawn(async move {
+        self.catches_interrupts = true;
+        self.handle_interrupts();
+    }
+
+    /// Makes Ctrl-C set the interrupt flag instead of terminating the program.
+    fn handle_interrupts(&self) {
+        let terminates = self.interrupt_terminates.get_or_init(|| {
+            let (interrupt, terminates) = (self.interrupt.clone(), Arc::default());
+            let _runtime = self.runtime.enter();
             // Without a handler, Ctrl-C ends the program as usual.
-            let Ok(mut signal) = signal(SignalKind::interrupt()) else { return };
-            while signal.recv().await.is_some() {
-                interrupt.send_replace(true);
+            if let Ok(mut signal) = signal(SignalKind::interrupt()) {
+                // A handler cannot be removed, so a second one imitates the default action.
+                let number = signal_hook::consts::SIGINT;
+                drop(signal_hook::flag::register_conditional_default(
+                    number,
+                    Arc::clone(&terminates),
+                ));
+                self.runtime.spawn(async move {
+                    while signal.recv().await.is_some() {
+                        interrupt.send_replace(true);
+                    }
+                });
             }
+            terminates
         });
+        terminates.store(false, Ordering::SeqCst);
     }
 
     /// Clears the interrupt flag.
@@ -192,29 +220,34 @@ impl Connection {
         })
     }
 
-    /// Waits for the response to a write. A write cannot be cancelled, so the first Ctrl-C only prints a notice; the
-    /// second stops waiting.
+    /// Waits for the response to a write. The first Ctrl-C cancels the write, if that is possible;
+    /// the second stops waiting.
     pub(crate) fn wait_for_write<T, E: Into<Failure>>(
         &self,
         future: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Failure> {
         let mut interrupt = self.interrupt.subscribe();
-        self.runtime.block_on(async {
-            let mut future = std::pin::pin!(future);
-            tokio::select! {
-                done = &mut future => return done.map_err(Into::into),
-                Ok(_) = interrupt.wait_for(|is_set| *is_set) => {}
+        let second_interrupt = async {
+            if !self.catches_interrupts {
+                tokio::time::sleep(LONG_WRITE).await;
+                self.handle_interrupts();
             }
-            say(
-                "a write cannot be cancelled; waiting for its outcome (Ctrl-C again stops waiting)",
-            );
+            drop(interrupt.wait_for(|is_set| *is_set).await);
+            tokio::select! {
+                () = cancel::own_write(&self.client) => interrupt.changed().await,
+                changed = interrupt.changed() => changed,
+            }
+        };
+        let result = self.runtime.block_on(async {
             tokio::select! {
                 done = future => done.map_err(Into::into),
-                Ok(()) = interrupt.changed() => {
-                    Err(Failure::new(Exit::Interrupted, "interrupted"))
-                }
+                Ok(()) = second_interrupt => Err(Failure::new(Exit::Interrupted, "interrupted")),
             }
-        })
+        });
+        if let Some(terminates) = self.interrupt_terminates.get() {
+            terminates.store(!self.catches_interrupts, Ordering::SeqCst);
+        }
+        result
     }
 
     /// Runs a future that handles Ctrl-C itself.
@@ -276,7 +309,11 @@ impl Connection {
             }
         };
         if let Some(message) = info.tail.error.take() {
-            return Err(diagnostic::request_failure(body.response.failure(message)));
+            let mut failure = diagnostic::request_failure(body.response.failure(message));
+            if was_interrupted && failure.exit != Exit::OutcomeUnknown {
+                failure.exit = Exit::Interrupted;
+            }
+            return Err(failure);
         }
         info.elapsed = began.elapsed();
         if was_interrupted {
@@ -420,7 +457,7 @@ fn sent(failure: Failure, effect: Effect) -> Failure {
     if failure.exit != Exit::Interrupted || effect == Effect::Read {
         return failure;
     }
-    let message = "interrupted after the write was sent; it may still be applied, even later: check the data before you retry";
+    let message = "interrupted after the write was sent; it may still be applied, even later: check the data before you retry, at level strong";
     Failure::new(Exit::OutcomeUnknown, message)
 }
 
@@ -452,5 +489,5 @@ impl Read for Body<'_> {
 
 /// Names the shell in the history of writes, and collects the IDs of its writes.
 fn attributed(client: Client) -> Client {
-    client.with_header("user-agent", "rqsh").with_write_ids()
+    cancel::with_new_key(client.with_header("user-agent", "rqsh").with_write_ids())
 }

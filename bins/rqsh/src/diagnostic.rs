@@ -115,6 +115,9 @@ pub(crate) fn with_page(mut failure: Failure, code: Option<Code>) -> Failure {
 
 /// Converts the error of a whole request into a failure.
 pub(crate) fn request_failure(error: Error) -> Failure {
+    if let Error::OutcomeUnknown { .. } = error {
+        return Failure::new(Exit::OutcomeUnknown, format!("{error}, at level strong"));
+    }
     let Error::Refused { code, message, .. } = &error else { return error.into() };
     // rqlite reports a deferred constraint this way, when its COMMIT fails.
     if code.is_none() && message == "FOREIGN KEY constraint failed" {

@@ -71,7 +71,8 @@ impl Shell {
                     "the queued statements may have been committed: enter ROLLBACK or COMMIT before any other write",
                 ));
             }
-            return self.run_immediately(statement, Level::Linearizable);
+            // Only this level waits for a commit that is still running.
+            return self.run_immediately(statement, Level::Strong);
         }
         self.check_compiles(&statement)?;
         let transaction = self.session.transaction.get_or_insert_default();

@@ -130,7 +130,7 @@ pub enum Command {
         #[arg(long)]
         once: bool,
     },
-    /// Show statistics by statement, and list or cancel running reads
+    /// Show statistics by statement, and list or cancel running queries
     #[command(subcommand, arg_required_else_help = true)]
     Query(Query),
     /// Send any request to the HTTP API

@@ -117,6 +117,7 @@ pub(crate) fn interactive_node(seen: &Seen) -> Vec<Step> {
                 json!({ "build": { "rq": "0" }, "store": { "node_id": "n1", "raft": raft } });
             http_response("200 OK", status.to_string())
         }
+        "DELETE /db/running/writes/own" => http_response("409 Conflict", "too late"),
         "GET /nodes" => http_response("200 OK", r#"{"nodes":[]}"#),
         "POST /db/query" if seen.body.ends_with(b"slow;\"]") => vec![Step::Hold],
         _ => play(seen),
@@ -182,7 +183,7 @@ fn the_prompt_runs_statements_and_ctrl_c_cancels_one() {
     assert_eq!(history.metadata().unwrap().permissions().mode() & 0o777, 0o600);
 }
 
-/// A write that was sent cannot be cancelled, so the shell waits for its outcome.
+/// A cancel may fail, so the shell waits for the outcome of the write.
 #[test]
 fn an_interrupted_write_reports_its_outcome() {
     let is_free = Arc::new(AtomicBool::new(false));
@@ -204,7 +205,7 @@ fn an_interrupted_write_reports_its_outcome() {
             thread::sleep(Duration::from_millis(5));
         }
         terminal.type_keys("\x03");
-        terminal.expect("cannot be cancelled");
+        terminal.expect("waiting for its outcome");
     };
     interrupt(&mut terminal, "late");
     is_free.store(true, Ordering::SeqCst);
@@ -223,7 +224,7 @@ fn an_interrupted_write_reports_its_outcome() {
 fn an_interrupted_command_reports_its_outcome() {
     for (text, said, code) in [
         ("SELECT slow;", "interrupted", 130),
-        ("INSERT INTO t VALUES (slow);", "cannot be cancelled", 7),
+        ("INSERT INTO t VALUES (slow);", "waiting for its outcome", 7),
     ] {
         let node = Server::start(|_| vec![Step::Hold]);
         let mut terminal = Terminal::start(&home(), &format!("{} -c '{text}'", node.address));
@@ -258,7 +259,7 @@ fn a_transaction_with_unknown_outcome_is_not_reported_as_rolled_back() {
         thread::sleep(Duration::from_millis(5));
     }
     terminal.type_keys("\x03");
-    terminal.expect("cannot be cancelled");
+    terminal.expect("waiting for its outcome");
     terminal.type_keys("\x03");
     terminal.expect("Check the data first");
     terminal.expect("tx(1)> ");

@@ -42,6 +42,22 @@ pub struct Running {
     pub reads: Vec<RunningRead>,
     /// The log entry that takes long to apply, if there is one.
     pub writes: Vec<RunningWrite>,
+    /// On the leader, the long statement of an open transaction, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dry_run: Option<RunningDryRun>,
+}
+
+/// A long statement of an open transaction, which is not in the log yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunningDryRun {
+    /// The ID with which the transaction can be aborted.
+    pub transaction: String,
+    /// How long the statement has run.
+    pub seconds: u64,
+    /// The beginning of the statement, without its values.
+    pub sql: Option<String>,
+    /// The user who began the transaction.
+    pub user: Option<String>,
 }
 
 /// A long-running read.

@@ -128,7 +128,7 @@ codes! {
     TimeoutBeforeProposal "timeout_before_proposal" 503 NotDone true
         "The request timed out in the queue and was dropped before it was proposed."
     OutcomeUnknown "outcome_unknown" 503 Unknown false
-        "The write was proposed, but its outcome is unknown: leadership or the connection was lost. Check before retrying it."
+        "The write was proposed, but its outcome is unknown: leadership or the connection was lost. Check with a read at level strong before retrying it."
     ForwardFailed "forward_failed" 503 NotDone true
         "The request could not be forwarded to the leader; nothing of it was sent."
     Membership "membership" 500 NotDone false

@@ -26,3 +26,5 @@ pub const EXPORT: &str = "x-rq-export";
 pub const NODE: &str = "x-rq-node";
 /// In the refusal of a request for another [`CLUSTER`]: that cluster's ID, if the node's cluster was recovered from it.
 pub const RECOVERED_FROM: &str = "x-rq-recovered-from";
+/// A random number by which a client can cancel its own running write.
+pub const CANCEL_KEY: &str = "x-rq-cancel-key";

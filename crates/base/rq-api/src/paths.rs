@@ -14,6 +14,8 @@ pub const LOAD: &str = "/db/load";
 pub const HOLD: &str = "/db/hold";
 /// Lists and cancels long-running reads.
 pub const RUNNING: &str = "/db/running";
+/// Cancels the write whose log index follows.
+pub const RUNNING_WRITES: &str = "/db/running/writes";
 /// Lists and aborts open transactions.
 pub const TRANSACTIONS: &str = "/db/transactions";
 /// Statement statistics.

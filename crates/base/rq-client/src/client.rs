@@ -52,6 +52,8 @@ pub struct Client {
     pub(crate) trace: Option<fn(&str)>,
     /// Additional headers of every request.
     pub(crate) headers: Vec<(&'static str, &'static str)>,
+    /// See [`Client::with_cancel_key`].
+    pub(crate) cancel_key: Option<u64>,
     /// The cluster ID, if the host that last listed the members can relay requests to them.
     pub(crate) relaying_cluster: Arc<Mutex<Option<String>>>,
     /// The member for which all requests are meant; see [`Client::for_node`].
@@ -117,6 +119,7 @@ impl Client {
             preferred,
             trace: None,
             headers,
+            cancel_key: None,
             relaying_cluster,
             recipient: None,
             write_ids: None,
@@ -169,6 +172,13 @@ impl Client {
     #[must_use]
     pub fn with_trace(self, trace: Option<fn(&str)>) -> Self {
         Self { trace, ..self }
+    }
+
+    /// Returns a client whose requests carry this random number. A `DELETE` request for
+    /// `/db/running/writes/own` cancels the running write that has the same number.
+    #[must_use]
+    pub fn with_cancel_key(self, key: u64) -> Self {
+        Self { cancel_key: Some(key), ..self }
     }
 
     /// Returns a client that adds a header to each request. An invalid name or value makes the requests fail.

@@ -113,6 +113,9 @@ async fn send(
     if let Some(credentials) = &client.options.credentials {
         builder = builder.basic_auth(&credentials.user, Some(&credentials.password));
     }
+    if let Some(key) = client.cancel_key {
+        builder = builder.header(headers::CANCEL_KEY, key);
+    }
     for (name, value) in &client.headers {
         builder = builder.header(*name, *value);
     }

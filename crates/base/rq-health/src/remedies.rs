@@ -29,7 +29,7 @@ fn for_kind(impairment: &Impairment) -> &'static str {
             "correct that cause on the node, which then continues automatically"
         }
         ImpairmentKind::SlowEntry => {
-            "wait for the statement; -limit-write-steps limits the work of future ones"
+            "wait for the statement, or end it with rqctl query cancel; rqctl query list shows its ID"
         }
         ImpairmentKind::LogGrows => "correct the problem that keeps the node from applying entries",
         ImpairmentKind::Diverged => "wait for the repair, and check the node's disk and memory",

@@ -31,6 +31,9 @@ pub struct Origin {
     /// Whether a file that replaces the database is the result of a script, as opposed to a restore.
     #[prost(bool, tag = "5")]
     pub is_script: bool,
+    /// The random number by which the client can name this write while it runs.
+    #[prost(fixed64, optional, tag = "15")]
+    pub cancel_key: Option<u64>,
 }
 
 /// A request, interactive transaction, script or batch of the queue that has changed the database.

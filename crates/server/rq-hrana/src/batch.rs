@@ -175,6 +175,8 @@ fn atomic(runner: &Runner<'_>, steps: &[BatchStep], begin: usize) -> Option<Atom
     let is_atomic = requires(rollback, &Condition::Not(Box::new(Condition::Ok(commit))), begin)
         && *runner.prepare(&rollback.stmt).ok()?.intent() == Intent::Rollback
         && !(writes && mode == Begin::ReadOnly)
+        // Unlike a read, BEGIN IMMEDIATE must wait for a running write.
+        && (writes || mode != Begin::Immediate)
         && runner.stream.session.can_execute_atomically(&statements, &runner.context.caller);
     is_atomic.then_some(AtomicBatch { begin, statements, writes })
 }

@@ -102,17 +102,18 @@ impl HranaError {
             Error::OutcomeUnknown(_) => OUTCOME_UNKNOWN,
             Error::Refused(_) if !node.supports_sessions() => "UPGRADE_REQUIRED",
             Error::Refused(_) | Error::Unauthorized(_) => "SQLITE_AUTH",
+            Error::Cancelled => "SQLITE_INTERRUPT",
             Error::ReadOnly => "SQLITE_READONLY",
             Error::DiskFull { .. } => "SQLITE_FULL",
             Error::TooLarge { .. } => "SQLITE_TOOBIG",
             // Applications match on SQLite's message, "database is locked".
-            Error::EnqueueTimeout => {
+            Error::EnqueueTimeout | Error::BehindLongWrite { .. } => {
                 return Self::new("SQLITE_BUSY", format!("database is locked: {error}"));
             }
             _ if error.is_retryable() => "UNAVAILABLE",
             _ => "SQLITE_ERROR",
         };
-        Self::new(code, error.to_string())
+        Self::new(code, error.message_for_sql())
     }
 }
 

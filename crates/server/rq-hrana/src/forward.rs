@@ -26,6 +26,8 @@ struct RequestHead {
     begins_concurrently: bool,
     #[serde(default)]
     extends_codes: bool,
+    #[serde(default)]
+    holds_lock: bool,
     timeout: Duration,
     time_left: Option<Duration>,
     /// The size of the largest response that the sender can hold.
@@ -39,12 +41,13 @@ struct ResponseHead {
 }
 
 pub(crate) fn encode_request(call: &HranaRequest, response_bytes_max: usize) -> Bytes {
-    let Caller { route, level, may_write, releases_lock, begin } = &call.caller;
+    let Caller { route, level, may_write, releases_lock, holds_lock, begin } = &call.caller;
     let head = RequestHead {
         is_cursor: call.form == Form::Cursor,
         level: level.as_str().to_owned(),
         may_write: *may_write,
         releases_lock: *releases_lock,
+        holds_lock: *holds_lock,
         begins_immediately: *begin != BeginOption::AsWritten,
         begins_concurrently: *begin == BeginOption::Concurrent,
         extends_codes: call.extends_codes,
@@ -70,6 +73,7 @@ pub(crate) fn decode_request(
         level: levels.into_iter().find(|level| level.as_str() == head.level)?,
         may_write: may_write && head.may_write,
         releases_lock: head.releases_lock,
+        holds_lock: head.holds_lock,
         begin: match (head.begins_concurrently, head.begins_immediately) {
             (true, _) => BeginOption::Concurrent,
             (false, true) => BeginOption::Immediate,

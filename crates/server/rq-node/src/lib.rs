@@ -30,7 +30,7 @@
 //! 3. A round runs [`replication::rpc::forward::Router::read_index`], as `api/node/wiring.rs` has arranged. A follower sends
 //!    `RpcRequest::ReadIndex` (`replication/rpc/client.rs`). The leader (`api/node/dispatch.rs`) joins a round of its own, in which a quorum
 //!    confirms its leadership (`Consensus::confirm`). The read then waits until that index is applied here
-//!    (`state_machine/progress.rs`).
+//!    (`state_machine/progress.rs`), unless it can pass a long entry (`serving/read/passing.rs`).
 //! 4. [`AcceptedRequest::write_results`] runs the statements on the async worker, with a pooled connection (`rq-sqlite/src/read/query.rs`). A
 //!    read that is long, or finds no permit (`base/worker_permits.rs`) or connection, is returned as a [`LongRead`];
 //!    `rq-http/src/handlers/long_read.rs` runs it on a thread. For a forwarded read the leader calls [`AcceptedRequest::collect`] instead
@@ -46,7 +46,7 @@
 //! | [`state_machine`] | `engine` and `apply` apply entries; `progress` tracks their position; `parking` stops at an entry that cannot be applied; `cdc` and `history` record row changes; `backup` creates backups |
 //! | [`replication`] | `raft` replicates the log; `rpc` finds the leader and carries other requests; `snapshot` sends a database; `stores` opens the data directory |
 //! | [`serving`] | `read`, `write`, `load`; `transaction` has the write lock; `history` searches and undoes writes; `mount` and `leases` serve mounts; `directory` stores the files of applications, and `kind` keeps SQL away from them |
-//! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `maintenance` checkpoints, purges the log and watches the disk |
+//! | [`control`] | `cluster` manages the members; `consistency` compares and repairs databases; `skipping` and `upgrading` resolve parked entries; `cancelling` ends a long write; `maintenance` checkpoints, purges the log and watches the disk |
 //! | [`api`] | `node` opens, closes, reports status and dispatches requests; `session` is a client's connection |
 //!
 //! # Invariants
@@ -90,6 +90,7 @@ pub use base::options::{
     Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
+pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};
 pub use control::cluster::inspection::{DirectoryContents, NextEntry};
@@ -119,6 +120,7 @@ pub use serving::transaction::error::{SessionError, StatementError};
 pub use serving::transaction::listing::{OpenTransaction, OpenTransactions, TransactionState};
 pub use serving::transaction::outcome::{NotCommitted, StoredOutcome, TransactionOutcome};
 pub use serving::transaction::result::StatementOutput;
+pub use serving::transaction::writer_use::RunningDryRun;
 pub use serving::write::holds::WriteHold;
 pub use state_machine::apply::STACK_BYTES;
 pub use state_machine::backup::{

@@ -170,15 +170,12 @@ impl State {
             }
             KeyCode::Char('c') => {
                 self.dialog = Some(match operation.or(self.sample.operations.first()) {
-                    Some(operation) if !operation.can_be_cancelled() => Dialog::Notice(
-                        "A running write cannot be cancelled; see rqctl status".to_owned(),
-                    ),
                     Some(operation) if self.may_cancel => {
                         Dialog::Cancel(Box::new(operation.clone()))
                     }
                     Some(_) => Dialog::Notice("Nothing is cancelled with --dry-run".to_owned()),
                     None => Dialog::Notice(
-                        "There is no running read or open transaction to cancel".to_owned(),
+                        "There is no running statement or open transaction to cancel".to_owned(),
                     ),
                 });
             }

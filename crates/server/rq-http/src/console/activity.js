@@ -116,10 +116,10 @@ function running({ reads, writes }) {
       button("Cancel", () => remove(`db/running/${id}`, "Cancel this read? Its client gets an error.")),
     ]),
     ...writes.map(({ index, seconds, sql }) => [
-      make("div", {}, statement(sql ?? ""), hint(`The write in log entry ${index}, which cannot be cancelled`)),
+      make("div", {}, statement(sql ?? ""), hint(`The write in log entry ${index}`)),
       duration(seconds),
       "–",
-      "",
+      button("Cancel", () => remove(`db/running/writes/${index}`, "Cancel this write on all nodes?")),
     ]),
   ];
   if (rows.length === 0) return hint("No long-running request.");

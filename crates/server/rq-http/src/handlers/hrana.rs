@@ -1,11 +1,12 @@
 //! The endpoints of libSQL's remote protocol: reads their headers, and passes their bodies to `rq-hrana`.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use http::{HeaderMap, Method, StatusCode, header::UPGRADE};
 use rq_api::{error::Code, headers::LEVEL, params::BackupFormat};
 use rq_hrana::{Body, Chunks, Form, Hrana, Rejection};
 use rq_node::{BeginOption, Caller, Level, Node, SessionState};
+use rq_security::{Credentials, Permission};
 
 use crate::server::{
     authorize, error,
@@ -20,6 +21,9 @@ const JSON: &str = "application/json";
 
 /// The estimated memory of a decoded element of a body, without its content.
 const VALUE_BYTES: usize = 32;
+
+/// The timeout for the leader's response with `/lock/hold/`, if the idle limit is turned off.
+const HOLD_TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The headers that a browser may send.
 pub(crate) const CORS: &[(&str, &str)] = &[(
@@ -104,9 +108,18 @@ async fn receive<'a>(
     let invalid = |problem: String| error::bad_request(&problem);
     check_unsupported(headers).map_err(invalid)?;
     let credentials = authorize::token(headers);
-    let may_write = authorize::may_execute(service, credentials.as_ref()).await;
+    let may_write =
+        authorize::has_permission(service, credentials.as_ref(), Permission::Execute).await;
+    let holds_lock = option(call, "lock", &["hold"]).map_err(invalid)?.is_some();
+    let mut route = rq_node::Route { credentials, forward: true, ..call.route() };
+    if holds_lock {
+        permit_lock_hold(service, route.credentials.as_ref()).await?;
+        // A follower must wait for the leader for as long as a statement may hold the lock.
+        route.timeout = route.timeout.max(node.transaction_limits().idle.min(HOLD_TIMEOUT_MAX));
+    }
     let caller = Caller {
-        route: rq_node::Route { credentials, forward: true, ..call.route() },
+        route,
+        holds_lock,
         level: level(call).map_err(invalid)?,
         may_write: may_write.map_err(refuse_permission)?,
         releases_lock: is_set(headers, "X-Rq-Release-Lock", "1").map_err(invalid)?,
@@ -139,6 +152,16 @@ async fn receive<'a>(
             time_left,
         },
     ))
+}
+
+/// Checks that the user may keep all other writers waiting, as a load does.
+async fn permit_lock_hold(service: &Service, user: Option<&Credentials>) -> Result<(), Reply> {
+    let may_load = authorize::has_permission(service, user, Permission::Load).await;
+    if may_load.map_err(refuse_permission)? {
+        return Ok(());
+    }
+    let message = "unauthorized: /lock/hold/ in the URL needs a user with the permission load";
+    Err(error::with_code(Code::Unauthorized, Reply::text_error(StatusCode::UNAUTHORIZED, message)))
 }
 
 fn start(service: &Service, node: &Node) -> Arc<Hrana> {

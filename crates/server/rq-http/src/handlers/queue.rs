@@ -311,7 +311,11 @@ impl Worker {
     async fn flush(&mut self, batch: Vec<QueuedRequest>) {
         self.metrics.queue_sent.add(batch.len() as u64);
         match self.run_items(&batch).await {
-            Err(error) if batch.len() > 1 && error.outcome() == EffectKnown::NotDone => {
+            Err(error)
+                if batch.len() > 1
+                    && error.outcome() == EffectKnown::NotDone
+                    && !matches!(error, QueueError::Node(Error::Cancelled)) =>
+            {
                 // One request makes the whole batch fail.
                 for item in batch {
                     let result = self.run_items(std::slice::from_ref(&item)).await;
@@ -469,6 +473,8 @@ impl Worker {
             | Error::StaleRead
             | Error::DeadlineExceeded
             | Error::EnqueueTimeout
+            | Error::BehindLongWrite { .. }
+            | Error::Cancelled
             | Error::WaitTimeout { .. }
             | Error::DiskFull { .. }
             | Error::ApplyStalled { .. }

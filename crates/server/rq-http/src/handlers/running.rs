@@ -1,4 +1,4 @@
-//! `/db/running` lists and cancels long-running reads on this node; `/db/statements` shows statement statistics.
+//! `/db/running` lists and cancels long-running reads and writes; `/db/statements` shows statement statistics.
 
 use std::collections::BTreeMap;
 
@@ -6,19 +6,21 @@ use futures_util::future::join_all;
 use http::{Method, StatusCode};
 use rq_api::{
     bodies::{self, Running, Statements},
+    error::Code,
     paths,
 };
-use rq_node::{Node, RunningRead, RunningWrite, StatementCounts};
+use rq_node::{CancelError, Node, RunningDryRun, RunningRead, RunningWrite, StatementCounts};
 use rq_security::Permission;
 
 use crate::server::{
+    attribution,
     authorize::authorize,
     error,
     respond::Reply,
     service::{HttpCall, refuse_permission},
 };
 
-/// Lists long-running requests, or cancels the read whose ID follows the path.
+/// Lists long-running requests, or cancels the one that the rest of the path names.
 pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
     let node = match call.service.node() {
         Ok(node) => node,
@@ -41,7 +43,14 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
             user: write.user,
             client: write.client,
         };
+        let dry_run = |call: RunningDryRun| bodies::RunningDryRun {
+            transaction: format!("{:016x}", call.transaction),
+            seconds: call.time.as_secs(),
+            sql: call.sql,
+            user: call.user,
+        };
         let running = Running {
+            dry_run: node.running_dry_run().map(dry_run),
             reads: node.running_reads().into_iter().map(read).collect(),
             writes: node.running_write().into_iter().map(write).collect(),
         };
@@ -49,6 +58,9 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
     }
     if let Err(refusal) = permit_change(call).await {
         return refusal;
+    }
+    if let Some(write) = call.head.uri.path().strip_prefix(paths::RUNNING_WRITES) {
+        return cancel_write(call, node, write.trim_matches('/')).await;
     }
     let Ok(id) = number.trim_matches('/').parse() else {
         return error::bad_request("give the ID of the read to cancel: DELETE /db/running/7");
@@ -58,6 +70,33 @@ pub(crate) async fn running(call: &HttpCall<'_>) -> Reply {
     } else {
         error::not_found_with(&format!("no read {id} is running"))
     }
+}
+
+/// Cancels the write with this log index, or the caller's `own`.
+async fn cancel_write(call: &HttpCall<'_>, node: &Node, write: &str) -> Reply {
+    let index = match (write.parse(), attribution::cancel_key(call)) {
+        (Ok(index), _) => Some(index),
+        (Err(_), Some(key)) if write == "own" => node.find_write(key),
+        (Err(_), _) => {
+            return error::bad_request(
+                "give the index of the write to cancel, as in DELETE /db/running/writes/5012, or \
+                 \"own\" with the header X-Rq-Cancel-Key",
+            );
+        }
+    };
+    let result = match index {
+        Some(index) => node.cancel_write(index, call.credentials()).await,
+        None => Err(CancelError::NotRunning),
+    };
+    let Err(failure) = result else { return Reply::empty(StatusCode::OK) };
+    let (status, code) = match failure {
+        CancelError::NotRunning => (StatusCode::NOT_FOUND, Code::NotFound),
+        CancelError::TooLate(_) | CancelError::Refused(_) => {
+            (StatusCode::CONFLICT, Code::InvalidRequest)
+        }
+        CancelError::Unknown(_) => (StatusCode::SERVICE_UNAVAILABLE, Code::OutcomeUnknown),
+    };
+    error::with_code(code, Reply::text_error(status, &failure.to_string()))
 }
 
 /// Lists the statistics by normalized statement, or resets them. With `members`, that applies to the whole cluster.

@@ -68,6 +68,10 @@ metrics! {
         "Repairs of the database with pages from the majority.";
     ENTRIES_SKIPPED_TOTAL: Counter "rq_entries_skipped_total"
         "Log entries that were skipped because they failed on every member.";
+    WRITES_CANCELLED_TOTAL: Counter "rq_writes_cancelled_total"
+        "Log entries that a user cancelled while they ran.";
+    READS_BESIDE_LONG_WRITES_TOTAL: Counter "rq_reads_beside_long_writes_total"
+        "Linearizable reads and read leases that did not wait for a long write on this node.";
     WRITES_RECOVERED_TOTAL: Counter "rq_writes_recovered_total"
         "Writes whose response from the leader was lost, and whose results this node found in the log.";
     WRITES_RETRIED_TOTAL: Counter "rq_writes_retried_total"

@@ -12,6 +12,8 @@ use crate::server::service::Service;
 const DEBUG_VARS: &[(Metric, &str, &str)] = &[
     (catalog::CHECKS_TOTAL, "store", "num_checks"),
     (catalog::ENTRIES_SKIPPED_TOTAL, "store", "num_entries_skipped"),
+    (catalog::WRITES_CANCELLED_TOTAL, "store", "num_writes_cancelled"),
+    (catalog::READS_BESIDE_LONG_WRITES_TOTAL, "store", "num_reads_beside_long_writes"),
     (catalog::DIVERGENCES_TOTAL, "store", "num_divergences"),
     (catalog::REPAIRS_TOTAL, "store", "num_repairs"),
     (catalog::WRITES_RECOVERED_TOTAL, "store", "num_writes_recovered"),

@@ -46,8 +46,14 @@ pub(crate) async fn scope(call: &HttpCall<'_>, endpoint: Endpoint) -> ClientScop
             .map(|address| address.ip().to_canonical().to_string())
             .unwrap_or_default(),
         program: shortened(agent.unwrap_or_default()),
+        cancel_key: cancel_key(call),
         ..Origin::default()
     }))
+}
+
+/// The value of the header `X-Rq-Cancel-Key`, if it is a number.
+pub(crate) fn cancel_key(call: &HttpCall<'_>) -> Option<u64> {
+    call.head.headers.get(rq_api::headers::CANCEL_KEY)?.to_str().ok()?.parse().ok()
 }
 
 /// The value of `X-Rq-Write`, unless the request has committed nothing.

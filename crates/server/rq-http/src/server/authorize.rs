@@ -82,12 +82,13 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<Credentials> {
     rq_hrana::credentials(headers.get(AUTHORIZATION)?.as_bytes())
 }
 
-/// Whether the caller of a route that also serves readers may write.
-pub(crate) async fn may_execute(
+/// Whether the caller has a permission that its route does not always require.
+pub(crate) async fn has_permission(
     service: &Service,
     credentials: Option<&Credentials>,
+    permission: Permission,
 ) -> Result<bool, Refusal> {
-    match check(service, credentials, Permission::Execute.into()).await {
+    match check(service, credentials, permission.into()).await {
         AccessDecision::Allow => Ok(true),
         AccessDecision::Deny => Ok(false),
         AccessDecision::Busy => Err(Refusal::Busy),

@@ -41,7 +41,11 @@ pub(crate) fn code(error: &Error) -> Code {
         Error::LeaderNotFound => Code::LeaderNotFound,
         Error::NotLeader { .. } => Code::NotLeader,
         Error::StaleRead => Code::StaleRead,
-        Error::DeadlineExceeded | Error::EnqueueTimeout => Code::TimeoutBeforeProposal,
+        Error::DeadlineExceeded | Error::EnqueueTimeout | Error::BehindLongWrite { .. } => {
+            Code::TimeoutBeforeProposal
+        }
+        // The code `cancelled` would invite a retry.
+        Error::Cancelled => Code::SqliteFailure,
         Error::WaitTimeout { .. } | Error::ReadTransactionExpired => Code::QueryTimeout,
         Error::DiskFull { .. } => Code::DiskFull,
         Error::TooLarge { .. } => Code::BodyTooLarge,
@@ -64,6 +68,7 @@ fn common_status(error: &Error) -> Option<StatusCode> {
         Error::LeaderNotFound
         | Error::ApplyStalled { .. }
         | Error::EnqueueTimeout
+        | Error::BehindLongWrite { is_node_limit: true, .. }
         | Error::Overloaded
         | Error::Loading
         | Error::ShuttingDown
@@ -78,6 +83,8 @@ fn common_status(error: &Error) -> Option<StatusCode> {
         | Error::NotLeader { .. }
         | Error::StaleRead
         | Error::DeadlineExceeded
+        | Error::BehindLongWrite { is_node_limit: false, .. }
+        | Error::Cancelled
         | Error::WaitTimeout { .. }
         | Error::Request(_)
         | Error::UnknownCall(_)
@@ -98,11 +105,16 @@ pub(crate) fn json_reply(call: &HttpCall<'_>, error: &Error) -> Reply {
         return with_error(call.service, Reply::text_error(status, &error.to_string()), error);
     }
     let options = Options { pretty: call.params.pretty, ..Options::default() };
-    let message = error.to_string();
+    let message = error.message_for_sql();
     let envelope = Envelope { error: Some(&message), ..Envelope::default() };
     let mut results = Results::new(options, rq_api::results::Limits::default());
     // Client libraries read the results and ignore an error beside them: they would treat no result as success.
-    if let Error::OutcomeUnknown(_) | Error::Unreachable(_) | Error::NotLeader { .. } = error {
+    if let Error::OutcomeUnknown(_)
+    | Error::Unreachable(_)
+    | Error::NotLeader { .. }
+    | Error::BehindLongWrite { .. }
+    | Error::Cancelled = error
+    {
         for _ in 0..call.statements {
             let (kind, origin) = (ErrorKind::Other, Origin::Write);
             let error = SqlError { kind, message: message.clone(), origin };

@@ -2,7 +2,7 @@
 
 mod accept;
 pub(crate) mod activity;
-mod attribution;
+pub(crate) mod attribution;
 pub(crate) mod authorize;
 pub(crate) mod body;
 pub(crate) mod connection;

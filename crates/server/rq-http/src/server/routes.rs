@@ -266,7 +266,7 @@ static HRANA_ROUTES: [Route; 11] = {
 static MISPLACED: Route = row("/", Rule::Prefix, Endpoint::HranaMisplaced, &[], Methods::Any, None);
 
 /// The names of the options in a path. Clients of libSQL can be given a URL, but no headers.
-const OPTIONS: [&str; 4] = ["level", "begin", "foreign-keys", "codes"];
+const OPTIONS: [&str; 5] = ["level", "begin", "foreign-keys", "codes", "lock"];
 
 /// The options at the start of a path: the name, the value, and the rest of the path after each.
 pub(crate) fn options(path: &str) -> impl Iterator<Item = (&str, &str, &str)> {

@@ -46,6 +46,20 @@ pub enum Error {
     /// longer than `-limit-lock-wait`.
     #[error("timed out enqueuing operation")]
     EnqueueTimeout,
+    /// A write timed out before it was proposed, because a long write was running.
+    #[error(
+        "{}: not done, because {cause}; try again later, or see rqctl query list",
+        if *is_node_limit { Self::EnqueueTimeout } else { Self::DeadlineExceeded }
+    )]
+    BehindLongWrite {
+        /// Whether a limit of the node has expired, as opposed to the request's own timeout.
+        is_node_limit: bool,
+        /// A clause that names the long write.
+        cause: String,
+    },
+    /// A user has cancelled the log entry with this write.
+    #[error("not done: a user cancelled this write, or a long write that shared its log entry")]
+    Cancelled,
     /// The index a read waits for was not applied in time.
     #[error("index {index}: timeout waiting for fsm")]
     WaitTimeout {
@@ -129,6 +143,26 @@ pub enum EffectKnown {
 }
 
 impl Error {
+    /// The error of a request whose outcome in its log entry is a failure with this message.
+    pub(crate) fn of_entry(message: String) -> Self {
+        if message == Self::Cancelled.to_string() {
+            Self::Cancelled
+        } else {
+            Self::Request(message)
+        }
+    }
+
+    /// The message for a client that has sent SQL. It says how to find out an unknown outcome,
+    /// because reads at other levels do not wait for a write that is still running.
+    pub fn message_for_sql(&self) -> String {
+        match self.outcome() {
+            EffectKnown::NotDone => self.to_string(),
+            EffectKnown::Unknown => format!(
+                "{self}; before you retry, check with a read at level strong or in BEGIN IMMEDIATE"
+            ),
+        }
+    }
+
     /// Whether the failed request may have taken effect.
     pub fn outcome(&self) -> EffectKnown {
         match self {
@@ -142,6 +176,8 @@ impl Error {
             | Self::StaleRead
             | Self::DeadlineExceeded
             | Self::EnqueueTimeout
+            | Self::BehindLongWrite { .. }
+            | Self::Cancelled
             | Self::WaitTimeout { .. }
             | Self::DiskFull { .. }
             | Self::ApplyStalled { .. }
@@ -168,6 +204,7 @@ impl Error {
                 self,
                 Self::Refused(_)
                     | Self::Request(_)
+                    | Self::Cancelled
                     | Self::UnknownCall(_)
                     | Self::DatabaseChanged
                     | Self::ReadTransactionExpired
@@ -192,6 +229,7 @@ impl Error {
             Self::DiskFull { .. } | Self::ApplyStalled { .. } => Some(Duration::from_secs(5)),
             Self::Overloaded
             | Self::Loading
+            | Self::BehindLongWrite { .. }
             | Self::EnqueueTimeout
             | Self::NotReady
             | Self::LeaderNotFound

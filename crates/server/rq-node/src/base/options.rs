@@ -136,6 +136,8 @@ pub struct Limits {
     pub backlog_bytes_max: u64,
     /// How long a write may wait for capacity in the proposal queue (`-raft-apply-timeout`).
     pub enqueue_timeout: Duration,
+    /// How long a write may wait behind a long one (`-limit-request-time`); `None` means no limit.
+    pub write_wait_max: Option<Duration>,
     /// Free bytes of the data's file system below which writes are refused.
     pub free_bytes_min: u64,
     /// Bytes of the WAL's file beyond which the oldest reads are cancelled; at least 256 MiB are

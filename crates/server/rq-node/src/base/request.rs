@@ -29,7 +29,7 @@ pub struct Request {
     /// How long a linearizable read may wait for the leader's read index and for the state machine.
     pub linearizable_timeout: Duration,
     /// `db_timeout`. For reads: how long connection and statements may take together; `None` is the node's own limit.
-    /// For writes: how long they may wait before they are proposed. After that they cannot be cancelled.
+    /// For writes: how long they may wait before they are proposed. It does not limit their execution.
     pub timeout: Option<Duration>,
     /// Waits until the entry of this index is applied here: read-your-writes.
     pub min_index: Option<u64>,

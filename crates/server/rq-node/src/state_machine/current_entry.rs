@@ -1,15 +1,19 @@
-//! Describes the entry that is being applied, for status.
+//! Describes the entry that is being applied, for status, for waiting requests, and for a cancel.
 
 use std::{sync::Arc, time::Duration};
 
+use rq_history::Origin;
 use rq_sql::split::statements;
-use rq_sqlite::{EntryId, Operation, Position};
+use rq_sqlite::{CancelFlag, EntryId, Operation, Position};
 use tokio::time::Instant;
 
 use crate::base::{
     command::{Command, tag::Tag},
     observe::{shape_text::without_values, shapes::abbreviate},
 };
+
+/// Once an entry has run for this long, the leader keeps new writes out of the log.
+pub(crate) const LONG_ENTRY: Duration = Duration::from_millis(100);
 
 /// How much of a statement is read.
 const READ_BYTES: usize = 4096;
@@ -29,19 +33,23 @@ pub struct RunningWrite {
     pub client: Option<String>,
 }
 
-/// The entry that is being applied.
+/// The entry that is being applied, or that is interrupted while the members decide about a cancel.
 #[derive(Clone, Debug)]
 pub(crate) struct CurrentEntry {
     /// The entry's index.
     pub(crate) index: u64,
     /// The entry's command, if it has one.
     pub(crate) command: Option<Arc<Command>>,
+    /// The encoded membership at the entry; `None` if another node may be the first to apply it.
+    pub(crate) deciders: Option<Arc<[u8]>>,
+    /// Makes the applier roll back and park; `None` if the members cannot skip the entry any more.
+    pub(crate) interrupt: Option<CancelFlag>,
     pub(super) position: Arc<Position>,
     pub(super) since: Instant,
 }
 
 impl CurrentEntry {
-    fn operation(&self) -> Option<Operation<'_>> {
+    pub(crate) fn operation(&self) -> Option<Operation<'_>> {
         Some(self.command.as_ref()?.entry(EntryId::default()).operation)
     }
 
@@ -62,8 +70,17 @@ impl CurrentEntry {
 
     /// The tag of the running request.
     pub(crate) fn tag(&self) -> Option<Tag> {
-        let request = self.position.locate(self.operation()?).map_or(0, |(request, _)| request);
-        self.command.as_ref()?.tags().get(request).copied()
+        self.command.as_ref()?.tags().get(self.request()?).copied()
+    }
+
+    /// The client of the running request.
+    pub(crate) fn origin(&self) -> Option<&Origin> {
+        self.command.as_ref()?.origin(self.request()?)
+    }
+
+    /// The number of the running request.
+    fn request(&self) -> Option<usize> {
+        Some(self.position.locate(self.operation()?).map_or(0, |(request, _)| request))
     }
 
     /// The ID of the interactive transaction that the entry commits.

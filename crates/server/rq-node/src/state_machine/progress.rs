@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use rq_sqlite::{EntryId, Position};
+use rq_sqlite::{EntryId, Reach};
 use rq_sync::lock;
 #[cfg(not(test))]
 use tokio::sync::watch;
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use crate::testing::simulator::watch;
 use crate::{
     Error, Impairment,
-    base::{command::Command, disk_state::DiskState, read_demand::ReadDemand},
+    base::{disk_state::DiskState, read_demand::ReadDemand},
     state_machine::{current_entry::CurrentEntry, parking::fence::Fence},
 };
 
@@ -36,6 +36,8 @@ const UNAPPLIED_COMMITS_MAX: usize = 4096;
 pub(crate) struct Progress {
     applied: watch::Sender<EntryId>,
     applied_at_ms: AtomicI64,
+    /// The highest entry that this process may have made visible to readers.
+    pub(super) visible: Reach,
     /// The last entry applied that may have changed the database.
     last_change: AtomicU64,
     /// The last entry known to be durable in the database file.
@@ -105,15 +107,6 @@ impl UnappliedCommits {
 /// An entry or a transaction's statement that takes longer than this is reported.
 pub(crate) const SLOW_ENTRY: Duration = Duration::from_secs(5);
 
-/// Marks an entry as being applied until this is dropped.
-pub(crate) struct ApplyGuard<'a>(&'a Progress);
-
-impl Drop for ApplyGuard<'_> {
-    fn drop(&mut self) {
-        *lock(&self.0.applying) = None;
-    }
-}
-
 #[derive(Debug, Default)]
 struct Health {
     apply_stalled: Option<Stall>,
@@ -153,6 +146,7 @@ impl Progress {
         Self {
             applied: watch::Sender::new(applied.unwrap_or_default()),
             applied_at_ms: AtomicI64::new(0),
+            visible: Reach::default(),
             last_change: AtomicU64::new(applied.unwrap_or_default().index),
             durable: Mutex::default(),
             free_bytes: AtomicU64::new(u64::MAX),
@@ -263,6 +257,7 @@ impl Progress {
     /// Advances the applied entry ID. Only the applier calls this, after COMMIT.
     pub(crate) fn set_applied(&self, id: EntryId, now_ms: i64) {
         self.applied_at_ms.store(now_ms, Ordering::Relaxed);
+        self.end_applying();
         self.applied.send_replace(id);
     }
 
@@ -304,16 +299,29 @@ impl Progress {
         self.free_bytes.store(free, Ordering::Relaxed);
     }
 
-    /// Records that an entry is being applied, until the value returned is dropped.
-    pub(crate) fn begin_applying(
-        &self,
-        index: u64,
-        command: Option<&Arc<Command>>,
-        position: Arc<Position>,
-    ) -> ApplyGuard<'_> {
-        let (command, since) = (command.cloned(), Instant::now());
-        *lock(&self.applying) = Some(CurrentEntry { index, command, position, since });
-        ApplyGuard(self)
+    /// Records that an entry is being applied. Another attempt at the same entry keeps its start time.
+    pub(crate) fn begin_applying(&self, mut entry: CurrentEntry) {
+        let mut applying = lock(&self.applying);
+        if let Some(earlier) = applying.as_ref().filter(|earlier| earlier.index == entry.index) {
+            entry.since = earlier.since;
+        }
+        *applying = Some(entry);
+    }
+
+    /// Records that no entry is being applied.
+    pub(crate) fn end_applying(&self) {
+        *lock(&self.applying) = None;
+    }
+
+    /// The highest entry that this node may have applied, shown or acknowledged, also before a
+    /// restart; `None` if that is unknown.
+    pub(crate) fn reach(&self) -> Option<u64> {
+        let shown = self.visible.index().max(self.applied().index);
+        #[cfg(test)]
+        if crate::testing::simulator::pace::omits_rule(3) {
+            return Some(shown);
+        }
+        Some(shown.max(self.fence.as_ref()?.index()?))
     }
 
     /// The entry being applied and its duration so far, if it is slow enough to report.
@@ -361,6 +369,7 @@ impl Progress {
 
     /// Marks the node as stopped permanently. Only the first reason is kept.
     pub(crate) fn set_stopped(&self, reason: String) {
+        self.end_applying();
         if let Some(fence) = self.fence.as_ref().filter(|_| self.stopped().is_none()) {
             fence.revoke();
         }
@@ -597,7 +606,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_entry_is_reported_until_it_is_applied() {
         let progress = Progress::new(Some(entry(10)), 0);
-        let applying = progress.begin_applying(11, None, Arc::default());
+        progress.begin_applying(CurrentEntry {
+            index: 11,
+            command: None,
+            deciders: None,
+            interrupt: None,
+            position: Arc::default(),
+            since: Instant::now(),
+        });
         tokio::time::advance(Duration::from_secs(4)).await;
         assert_eq!(progress.impairments(), []);
         tokio::time::advance(Duration::from_secs(1)).await;
@@ -605,7 +621,7 @@ mod tests {
             progress.impairments(),
             [Impairment::SlowEntry { index: 11, seconds: 5, statement: None, client: None }]
         );
-        drop(applying);
+        progress.set_applied(entry(11), 0);
         assert_eq!(progress.impairments(), []);
     }
 

@@ -5,11 +5,11 @@ use clap::{Subcommand, ValueEnum};
 /// The subcommands of `query`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Query {
-    /// List the long-running reads of all nodes, with their users and clients
+    /// List the long-running reads and writes of all nodes, with their users and clients
     List,
-    /// Cancel a read; its client gets an error
+    /// Cancel a read, or a write on all nodes; its client gets an error
     Cancel {
-        /// ID of the read, like db1/7; rqctl query list shows it
+        /// ID of the read or write, like db1/7 or 5012; rqctl query list shows it
         id: String,
     },
     /// Show the statements that have taken most time on all nodes, grouped by their text without values

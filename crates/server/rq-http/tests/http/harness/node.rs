@@ -34,6 +34,7 @@ pub(crate) async fn open(directory: &Path, adjust: impl FnOnce(&mut Options)) ->
             query_memory_max: 2 << 30,
             memory_bytes: u64::MAX,
             backlog_bytes_max: 64 << 20,
+            write_wait_max: None,
             enqueue_timeout: Duration::from_secs(10),
             free_bytes_min: 0,
             wal_bytes_max: 1 << 30,

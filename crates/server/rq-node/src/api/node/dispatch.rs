@@ -32,11 +32,12 @@ use crate::{
         memory::decoded_bytes,
         observe::metrics::Metrics,
     },
-    control::{ControlLayer, cluster::membership::JoinPermission},
+    control::{ControlLayer, cancelling::interrupt, cluster::membership::JoinPermission},
     replication::{
         raft::{Peer, handler::RaftHandler},
         rpc::{
             client::identity_probe,
+            long_entry::EntryQuery,
             message::{
                 BootstrapProposal, DirectLoadStep, Envelope, LoadStep, Newcomer, Repair, Results,
                 RpcRequest, RpcResponse, SetVote, StepDown, TaggedWrite,
@@ -53,6 +54,9 @@ use crate::{
     },
     state_machine::{apply::unlogged::UnloggedMarker, cdc::excerpt::Wanted},
 };
+
+/// How long before its sender's deadline a forwarded write stops waiting to be proposed.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(250);
 
 /// Handles requests from other nodes.
 pub(crate) struct Service {
@@ -133,7 +137,10 @@ struct RequiredPermissions {
 
 fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
     let (name, permissions): (_, &'static [Permission]) = match operation {
-        RpcRequest::Metadata(()) | RpcRequest::ReadIndex(()) | RpcRequest::Archived(_) => {
+        RpcRequest::Metadata(())
+        | RpcRequest::ReadIndex(())
+        | RpcRequest::Reach(_)
+        | RpcRequest::Archived(_) => {
             return None;
         }
         // The database goes to the address of a member, as a snapshot would.
@@ -159,6 +166,7 @@ fn required_permissions(operation: &RpcRequest) -> Option<RequiredPermissions> {
         RpcRequest::Status(_) => ("status", &[Permission::Status]),
         RpcRequest::Statements(false) => ("statements", &[Permission::Query, Permission::Status]),
         RpcRequest::Statements(true) => ("reset statements", &[Permission::LeaderOps]),
+        RpcRequest::Interrupt(_) => ("cancel", &[Permission::LeaderOps]),
         RpcRequest::Mount(_) => ("mount", &[Permission::Mount]),
         // The permission depends on the name and the operation.
         RpcRequest::Directory(_) => return None,
@@ -197,6 +205,8 @@ fn count(metrics: &Metrics, operation: &RpcRequest) {
         | RpcRequest::HistoryChunk(_)
         | RpcRequest::Undo(_)
         | RpcRequest::ForgetHistory(_)
+        | RpcRequest::Reach(_)
+        | RpcRequest::Interrupt(_)
         | RpcRequest::DirectLoad(_) => return,
         RpcRequest::Metadata(()) => &metrics.metadata_rpcs,
         RpcRequest::Execute(_) | RpcRequest::Tagged(TaggedWrite { unified: false, .. }) => {
@@ -232,7 +242,10 @@ impl Node {
         if is_for_members {
             inner.check_cluster(cluster.as_deref())?;
         }
-        if matches!(&operation, &RpcRequest::DirectLoad(DirectLoadStep { to, .. }) if to != inner.base.identity.raft_id)
+        if let RpcRequest::DirectLoad(DirectLoadStep { to, .. })
+        | RpcRequest::Reach(EntryQuery { to, .. })
+        | RpcRequest::Interrupt(EntryQuery { to, .. }) = operation
+            && to != inner.base.identity.raft_id
         {
             return Err(malformed_request("it is for another node"));
         }
@@ -285,7 +298,9 @@ impl Node {
             .map_err(|reason| malformed_request(&reason))?;
         let _reservation = inner.base.memory.admit(decoded_bytes(&request.statements))?;
         if request.kind != RequestKind::Query {
-            // A write must not be proposed after its sender has given up.
+            // The sender must hear that a write was not proposed before it gives up.
+            let margin = RESPONSE_MARGIN + inner.replication.consensus.round_trips(2);
+            let time_left = time_left.map(|time| time - margin.min(time / 2));
             request.timeout = request.timeout.into_iter().chain(time_left).min();
         }
         let (results, served) =
@@ -300,15 +315,12 @@ impl Node {
         time_left: Option<Duration>,
     ) -> Result<RpcResponse, Error> {
         let inner = self.open_inner()?;
-        let ServingLayer { writes, loads, mounts, transactions, .. } = &*inner.serving;
+        let ServingLayer { writes, reads, loads, mounts, transactions, .. } = &*inner.serving;
         let ControlLayer { membership, checks, .. } = &*inner.control;
 
         let run = |kind, bytes, tag| self.run_forwarded(kind, bytes, tag, time_left);
         match operation {
-            RpcRequest::Metadata(()) => {
-                inner.base.metrics.metadata_responses.add(1);
-                Ok(RpcResponse::Metadata(inner.metadata()))
-            }
+            RpcRequest::Metadata(()) => Ok(inner.serve_metadata()),
             RpcRequest::Execute(bytes) => run(RequestKind::Execute, bytes, None).await,
             RpcRequest::Query(bytes) => run(RequestKind::Query, bytes, None).await,
             RpcRequest::Unified(bytes) => run(RequestKind::Unified, bytes, None).await,
@@ -336,6 +348,8 @@ impl Node {
                 inner.replication.consensus.barrier().await.map(|_| RpcResponse::Done(()))
             }
             RpcRequest::ReadIndex(()) => inner.read_index().await.map(RpcResponse::Index),
+            RpcRequest::Reach(query) => Ok(reads.passing.report(query.index).await.into()),
+            RpcRequest::Interrupt(query) => Ok(interrupt(reads, query.index).await.into()),
             RpcRequest::Join(newcomer) => {
                 let may = inner.permit_join(&newcomer, credentials.as_ref()).await?;
                 membership.join(newcomer, may).await
@@ -372,12 +386,20 @@ impl Node {
 }
 
 impl Inner {
+    fn serve_metadata(&self) -> RpcResponse {
+        self.base.metrics.metadata_responses.add(1);
+        RpcResponse::Metadata(self.metadata())
+    }
+
     async fn serve_transaction(
         &self,
         bytes: Bytes,
         credentials: Option<Credentials>,
     ) -> Result<RpcResponse, Error> {
         let call = LeaderCall::decode(bytes).map_err(|reason| malformed_request(&reason))?;
+        if call.holds_lock {
+            self.permit(credentials.as_ref(), Permission::Load, "/lock/hold/").await?;
+        }
         let reply = Box::pin(self.serving.transactions.serve(call, credentials.as_ref())).await;
         Reply::encode(reply).map(RpcResponse::Transaction)
     }

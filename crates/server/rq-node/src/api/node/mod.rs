@@ -8,6 +8,7 @@ mod dispatch;
 mod forgetting;
 mod history;
 mod loads;
+mod long_writes;
 mod member_status;
 mod members;
 mod mounts;

@@ -202,6 +202,7 @@ impl LowerLayers {
             Arc::clone(&transfers),
             engine.wal.clone(),
             Arc::clone(&engine.incoming_loads),
+            log.state().next,
         );
         let consensus =
             Consensus::start(connector, Arc::clone(&progress), &options.timing, store, machine)

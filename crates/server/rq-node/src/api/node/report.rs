@@ -7,8 +7,8 @@ use rq_sqlite::{Query, QueryEnd};
 use rq_sync::lock;
 
 use crate::{
-    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, RunningWrite, SettingsStatus,
-    Status, TransferStatus,
+    CounterMaps, DatabaseStatus, Impairment, Member, RaftStatus, RunningDryRun, RunningWrite,
+    SettingsStatus, Status, TransferStatus,
     api::node::{Inner, Node},
     base::{
         disk_state::DiskState,
@@ -48,6 +48,11 @@ impl Node {
             inner.slow_client().map(|client| (client.user, client.address)).unwrap_or_default();
         let client = address.map(|address| address.to_string());
         Some(RunningWrite { index: entry.index, time, sql: entry.statement(), user, client })
+    }
+
+    /// The statement of an open transaction that this leader has been running for a second or more.
+    pub fn running_dry_run(&self) -> Option<RunningDryRun> {
+        self.inner().serving.transactions.writer_use.running_for(LONG_WRITE)
     }
 
     /// The node's status. Never waits for a write or for another node.

@@ -3,7 +3,7 @@
 use std::{fmt, ops::ControlFlow, time::Duration};
 
 use rq_security::Permission;
-use rq_sql::{ResultSink, messages::NotAuthorized};
+use rq_sql::{ErrorKind, Outcome, ResultSink, messages::NotAuthorized};
 
 use crate::{
     Error, Level, LongRead, Member, Node, Request, RequestKind, RunningRead, ServiceReport,
@@ -20,7 +20,8 @@ use crate::{
         message::{RpcRequest, RpcResponse, TaggedWrite},
         statements::EncodedRequest,
     },
-    serving::read::{ROUND_TIMEOUT, Reads},
+    serving::read::{LongEntryPolicy, ROUND_TIMEOUT, ReadLocation, Reads},
+    state_machine::current_entry::LONG_ENTRY,
 };
 
 /// A request that no longer depends on the leader. Only its own statements can still fail.
@@ -151,6 +152,18 @@ impl Inner {
                     _ => return Ok(ControlFlow::Continue(request)),
                 }
             }
+            // During a long entry, even the leader may have to forward a read.
+            RequestKind::Unified
+                if request.level == Level::Linearizable
+                    && self.state.progress.entry_running_for(LONG_ENTRY).is_some() =>
+            {
+                refuse_disallowed(&request.statements)?;
+                let only_reads;
+                (only_reads, request) = self.serving.reads.are_all_reads(request).await?;
+                if !only_reads {
+                    return Ok(ControlFlow::Continue(request));
+                }
+            }
             RequestKind::Unified | RequestKind::Execute => {
                 return Ok(ControlFlow::Continue(request));
             }
@@ -159,7 +172,21 @@ impl Inner {
             return Ok(ControlFlow::Continue(request));
         }
         self.count(&request);
-        match self.serving.reads.establish(&request, route.timeout).await {
+        let policy =
+            if route.forward { LongEntryPolicy::PassOrRedirect } else { LongEntryPolicy::Pass };
+        let established = match self.serving.reads.locate(&request, route.timeout, policy).await {
+            Ok(ReadLocation::Here(served)) => Ok(served),
+            // The other member may fail, so the read also keeps waiting for this node.
+            Ok(ReadLocation::Elsewhere(member)) => tokio::select! {
+                biased;
+                Some(accepted) = Box::pin(self.read_on(&member, &request, route)) => {
+                    return Ok(ControlFlow::Break(accepted));
+                }
+                served = Box::pin(self.serving.reads.establish(&request, route.timeout)) => served,
+            },
+            Err(error) => Err(error),
+        };
+        match established {
             Ok(served) => Ok(ControlFlow::Break(AcceptedRequest {
                 served,
                 stage: Stage::ToRead(&self.serving.reads, request),
@@ -169,6 +196,24 @@ impl Inner {
                 Ok(ControlFlow::Continue(request))
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// Runs a read on a member that has finished a long entry; `None` if the read must run here.
+    async fn read_on(
+        &self,
+        member: &Member,
+        read: &Request,
+        route: &Route,
+    ) -> Option<AcceptedRequest<'_>> {
+        let read = Request { kind: RequestKind::Query, ..read.clone() };
+        let attempt = self.replication.router.attempt(route);
+        let accepted = self.forward(&read, None, member, &attempt).await.ok()?;
+        // This node may be able to stream a result that is too large to be forwarded.
+        let is_too_large = |result: &TimedOutcome| matches!(&result.outcome, Outcome::Error(error) if error.kind == ErrorKind::ResultTooLarge);
+        match &accepted.stage {
+            Stage::Done(results) if results.iter().any(is_too_large) => None,
+            _ => Some(accepted),
         }
     }
 
@@ -200,7 +245,9 @@ impl Inner {
             // The request's own SELECTs see at least everything applied before it is proposed.
             self.state.progress.wait_applied(index, request.linearizable_timeout).await?;
         }
-        let proposed = self.serving.writes.propose(request, tag).await?;
+        let proposed = self.serving.writes.propose(request, tag).await;
+        let proposed =
+            proposed.map_err(|error| self.serving.transactions.explain_timeout(error))?;
         Ok(AcceptedRequest::from_write(proposed.outcome.results, proposed.index, None))
     }
 
@@ -270,7 +317,8 @@ impl Inner {
                 .unless_replaced(self.base.options.leader_response_timeout(), call)
                 .await?
         } else {
-            let _slot = self.replication.router.write_slots.acquire(attempt.time_left()).await?;
+            let slot = self.replication.router.write_slots.acquire(attempt.time_left()).await;
+            let _slot = slot.map_err(|error| self.serving.transactions.explain_timeout(error))?;
             call.await?
         };
         let RpcResponse::Results(results) = response else {

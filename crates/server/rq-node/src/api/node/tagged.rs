@@ -90,7 +90,7 @@ impl Inner {
                 self.base.metrics.writes_recovered.add(1);
                 self.serving.writes.leases.wait_until_visible(index, None).await;
                 match outcome.error {
-                    Some(error) => Err(Error::Request(error)),
+                    Some(error) => Err(Error::of_entry(error)),
                     None => {
                         ClientScope::current().add_writes(&[id]);
                         Ok(AcceptedRequest::from_write(outcome.results, index, served_by.cloned()))

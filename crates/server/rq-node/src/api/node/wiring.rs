@@ -24,7 +24,7 @@ use crate::{
         },
         kind::KindCache,
         load::Loads,
-        read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, rounds::Rounds},
+        read::{ROUND_TIMEOUT, Reads, archive::ArchiveReaders, passing::Passing, rounds::Rounds},
         transaction::{
             Transactions, concurrent::QUEUED_CALLS_MAX, contention::Contention,
             freshness::Freshness, listing::Listings, lock::WriteLock, queues::ConflictQueues,
@@ -69,6 +69,7 @@ impl LowerLayers {
             barriers: barriers(self, Arc::clone(&lock)),
             archive_readers: base.options.serves_archive.then(ArchiveReaders::default),
             running: Arc::default(),
+            passing: Passing::start(base, state, replication),
             shapes: Arc::clone(&writes.shapes),
             base: Arc::clone(base),
             state: Arc::clone(state),

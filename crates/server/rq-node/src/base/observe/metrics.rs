@@ -94,6 +94,8 @@ counters! {
     /// Checks in which a majority of voters had a different database.
     divergences = "store" "num_divergences";
     entries_skipped = "store" "num_entries_skipped";
+    writes_cancelled = "store" "num_writes_cancelled";
+    reads_beside_writes = "store" "num_reads_beside_long_writes";
     /// Repairs of a diverged database.
     repairs = "store" "num_repairs";
     /// Execute requests run by the engine.

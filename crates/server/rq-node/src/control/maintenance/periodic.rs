@@ -303,7 +303,7 @@ async fn end_upgrade(maintainer: &Maintainer) -> bool {
 async fn timed(maintainer: &Maintainer, maintenance: Maintenance) -> Result<Duration, Error> {
     maintainer.state.progress.admit_write()?;
     let began = Instant::now();
-    let proposed = maintainer.serving.writes.maintain(maintenance, None).await?;
+    let proposed = maintainer.serving.writes.maintain(maintenance, None, None).await?;
     let failed = proposed.outcome.results.iter().find_map(|result| match &result.outcome {
         rq_sql::Outcome::Error(error) => Some(error.message.clone()),
         _ => None,

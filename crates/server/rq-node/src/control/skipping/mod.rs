@@ -19,6 +19,8 @@
 //!    show that, so a node promises only above its fence (`parking/fence.rs`). Nobody promises for a membership, a step
 //!    of a load, a half-finished VACUUM, or an entry older than rules 5.
 //!
+//! A user can begin the same protocol for an entry that takes too long (`cancelling`).
+//!
 //! The operator is needed if a decider leaves, loses its disk or reboots before it has promised. An orderly restart
 //! makes a node that has not promised try again. `testing/scenarios/scripted/skips.rs` tests each rule.
 
@@ -51,6 +53,7 @@ use crate::{
 /// The pause between two polls grows from the first to the second duration.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(500);
+const CANCEL_POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// A node reports a stall only after this time. Until then writes wait and the leader stays, since the other members
 /// usually fail within moments.
 const GRACE: Duration = Duration::from_secs(1);
@@ -105,7 +108,9 @@ pub(crate) async fn watch(node: Weak<Checks>) {
                 );
                 case.report_stall(&node, Explanation::new(error)).await;
             }
-            pause = case.since.elapsed().clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
+            let is_cancel = case.parked.obstacle == Obstacle::Cancelled;
+            let pause_max = if is_cancel { CANCEL_POLL_INTERVAL_MAX } else { POLL_INTERVAL_MAX };
+            pause = case.since.elapsed().clamp(POLL_INTERVAL_MIN, pause_max);
         }
         drop(node);
         drop(timeout(pause, has_parked.notified()).await);
@@ -177,17 +182,34 @@ impl Case {
             .filter(|it| it.voter)
             .map(|it| it.raft_id)
             .collect();
+        let index = self.parked.index;
+        let is_cancel = self.parked.obstacle == Obstacle::Cancelled;
+        if is_cancel {
+            // The decider that was still running may have failed since the last poll.
+            self.reports.retain(|_, report| report.parking.promised.contains(&index));
+        }
         let mut responses = self.poll(node);
         loop {
             if let Some(decision) = decide(&self.parked, &deciders, &voters, &self.reports) {
+                let result = self.carry_out(node, decision).await;
                 // If a repair fails, its source may be gone.
                 self.reports.clear();
-                return self.carry_out(node, decision).await;
+                return result;
             }
             let Some((id, report)) = responses.next().await else { break };
             self.reports.insert(id, report);
         }
-        if self.since.elapsed() >= GRACE {
+        let is_running =
+            |id| self.reports.get(id).is_some_and(|report| report.parking.parked.is_none());
+        if is_cancel && deciders.iter().any(is_running) {
+            // That decider will promise or finish, so nothing is wrong.
+            let progress = Arc::clone(&node.state.progress);
+            let clear_stall = move |_: &Parking, _: &mut Writer| {
+                progress.set_apply_stalled(None);
+                Ok(())
+            };
+            self.while_parked(node, clear_stall).await?;
+        } else if self.since.elapsed() >= GRACE {
             self.report_stall(node, self.advice(node)).await;
         }
         Ok(())
@@ -206,10 +228,14 @@ impl Case {
 
     async fn carry_out(&self, node: &Checks, decision: SkipDecision) -> Result<(), String> {
         let index = self.parked.index;
+        let mut cancelled = node.state.engine.parking.report().cancelled;
+        cancelled.extend(self.reports.values().flat_map(|report| &report.parking.cancelled));
         match decision {
             SkipDecision::Skip => {
-                self.while_parked(node, move |parking, writer| parking.skip(writer, &[index]))
-                    .await?;
+                self.while_parked(node, move |parking, writer| {
+                    parking.skip(writer, &[index], &cancelled)
+                })
+                .await?;
                 // A single node may have a bad disk, and a mount may have committed damaged pages to all nodes.
                 if let Obstacle::Failed(failure) = &self.parked.obstacle
                     && (self.deciders.len() == 1 || failure.contains("malformed"))
@@ -220,7 +246,7 @@ impl Case {
             SkipDecision::Follow { confirmed, mut skipped } => {
                 skipped.retain(|skipped| *skipped > index);
                 let follow = move |parking: &Parking, writer: &mut Writer| {
-                    parking.skip(writer, &skipped)?;
+                    parking.skip(writer, &skipped, &cancelled)?;
                     parking.confirm(confirmed)
                 };
                 self.while_parked(node, follow).await?;
@@ -259,6 +285,7 @@ impl Case {
         let Explanation { text: advice, remedy } = advice;
         let reason = match &self.parked.obstacle {
             Obstacle::OtherSqlite(_) => return,
+            Obstacle::Cancelled => format!("a cancel of that write is unfinished; {advice}"),
             Obstacle::NotDecider => format!("this node was not a member at that entry; {advice}"),
             Obstacle::Failed(failure) | Obstacle::FailedAlone(failure) => {
                 format!("{failure}; {advice}")
@@ -293,7 +320,7 @@ impl Case {
                     "start a node that has applied it, or restore a backup: rqctl runbook lost-cluster",
                 );
             }
-            (Obstacle::Failed(_), _) => {}
+            (Obstacle::Failed(_) | Obstacle::Cancelled, _) => {}
         }
         let missing = self.deciders.iter().filter_map(|decider| {
             let name = &decider.peer.name;
@@ -303,6 +330,9 @@ impl Case {
                     Some(format!("node {name} may have applied it before a reboot or an upgrade"))
                 }
                 Some(_) => Some(format!("node {name} has not failed on it yet")),
+                None if *obstacle == Obstacle::Cancelled => Some(format!(
+                    "node {name} is unreachable, and may have applied it: start that node"
+                )),
                 None => Some(format!("node {name} is unreachable")),
             }
         });

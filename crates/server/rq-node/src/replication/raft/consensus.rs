@@ -33,6 +33,7 @@ use tokio::sync::watch;
 use super::{
     Peer, ProposalResponder, Raft, TypeConfig,
     acknowledged::Acknowledgements,
+    deliveries::Deliveries,
     entry_id,
     handler::RaftHandler,
     latency::Latencies,
@@ -86,6 +87,7 @@ pub(crate) struct Consensus {
     progress: Arc<Progress>,
     acknowledged: Arc<Acknowledgements>,
     pub(crate) refusals: Arc<Refusals>,
+    pub(crate) deliveries: Arc<Deliveries>,
     /// Locked while the membership is being changed.
     change: Arc<tokio::sync::Mutex<()>>,
 }
@@ -144,6 +146,7 @@ impl Consensus {
         let raft_id = connector.raft_id();
         let connector = connector.with_lease(timeouts.lease);
         let refusals = Arc::clone(&connector.refusals);
+        let deliveries = Arc::clone(&connector.deliveries);
         let latencies = connector.latencies();
         let (leads, acknowledged) = (connector.leads(), connector.acknowledged());
         let raft = Raft::new(raft_id, Arc::new(config), connector, log, machine)
@@ -170,6 +173,7 @@ impl Consensus {
             progress,
             acknowledged,
             refusals,
+            deliveries,
             change: Arc::default(),
         })
     }

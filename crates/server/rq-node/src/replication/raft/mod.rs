@@ -29,6 +29,7 @@ pub(crate) mod acknowledged;
 pub(crate) mod change;
 mod commit_notices;
 pub(crate) mod consensus;
+pub(crate) mod deliveries;
 mod divergence;
 #[cfg(feature = "testing")]
 pub(crate) mod fuzzing;

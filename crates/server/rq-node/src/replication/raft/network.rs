@@ -41,6 +41,7 @@ use super::{
     Peer, TypeConfig,
     acknowledged::Acknowledgements,
     commit_notices::CommitNotices,
+    deliveries::{CallEnd, Deliveries},
     latency::Latencies,
     refusals::Refusals,
     state_machine::DurableFile,
@@ -85,6 +86,7 @@ pub(crate) struct Connector {
     log_limit: Arc<LogLimit>,
     acknowledged: Arc<Acknowledgements>,
     pub(super) refusals: Arc<Refusals>,
+    pub(super) deliveries: Arc<Deliveries>,
     /// Returns whether this node is the leader with a valid lease; set once Raft runs.
     leads: Arc<OnceLock<LeadershipCheck>>,
 }
@@ -117,6 +119,7 @@ impl Connector {
         transfers: Arc<Transfers>,
         wal: WalSize,
         incoming_loads: Arc<IncomingLoads>,
+        next_index: u64,
     ) -> Self {
         Self {
             network,
@@ -129,6 +132,7 @@ impl Connector {
             log_limit: Arc::default(),
             acknowledged: Arc::default(),
             refusals: Arc::default(),
+            deliveries: Arc::new(Deliveries::new(next_index)),
             leads: Arc::default(),
         }
     }
@@ -218,10 +222,14 @@ impl Connection {
         timeout: Duration,
     ) -> impl Future<Output = Result<RaftResponse, RPCError<TypeConfig>>> + Send + use<> {
         let (peer, log_limit) = (self.peer.clone(), Arc::clone(&self.connector.log_limit));
-        let acknowledged = match &request {
-            RaftRequest::Append(request) => self.acknowledged(request.vote.leader_id.term),
-            _ => None,
+        let (acknowledged, last_entry) = match &request {
+            RaftRequest::Append(request) => {
+                (self.acknowledged(request.vote.leader_id.term), request.entries.last())
+            }
+            _ => (None, None),
         };
+        let last_index = last_entry.map_or(0, |entry| entry.log_id.index());
+        let delivery = self.connector.deliveries.begin(self.to, last_index);
         let header = Header { acknowledged, ..self.header() };
         let (to, request) = (self.address(), request.encode(header));
         let call = Call { to, lane, request, timeout, revocable: false };
@@ -229,6 +237,11 @@ impl Connection {
         let (member, refusals) = (self.to, Arc::clone(&self.connector.refusals));
         async move {
             let response = response.await.map(RaftResponse::decode);
+            delivery.finish(match &response {
+                Err(CallError::NotSent(_)) => CallEnd::NotSent,
+                Err(_) | Ok(Err(_) | Ok(RaftResponse::Refused(_))) => CallEnd::Failed,
+                Ok(Ok(_)) => CallEnd::Accepted,
+            });
             match &response {
                 // A member says this during every shutdown, also one that an earlier refusal has caused.
                 Ok(Ok(RaftResponse::Refused(reason)))
@@ -436,6 +449,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
 
 type AppendStream<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
+fn append_timeout(bytes_in_flight: u64) -> Duration {
+    APPEND_TIMEOUT + Duration::from_secs(bytes_in_flight / SLOWEST_LINK)
+}
+
 /// Sends one append request.
 fn append(
     connection: &Connection,
@@ -446,7 +463,7 @@ fn append(
     let peer = connection.peer.clone();
     let timeout = match lane {
         Lane::Control => connection.heartbeat_timeout(),
-        _ => APPEND_TIMEOUT + Duration::from_secs(bytes_in_flight / SLOWEST_LINK),
+        _ => append_timeout(bytes_in_flight),
     };
     let term = request.vote.leader_id.term;
     let previous = request.prev_log_id;
@@ -560,12 +577,35 @@ where
                 }
                 request = self.input.next(), if has_capacity => {
                     if let Some(request) = self.unless_held(request) {
+                        if let Some(probe) = self.probe_before(&request)
+                            && let Err(error) = probe.await
+                        {
+                            self.has_ended = true;
+                            return Some(Err(error));
+                        }
                         self.send(request);
                     }
                 }
                 Some(notice) = self.notices.due() => self.send(notice),
             }
         }
+    }
+
+    /// Sends the request without its entries if the member was unreachable. Entries that are sent
+    /// to a frozen or partitioned member may arrive at any time, so no read could pass them.
+    fn probe_before(
+        &self,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Option<BoxFuture<'static, Result<RaftResponse, RPCError<TypeConfig>>>> {
+        let connection = &*self.connection;
+        if request.entries.is_empty()
+            || !connection.connector.deliveries.is_unreachable(connection.to)
+        {
+            return None;
+        }
+        let probe = RaftRequest::Append(AppendEntriesRequest { entries: Vec::new(), ..*request });
+        let timeout = append_timeout(self.bytes.iter().sum());
+        Some(Box::pin(connection.call(connection.append_lane, probe, timeout)))
     }
 
     /// What to send now, given openraft's next request or the end of its requests.

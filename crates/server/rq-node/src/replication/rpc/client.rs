@@ -123,6 +123,7 @@ pub(crate) fn unexpected(to: &str, response: &RpcResponse) -> Error {
         RpcResponse::Mount(_) => "the reply for a mount",
         RpcResponse::Directory(_) => "the reply for a directory",
         RpcResponse::Relay(_) => "a relayed response",
+        RpcResponse::Reach(_) => "the state of an entry",
         RpcResponse::Index(_) => "an index",
         RpcResponse::Changes(_) => "changes",
         RpcResponse::History(_) => "a part of the history",
@@ -154,11 +155,13 @@ impl RpcRequest {
             | Self::StepDown(_)
             | Self::Undo(_)
             | Self::ForgetHistory(_)
+            | Self::Interrupt(_)
             | Self::SetVote(_) => true,
             Self::Relay(call) => call.has_effect(),
             Self::Metadata(())
             | Self::Query(_)
             | Self::ReadIndex(())
+            | Self::Reach(_)
             | Self::EndTransaction(_)
             | Self::Barrier(())
             | Self::Revoke(_)
@@ -194,7 +197,9 @@ impl RpcRequest {
 
     fn lane(&self) -> Lane {
         match self {
-            Self::Metadata(()) | Self::ReadIndex(()) => Lane::Control,
+            Self::Metadata(()) | Self::ReadIndex(()) | Self::Reach(_) | Self::Interrupt(_) => {
+                Lane::Control
+            }
             // Leases must not wait for a large commit to be transferred.
             Self::Mount(call)
                 if !matches!(call.action, Some(Action::Commit(_) | Action::Lock(_))) =>

@@ -56,6 +56,11 @@ impl From<Error> for ErrorMessage {
             Error::StaleRead => plain(6),
             Error::DeadlineExceeded => plain(7),
             Error::EnqueueTimeout => plain(8),
+            // Older versions ignore the cause.
+            Error::BehindLongWrite { is_node_limit, cause } => {
+                with_text(if is_node_limit { 8 } else { 7 }, cause)
+            }
+            Error::Cancelled => Self { first: 1, ..with_text(15, error.to_string()) },
             Error::WaitTimeout { index } => Self { first: index, ..plain(9) },
             Error::DiskFull { free, floor } => Self { first: free, second: floor, ..plain(10) },
             Error::ApplyStalled { index, reason } => Self { first: index, ..with_text(11, reason) },
@@ -94,6 +99,9 @@ impl From<ErrorMessage> for Error {
                 }),
             },
             6 => Self::StaleRead,
+            7 | 8 if !text.is_empty() => {
+                Self::BehindLongWrite { is_node_limit: kind == 8, cause: text }
+            }
             7 => Self::DeadlineExceeded,
             8 => Self::EnqueueTimeout,
             9 => Self::WaitTimeout { index: first },
@@ -103,6 +111,7 @@ impl From<ErrorMessage> for Error {
             13 if first == 1 => Self::Loading,
             13 => Self::Overloaded,
             14 => Self::ShuttingDown,
+            15 if first == 1 => Self::Cancelled,
             15 => request_error(text),
             17 => Self::Stopped(text),
             18 => Self::Unauthorized(text),

@@ -15,6 +15,7 @@ use rq_security::Credentials;
 
 use super::{
     failure::ErrorMessage,
+    long_entry::{EntryQuery, EntryReport},
     relay::{RelayCall, RelayedChunk},
     statements::EncodedRequest,
 };
@@ -144,6 +145,12 @@ pub(crate) enum RpcRequest {
     /// Makes all members forget the writes up to this time, in milliseconds since 1970.
     #[prost(int64, tag = "95")]
     ForgetHistory(i64),
+    /// Returns how far the recipient has come with an entry.
+    #[prost(message, tag = "100")]
+    Reach(EntryQuery),
+    /// Interrupts an entry if the recipient may promise for it, and responds as to `Reach`.
+    #[prost(message, tag = "101")]
+    Interrupt(EntryQuery),
 }
 
 /// A call for an application's directory, which is decoded after the caller is authorized.
@@ -302,6 +309,9 @@ pub(crate) enum RpcResponse {
     /// The encoded response to a request for the history or for an undo.
     #[prost(bytes = "bytes", tag = "90")]
     History(Bytes),
+    /// How far the node has come with an entry.
+    #[prost(message, tag = "100")]
+    Reach(EntryReport),
 }
 
 /// The result of a successful join.
@@ -327,7 +337,7 @@ struct EnvelopeMessage {
     password: String,
     #[prost(
         oneof = "RpcRequest",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95"
+        tags = "4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 60, 61, 70, 80, 90, 91, 92, 95, 100, 101"
     )]
     operation: Option<RpcRequest>,
     #[prost(uint64, optional, tag = "14")]
@@ -339,7 +349,10 @@ struct EnvelopeMessage {
 /// The outer message of a response.
 #[derive(prost::Message)]
 struct ResponseMessage {
-    #[prost(oneof = "RpcResponse", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80, 90")]
+    #[prost(
+        oneof = "RpcResponse",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 60, 61, 80, 90, 100"
+    )]
     response: Option<RpcResponse>,
     /// The writes that the request has committed.
     #[prost(message, repeated, tag = "91")]
@@ -389,6 +402,12 @@ impl From<EncodedRequest> for RpcRequest {
 impl From<Error> for RpcResponse {
     fn from(error: Error) -> Self {
         Self::Failed(error.into())
+    }
+}
+
+impl From<EntryReport> for RpcResponse {
+    fn from(report: EntryReport) -> Self {
+        Self::Reach(report)
     }
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod forward;
 #[cfg(feature = "testing")]
 pub(crate) mod fuzzing;
 mod introduction;
+pub(crate) mod long_entry;
 pub(crate) mod message;
 pub(crate) mod relay;
 pub(crate) mod results;

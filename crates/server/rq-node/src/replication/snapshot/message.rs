@@ -161,6 +161,9 @@ pub(super) struct Finish {
     /// See [`Skips::known_from`].
     #[prost(uint64, tag = "41")]
     skips_known_from: u64,
+    /// See [`Skips::cancelled`].
+    #[prost(uint64, repeated, tag = "42")]
+    cancelled: Vec<u64>,
 }
 
 /// The receiver's response. A new tag must also be listed in [`ResponseMessage`].
@@ -316,6 +319,7 @@ impl Finish {
             membership_index,
             skipped: state.skips.indexes.into_iter().collect(),
             skips_known_from: state.skips.known_from,
+            cancelled: state.skips.cancelled.into_iter().collect(),
             rules,
             mounts_version: state.mounts.version,
             mounts: state.mounts.bytes,
@@ -337,6 +341,7 @@ impl Finish {
             skips: Skips {
                 indexes: self.skipped.iter().copied().collect(),
                 known_from: self.skips_known_from,
+                cancelled: self.cancelled.iter().copied().collect(),
             },
             rules: self.rules,
             forgotten_until_ms: self.forgotten_until_ms,
@@ -481,7 +486,7 @@ mod tests {
             Body::Finish(Finish::new(
                 1 << 100,
                 StoredState {
-                    skips: Skips { indexes: [3].into(), known_from: 2 },
+                    skips: Skips { indexes: [3].into(), known_from: 2, ..Skips::default() },
                     applied: Some(EntryId { term: 2, index: 11 }),
                     membership: Some((EntryId { term: 1, index: 3 }, b"members".to_vec())),
                     rules: 2,

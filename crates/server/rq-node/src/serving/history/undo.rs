@@ -228,7 +228,7 @@ impl Undo<'_> {
         match proposed.outcome.error {
             None => Ok(Some(WriteId::of_request(proposed.index, 0))),
             Some(_) if proposed.index != expected => Ok(None),
-            Some(reason) => Err(Error::Request(reason)),
+            Some(reason) => Err(Error::of_entry(reason)),
         }
     }
 

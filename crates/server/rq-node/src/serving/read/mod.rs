@@ -10,7 +10,7 @@
 //!
 //! The read index comes from the leader, which first confirms by a quorum that it is still the leader
 //! (`Router::read_index`). Other nodes ask the leader for it. All reads waiting on a node share one such round
-//! (`rounds`).
+//! (`rounds`). While a long entry runs, a linearizable read need not wait for it (`passing`).
 //!
 //! # Where a query runs
 //! Most reads take microseconds, so a read starts on the async worker that received it, with an
@@ -21,6 +21,7 @@
 pub(crate) mod archive;
 pub(crate) mod gather;
 pub(crate) mod long;
+pub(crate) mod passing;
 pub(crate) mod rounds;
 pub(crate) mod running;
 pub(crate) mod snapshot;
@@ -38,7 +39,7 @@ use rq_sqlite::{CancelFlag, Query, QueryEnd, QueryError, ReadOrWrite, Readers};
 use rq_storage::Execution;
 
 use crate::{
-    Error, Level, Request, RequestKind, ServiceReport, TimedOutcome,
+    Error, Level, Member, Request, RequestKind, ServiceReport, TimedOutcome,
     base::{
         BaseLayer,
         observe::shapes::{CountingSink, Shapes},
@@ -46,8 +47,8 @@ use crate::{
     },
     replication::ReplicationLayer,
     serving::read::{
-        archive::ArchiveReaders, gather::ResultCollector, long::LongRead, rounds::Rounds,
-        running::RunningReads,
+        archive::ArchiveReaders, gather::ResultCollector, long::LongRead, passing::Passing,
+        rounds::Rounds, running::RunningReads,
     },
     state_machine::{
         StateLayer,
@@ -62,12 +63,31 @@ const NEW_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a read that waits for this node to catch up checks whether it still can.
 const ISOLATION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// What a linearizable read does while a long entry runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LongEntryPolicy {
+    /// The read waits for the entry.
+    Wait,
+    /// The read passes the entry until any node has applied it.
+    Pass,
+    /// Like `Pass`. Afterwards, the read is redirected to a node that has applied the entry.
+    PassOrRedirect,
+}
+
+/// Where a read meets its consistency level.
+pub(crate) enum ReadLocation {
+    Here(ServiceReport),
+    /// This member has finished a long entry, which still runs here.
+    Elsewhere(Member),
+}
+
 /// Serves reads on this node.
 pub(crate) struct Reads {
     /// Rounds that confirm leadership and return the index a linearizable read must see; see `Router::read_index`.
     pub(crate) confirmations: Rounds<u64>,
     /// Rounds that write an empty entry to the log and return its index, for strong reads.
     pub(crate) barriers: Rounds<u64>,
+    pub(crate) passing: Arc<Passing>,
     pub(crate) archive_readers: Option<ArchiveReaders>,
     /// The reads that take long.
     pub(crate) running: Arc<RunningReads>,
@@ -141,13 +161,26 @@ impl Reads {
         read: &Request,
         wait_timeout: Duration,
     ) -> Result<ServiceReport, Error> {
+        match self.locate(read, wait_timeout, LongEntryPolicy::Pass).await? {
+            ReadLocation::Here(served) => Ok(served),
+            ReadLocation::Elsewhere(_) => unreachable!("this policy never redirects"),
+        }
+    }
+
+    /// Like [`Self::establish`], with a choice of what happens during a long entry.
+    pub(crate) async fn locate(
+        &self,
+        read: &Request,
+        wait_timeout: Duration,
+        policy: LongEntryPolicy,
+    ) -> Result<ReadLocation, Error> {
         self.state.progress.admit_read()?;
         // The query of `/readyz` and of other health checks reads no data.
         if !matches!(&read.statements[..], [only] if only.sql == "SELECT 1") {
             self.state.progress.demand.record();
         }
         if let Some(archive_readers) = &self.archive_readers {
-            return Box::pin(archive_readers.establish(read)).await;
+            return Box::pin(archive_readers.establish(read)).await.map(ReadLocation::Here);
         }
         if read.level != Level::None && self.state.progress.is_outvoted() {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
@@ -168,19 +201,16 @@ impl Reads {
             Level::Linearizable if self.state.progress.stop_reason().is_some() => {
                 return Err(self.replication.consensus.not_leader(&self.base.identity));
             }
-            Level::Linearizable => match self.replication.consensus.committed_by_only_voter() {
-                // A sole voter knows the commit index without a round.
-                Some(committed) => {
-                    self.wait_for_own_term().await?;
-                    if self.state.progress.applied().index < committed {
-                        self.state
-                            .progress
-                            .wait_applied(committed, read.linearizable_timeout)
-                            .await?;
-                    }
+            Level::Linearizable => {
+                let (index, time_left) = self.read_index(read, wait_timeout).await?;
+                // Boxed, to keep the future of every read small.
+                if self.state.progress.applied().index < index
+                    && let Some(member) =
+                        Box::pin(self.catch_up_or_pass(index, time_left, policy)).await?
+                {
+                    return Ok(ReadLocation::Elsewhere(member));
                 }
-                None => self.catch_up(read, wait_timeout).await?,
-            },
+            }
             Level::Strong => {
                 if !self.replication.consensus.leads() {
                     return Err(self.replication.consensus.not_leader(&self.base.identity));
@@ -192,7 +222,7 @@ impl Reads {
         if let Some(index) = read.min_index {
             self.state.progress.wait_applied(index, read.linearizable_timeout).await?;
         }
-        Ok(served)
+        Ok(ReadLocation::Here(served))
     }
 
     /// Waits until a new leader has applied everything its predecessor acknowledged.
@@ -208,8 +238,17 @@ impl Reads {
         }
     }
 
-    /// Waits until this node has applied everything up to the read index.
-    async fn catch_up(&self, read: &Request, wait_timeout: Duration) -> Result<(), Error> {
+    /// Obtains the read index. Also returns how long the read may wait for that index.
+    async fn read_index(
+        &self,
+        read: &Request,
+        wait_timeout: Duration,
+    ) -> Result<(u64, Duration), Error> {
+        // A sole voter knows the commit index without a round.
+        if let Some(committed) = self.replication.consensus.committed_by_only_voter() {
+            self.wait_for_own_term().await?;
+            return Ok((committed, read.linearizable_timeout));
+        }
         let wait_timeout = match read.kind {
             RequestKind::Query if self.replication.consensus.leads() => read.linearizable_timeout,
             RequestKind::Query => read.linearizable_timeout.min(wait_timeout),
@@ -232,10 +271,27 @@ impl Reads {
             }
             index => index?,
         };
-        if self.state.progress.applied().index >= index {
-            return Ok(());
+        Ok((index, limit.saturating_sub(began.elapsed()).min(read.linearizable_timeout)))
+    }
+
+    /// Waits until this node has applied a read index, or the read may pass the running entry.
+    /// Returns a member if the policy redirects the read to that member instead.
+    pub(crate) async fn catch_up_or_pass(
+        &self,
+        index: u64,
+        time_left: Duration,
+        policy: LongEntryPolicy,
+    ) -> Result<Option<Member>, Error> {
+        let passed = self.passing.wait(policy == LongEntryPolicy::PassOrRedirect);
+        tokio::select! {
+            biased;
+            caught_up = self.catch_up(index, time_left) => caught_up.map(|()| None),
+            member = passed, if policy != LongEntryPolicy::Wait => Ok(member),
         }
-        let time_left = limit.saturating_sub(began.elapsed()).min(read.linearizable_timeout);
+    }
+
+    /// Waits until this node has applied everything up to a read index.
+    async fn catch_up(&self, index: u64, time_left: Duration) -> Result<(), Error> {
         let deadline = tokio::time::Instant::now() + time_left;
         loop {
             let time_left = deadline.saturating_duration_since(tokio::time::Instant::now());

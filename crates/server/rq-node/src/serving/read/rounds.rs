@@ -31,6 +31,10 @@ impl<T: Clone + Send + 'static> Rounds<T> {
                     served.push(more);
                 }
                 let result = round().await;
+                #[cfg(test)]
+                if crate::testing::simulator::pace::omits_rule(1) {
+                    served.extend(std::iter::from_fn(|| waiting.try_recv().ok()));
+                }
                 for reader in served.drain(..) {
                     // The reader may have stopped waiting.
                     drop(reader.send(result.clone()));

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     Error, Level, Request, Route, TransactionState,
     base::{command::size, identity},
-    serving::read::snapshot::SnapshotRead,
+    serving::read::{LongEntryPolicy, snapshot::SnapshotRead},
 };
 
 /// How often a statement is tried again because other entries intervene or its snapshot is closed. Both are rare.
@@ -52,6 +52,8 @@ pub struct Caller {
     /// Whether a transaction that begins now releases the write lock after every statement, so that a person can take
     /// their time. Such a transaction reports no rowids, because they may change until it commits.
     pub releases_lock: bool,
+    /// Whether the transaction keeps the write lock beyond the usual limits (`/lock/hold/`).
+    pub holds_lock: bool,
     /// How a transaction begins, for clients that cannot choose their BEGIN statement.
     pub begin: BeginOption,
 }
@@ -382,6 +384,7 @@ impl Coordinator {
                 transcript: sends_transcript.then(|| self.transcript.clone()),
                 valid_at: self.valid_at,
                 releases_lock: self.transcript.hides_rowids,
+                holds_lock: caller.holds_lock,
                 accepts_stamp: true,
                 concurrent: self.is_concurrent.then_some(ConcurrentCall {
                     needs_confirmation,
@@ -454,7 +457,7 @@ impl Coordinator {
                 TransactionOutcome::NotCommitted(_)
                     if self.transactions.state.engine.parking.is_skipped(base + 1) =>
                 {
-                    Err(Error::Request(crate::state_machine::parking::SKIPPED.to_owned()).into())
+                    Err(self.transactions.state.engine.parking.skip_error(base + 1).into())
                 }
                 TransactionOutcome::NotCommitted(_) => Ok(Reply::SendTranscript),
                 outcome => outcome.commit_result().map(|()| Reply::Committed(None)),
@@ -530,7 +533,14 @@ impl Coordinator {
         {
             let timeout = caller.route.timeout;
             let barrier = Request::query(Vec::new(), Level::Linearizable);
-            reads.establish(&Request { linearizable_timeout: timeout, ..barrier }, timeout).await?;
+            let barrier = Request { linearizable_timeout: timeout, ..barrier };
+            // These two are the ways in which a client checks the outcome of a running write.
+            let policy = if caller.level == Level::Strong || self.begin == Begin::Immediate {
+                LongEntryPolicy::Wait
+            } else {
+                LongEntryPolicy::Pass
+            };
+            reads.locate(&barrier, timeout, policy).await?;
             is_fresh = true;
         }
         let snapshot = reads.snapshot(self.transcript.clone(), self.valid_at).await?;

@@ -147,7 +147,16 @@ pub(super) fn lock_timeout(limit: Duration) -> SessionError {
 pub(super) fn held_too_long(limit: Duration) -> SessionError {
     let message = format!(
         "the transaction was rolled back, because it held the write lock for {limit:?} while other writes waited \
-         (-limit-lock-hold); split it into shorter ones"
+         (-limit-lock-hold); split it into shorter ones, or add /lock/hold/ to the URL of a migration"
+    );
+    SessionError::Aborted(with_code(SQLITE_BUSY, message))
+}
+
+/// Like [`held_too_long`], for a transaction with `/lock/hold/`.
+pub(super) fn held_beyond_idle_limit(limit: Duration) -> SessionError {
+    let message = format!(
+        "the transaction was rolled back, because it held the write lock for {limit:?} while other \
+         writes waited, the limit of /lock/hold/; split it, or raise -limit-transaction-idle"
     );
     SessionError::Aborted(with_code(SQLITE_BUSY, message))
 }
@@ -156,7 +165,7 @@ pub(super) fn held_too_long(limit: Duration) -> SessionError {
 pub(super) fn revalidated_too_long(limit: Duration) -> SessionError {
     let message = format!(
         "the transaction was rolled back, because running its statements again after other writes has taken \
-         {limit:?} (-limit-lock-hold); run slow queries outside of it"
+         {limit:?} (-limit-lock-hold); run slow queries outside of it, or add /lock/hold/ to the URL"
     );
     SessionError::Aborted(with_code(SQLITE_BUSY, message))
 }

@@ -29,7 +29,7 @@ use crate::{
         command::{Stamper, Work},
         observe::{metrics::Metrics, shapes::Shape},
     },
-    serving::read::ROUND_TIMEOUT,
+    serving::read::{LongEntryPolicy, ROUND_TIMEOUT},
 };
 
 /// How often a running statement checks whether it keeps a committed entry from being applied.
@@ -124,6 +124,9 @@ impl Transactions {
         let user = credentials.map(|it| it.username().to_owned());
         let _in_use =
             self.take_lock(Claimant { id, user: user.clone(), node: call.node.clone() }).await?;
+        if call.holds_lock {
+            self.lock.lift_limits(id);
+        }
         // The first directory may have been created while this call waited for the lock.
         self.writes.kind.check_accepts_sql().inspect_err(|_| self.lock.release(id))?;
         let interrupter = self.writer_use.begin(id, user, shape.cloned());
@@ -182,6 +185,7 @@ impl Transactions {
         self.lock.release(id);
         Err(match abort {
             AbortReason::HeldTooLong => error::held_too_long(limits.lock_hold),
+            AbortReason::HeldBeyondIdleLimit => error::held_beyond_idle_limit(limits.idle),
             AbortReason::Operator => error::aborted_by_operator(),
         })
     }
@@ -207,7 +211,9 @@ impl Transactions {
     pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {
         let barrier = Request::query(Vec::new(), Level::Linearizable);
         let barrier = Request { linearizable_timeout: ROUND_TIMEOUT, ..barrier };
-        self.freshness.confirm_by(self.reads.establish(&barrier, ROUND_TIMEOUT)).await.map(drop)
+        let proof = self.reads.locate(&barrier, ROUND_TIMEOUT, LongEntryPolicy::Wait);
+        let confirmed = self.freshness.confirm_by(proof).await;
+        confirmed.map(drop).map_err(|error| self.explain_timeout(error))
     }
 
     /// Executes a call on this async worker; `None` if the call must go to the applier's thread.
@@ -385,7 +391,9 @@ impl Transactions {
             }
             Some(_) if !follows_base => Ok(Reply::SendTranscript),
             Some(reason) => {
-                Err(SessionError::Aborted(StatementError::new(ErrorKind::Other, reason)))
+                let is_cancelled = Error::of_entry(reason.clone()) == Error::Cancelled;
+                let kind = if is_cancelled { ErrorKind::Cancelled } else { ErrorKind::Other };
+                Err(SessionError::Aborted(StatementError::new(kind, reason)))
             }
         }
     }
@@ -407,7 +415,7 @@ pub(super) fn advance(
         let Some(transcript) = call.transcript else {
             return Ok(WriterOutcome::Reply(Reply::SendTranscript));
         };
-        if writer_use.revalidation_time(call.id) >= *revalidation_max {
+        if !call.holds_lock && writer_use.revalidation_time(call.id) >= *revalidation_max {
             let error = error::revalidated_too_long(*revalidation_max);
             return Ok(WriterOutcome::Error(error));
         }

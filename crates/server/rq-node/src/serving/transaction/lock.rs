@@ -69,6 +69,8 @@ impl Claimant {
 pub(crate) enum AbortReason {
     /// The transaction held the lock for too long while others waited.
     HeldTooLong,
+    /// Like `HeldTooLong`, after [`WriteLock::lift_limits`].
+    HeldBeyondIdleLimit,
     /// An operator requested the abort.
     Operator,
 }
@@ -103,6 +105,8 @@ struct Holder {
     idle_since: Instant,
     /// When the holder first kept another write waiting. That write may have timed out and come back since.
     contended_since: Option<Instant>,
+    /// See [`WriteLock::lift_limits`].
+    has_lifted_limits: bool,
     // Dropped in this order, so that waiting writes get the gate before the next transaction asks for it.
     _gate: OwnedRwLockWriteGuard<()>,
     _turn: Option<OwnedMutexGuard<()>>,
@@ -179,10 +183,19 @@ impl WriteLock {
             calls: 1,
             idle_since: since,
             contended_since,
+            has_lifted_limits: false,
             _gate,
             _turn,
         });
         Ok(Some(LockUseGuard { lock: self, id }))
+    }
+
+    /// Lets this holder keep others waiting for as long as a transaction may be idle.
+    pub(crate) fn lift_limits(&self, id: u64) {
+        let mut state = lock(&self.state);
+        if let Some(holder) = state.holder.as_mut().filter(|holder| holder.claimant.id == id) {
+            holder.has_lifted_limits = true;
+        }
     }
 
     /// Releases the lock, if this transaction holds it.
@@ -297,14 +310,21 @@ impl WriteLock {
         let Some(holder) = idle_holder.filter(|_| !state.waiting.is_empty()) else {
             return lock_idle.min(lock_hold);
         };
-        let idle_left = lock_idle.saturating_sub(holder.idle_since.elapsed());
+        let (idle_max, hold_max, reason) = if holder.has_lifted_limits {
+            let lifted = self.limits.idle;
+            (lifted.max(lock_idle), lifted.max(lock_hold), AbortReason::HeldBeyondIdleLimit)
+        } else {
+            (lock_idle, lock_hold, AbortReason::HeldTooLong)
+        };
+        let idle_left = idle_max.saturating_sub(holder.idle_since.elapsed());
         let contention = holder.contended_since.map(|since| since.elapsed()).unwrap_or_default();
-        let hold_left = lock_hold.saturating_sub(contention);
+        let hold_left = hold_max.saturating_sub(contention);
         if !idle_left.is_zero() && !hold_left.is_zero() {
-            return idle_left.min(hold_left);
+            // The next holder may have the ordinary limits.
+            return idle_left.min(hold_left).min(lock_idle).min(lock_hold);
         }
         if !idle_left.is_zero() {
-            state.remember(holder.claimant.id, AbortReason::HeldTooLong);
+            state.remember(holder.claimant.id, reason);
         }
         state.holder = None;
         self.metrics.transactions.lock_revocations.add(1);

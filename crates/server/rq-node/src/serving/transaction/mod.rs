@@ -69,7 +69,7 @@ use crate::{
         },
         write::Writes,
     },
-    state_machine::{StateLayer, apply::attempts::AttemptStatus},
+    state_machine::{StateLayer, apply::attempts::AttemptStatus, current_entry::LONG_ENTRY},
 };
 
 /// The timeout for telling the leader that a transaction has ended. If that fails, its lock times out.
@@ -274,6 +274,26 @@ impl Transactions {
             self.acknowledge(rq_history::WriteId::of_request(base + 1, 0)).await;
         }
         outcome
+    }
+
+    /// Adds the cause to the error of a write that has timed out while a long write was running.
+    pub(crate) fn explain_timeout(&self, error: Error) -> Error {
+        let is_node_limit = match error {
+            Error::DeadlineExceeded => false,
+            Error::EnqueueTimeout | Error::WaitTimeout { .. } => true,
+            _ => return error,
+        };
+        let progress = &self.state.progress;
+        let (write, time) = match progress.entry_running_for(LONG_ENTRY) {
+            Some(_) if progress.is_apply_stalled() => return error,
+            Some((entry, time)) => (format!("log entry {}", entry.index), time),
+            None => match self.writer_use.running_for(LONG_ENTRY) {
+                Some(call) => (format!("transaction {:016x}", call.transaction), call.time),
+                None => return error,
+            },
+        };
+        let cause = format!("a long write ({write}) has been running for {time:.1?}");
+        Error::BehindLongWrite { is_node_limit, cause }
     }
 
     /// Tells the leader, in the background, that a transaction has ended without a commit.

@@ -35,6 +35,8 @@ pub(crate) struct LeaderCall {
     pub(crate) valid_at: Option<u64>,
     /// Whether the write lock is released after this call.
     pub(crate) releases_lock: bool,
+    /// See [`Caller::holds_lock`](crate::Caller::holds_lock).
+    pub(crate) holds_lock: bool,
     /// Whether the caller adopts the leader's [`Stamp`]. Version 0.2.0 keeps its own.
     pub(crate) accepts_stamp: bool,
     /// Present if the call runs without the write lock. Such a call always has its transcript.
@@ -136,6 +138,8 @@ struct CallMessage {
     releases_lock: bool,
     #[prost(oneof = "ActionMessage", tags = "7, 8, 9, 10")]
     action: Option<ActionMessage>,
+    #[prost(bool, tag = "100")]
+    holds_lock: bool,
     #[prost(bool, tag = "50")]
     accepts_stamp: bool,
     #[prost(message, optional, tag = "51")]
@@ -238,8 +242,16 @@ impl LeaderCall {
             Action::Describe(sql) => ActionMessage::Describe(sql.clone()),
             Action::Commit => ActionMessage::Commit(()),
         });
-        let Self { id, fingerprint, valid_at, releases_lock, accepts_stamp, concurrent, .. } =
-            *self;
+        let Self {
+            id,
+            fingerprint,
+            valid_at,
+            releases_lock,
+            holds_lock,
+            accepts_stamp,
+            concurrent,
+            ..
+        } = *self;
         let node = self.node.clone();
         let message = CallMessage {
             id,
@@ -248,6 +260,7 @@ impl LeaderCall {
             transcript,
             valid_at,
             releases_lock,
+            holds_lock,
             accepts_stamp,
             concurrent,
             action,
@@ -267,6 +280,7 @@ impl LeaderCall {
             transcript,
             valid_at,
             releases_lock,
+            holds_lock,
             accepts_stamp,
             concurrent,
             action,
@@ -294,6 +308,7 @@ impl LeaderCall {
             transcript,
             valid_at,
             releases_lock,
+            holds_lock,
             accepts_stamp,
             concurrent,
             action,

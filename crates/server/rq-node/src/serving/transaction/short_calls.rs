@@ -126,6 +126,7 @@ mod tests {
             transcript: None,
             valid_at: None,
             releases_lock: false,
+            holds_lock: false,
             accepts_stamp: true,
             concurrent: None,
             action: Action::Commit,

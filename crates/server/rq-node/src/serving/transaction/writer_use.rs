@@ -43,6 +43,19 @@ struct WriterCall {
     cancel: CancelFlag,
 }
 
+/// A statement of an open transaction that runs on the leader, while other writes wait.
+#[derive(Clone, Debug)]
+pub struct RunningDryRun {
+    /// The ID of the transaction.
+    pub transaction: u64,
+    /// How long the statement has run.
+    pub time: Duration,
+    /// The beginning of the statement, without its values.
+    pub sql: Option<String>,
+    /// The user who began the transaction.
+    pub user: Option<String>,
+}
+
 /// Interrupts a call when dropped, because nobody waits for it any more.
 pub(super) struct InterruptOnDrop(pub(super) CancelFlag);
 
@@ -60,16 +73,26 @@ impl WriterUse {
         interrupter
     }
 
+    /// The running call, if it has run for at least `minimum`.
+    pub(crate) fn running_for(&self, minimum: Duration) -> Option<RunningDryRun> {
+        let latest = lock(&self.latest);
+        let call = latest.as_ref().filter(|call| !call.cancel.is_cancelled())?;
+        let time = call.since.elapsed();
+        (time >= minimum).then(|| RunningDryRun {
+            transaction: call.transaction,
+            time,
+            sql: call.statement.as_ref().map(|shape| abbreviate(&shape.sql)),
+            user: call.user.clone(),
+        })
+    }
+
     /// The running call, if it is slow enough to report.
     pub(crate) fn impairment(&self) -> Option<Impairment> {
-        let latest = lock(&self.latest);
-        let call = latest.as_ref().filter(|it| !it.cancel.is_cancelled())?;
-        let time = call.since.elapsed();
-        (time >= SLOW_ENTRY).then(|| Impairment::SlowTransaction {
+        self.running_for(SLOW_ENTRY).map(|call| Impairment::SlowTransaction {
             id: call.transaction,
-            seconds: time.as_secs(),
-            statement: call.statement.as_ref().map(|it| abbreviate(&it.sql)),
-            client: Client { user: call.user.clone(), address: None }.to_string(),
+            seconds: call.time.as_secs(),
+            statement: call.sql,
+            client: Client { user: call.user, address: None }.to_string(),
         })
     }
 

@@ -9,7 +9,8 @@
 //!
 //! # Inside the batcher
 //! 1. [`Batcher::propose`] waits for the write lock (`gate`) and for capacity in the backlog (bounded by bytes) and queues the request.
-//! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline, then takes
+//! 2. The batcher's task takes the first queued request, waits for a free slot in the pipeline and
+//!    for the end of a long entry (`long_entry`), then takes
 //!    whatever else is queued up to [`BATCH_REQUESTS_MAX`] and [`BATCH_BYTES_MAX`]. It drops requests
 //!    whose deadline has passed, stamps the rest and proposes the entry.
 //! 3. When the entry is applied, each request gets its own result (`in_flight`).
@@ -67,6 +68,7 @@ use crate::{
             InFlight, LEASE_TIMEOUT, LeadershipWatch, PendingEntry, ProposalOutcome, Waiter,
             WriteCount,
         },
+        long_entry,
         pipeline::{Pipeline, Slot},
         revoked::RevokedAttempts,
     },
@@ -270,8 +272,9 @@ impl Batcher {
         &self,
         maintenance: Maintenance,
         tag: Option<Tag>,
+        timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
-        self.submit(WriteItem::Maintenance(maintenance, tag), BACKLOG_UNIT_BYTES, None).await
+        self.submit(WriteItem::Maintenance(maintenance, tag), BACKLOG_UNIT_BYTES, timeout).await
     }
 
     /// Proposes a step of replacing the database. Refused if `unless_changed` is given and anything was written since
@@ -482,6 +485,7 @@ impl BatchLoop {
                 self.refuse(first, &mut next);
                 continue;
             };
+            long_entry::wait_for_end(&self.progress, &self.consensus).await;
             let batch = self.collect(first, &mut next);
             self.pipeline.requests_taken(batch.len());
             self.send(batch, slot).await;

@@ -10,6 +10,7 @@ mod disruptive;
 pub(crate) mod gate;
 pub(crate) mod holds;
 pub(crate) mod in_flight;
+mod long_entry;
 mod lost;
 pub(crate) mod parts;
 mod pipeline;
@@ -43,7 +44,7 @@ use crate::{
         kind::KindCache,
         write::{batcher::Batcher, in_flight::ProposalOutcome},
     },
-    state_machine::StateLayer,
+    state_machine::{StateLayer, current_entry::LONG_ENTRY},
 };
 
 /// How long a write waits for a handover. Shorter than a forwarding node waits, so that the client learns *not done*.
@@ -87,6 +88,9 @@ impl Writes {
             let began = tokio::time::Instant::now();
             self.batcher.wait_for_holds(timeout).await?;
             timeout = timeout.map(|timeout| timeout.saturating_sub(began.elapsed()));
+        }
+        if self.state.progress.entry_running_for(LONG_ENTRY).is_some() {
+            timeout = timeout.into_iter().chain(self.base.options.limits.write_wait_max).min();
         }
         let _same_kind = self.kind.transition.read().await;
         self.admit()?;
@@ -214,11 +218,12 @@ impl Writes {
         &self,
         maintenance: Maintenance,
         tag: Option<Tag>,
+        timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         if matches!(maintenance, Maintenance::Vacuum { .. }) {
             self.state.engine.check_space_for_vacuum(self.state.space.directory_reserve())?;
         }
-        self.batcher.maintain(maintenance, tag).await
+        self.batcher.maintain(maintenance, tag, timeout).await
     }
 
     async fn propose_one(
@@ -228,7 +233,7 @@ impl Writes {
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
         let proposed = match maintenance(&request) {
-            Some(maintenance) => self.maintain(maintenance, tag).await?,
+            Some(maintenance) => self.maintain(maintenance, tag, timeout).await?,
             None => self.batcher.propose(request, tag, timeout).await?,
         };
         accepted(proposed)
@@ -280,7 +285,7 @@ impl Writes {
 /// Turns the failure of a whole request into an error.
 fn accepted(proposed: ProposalOutcome) -> Result<ProposalOutcome, Error> {
     match proposed.outcome.error {
-        Some(error) => Err(Error::Request(error)),
+        Some(error) => Err(Error::of_entry(error)),
         None => Ok(proposed),
     }
 }

@@ -5,8 +5,9 @@
 
 use std::sync::Arc;
 
-use rq_sqlite::EntryId;
+use rq_sqlite::{CancelFlag, EntryId};
 use rq_sync::lock;
+use tokio::time::Instant;
 
 use super::{
     Applier, Driver, Message,
@@ -14,7 +15,10 @@ use super::{
     respond_to_client,
     worker::{FaultPolicy, Worker},
 };
-use crate::state_machine::parking::{Admission, Obstacle, ParkedEntry, Skippable};
+use crate::state_machine::{
+    current_entry::CurrentEntry,
+    parking::{Admission, Obstacle, ParkedEntry, Skippable},
+};
 
 /// Entries that are queued, in log order, while the applier is parked.
 pub(super) enum WaitingEntries {
@@ -43,10 +47,30 @@ impl Worker {
 
     /// Decides whether a job runs.
     pub(super) fn admit(&mut self, job: &Job) -> Admission {
+        if self.is_decider.is_none() {
+            self.deciders = self.membership().into();
+        }
         let is_decider =
-            self.is_decider.unwrap_or_else(|| (self.parking.is_decider)(&self.membership()));
-        self.is_decider = Some(is_decider);
+            *self.is_decider.get_or_insert_with(|| (self.parking.is_decider)(&self.deciders));
         self.parking.admit(job.id.index, job.skippable(), job.sqlite(), is_decider)
+    }
+
+    /// Publishes an admitted job as the current entry. Returns the flag that interrupts it, if any.
+    pub(super) fn begin_applying(&self, job: &Job) -> Option<CancelFlag> {
+        let index = job.id.index;
+        let has_deciders =
+            job.skippable() == Skippable::ByPromises && !self.parking.precedes_recovery(index);
+        // Only this thread records decisions, so none can be recorded while the entry runs.
+        let interrupt = (has_deciders && !self.parking.is_decided(index)).then(CancelFlag::new);
+        self.progress.begin_applying(CurrentEntry {
+            index,
+            command: job.command().cloned(),
+            deciders: has_deciders.then(|| Arc::clone(&self.deciders)),
+            interrupt: interrupt.clone(),
+            position: self.writer.as_ref()?.position(),
+            since: Instant::now(),
+        });
+        interrupt
     }
 
     /// The encoded membership after the last applied entry.
@@ -65,6 +89,12 @@ impl Worker {
                 "entry {index} ({}) cannot be applied: {failure}",
                 job.excerpt()
             );
+        }
+        if obstacle == Obstacle::Cancelled {
+            // Until the members have decided, reads pass the entry, and writes stay out of the log.
+            self.begin_applying(&job);
+        } else {
+            self.progress.end_applying();
         }
         self.progress.set_awaits_copy(matches!(obstacle, Obstacle::OtherSqlite(_)));
         let is_half_applied =

@@ -122,6 +122,7 @@ impl Worker {
         let began = Instant::now();
         let applied = arrival.state.applied.ok_or("the received database holds no entry")?;
         let index = applied.index;
+        self.progress.visible.raise(index);
         let mut stall = StallGuard::new(&self.progress, index);
         let former = self.link_old_database();
         self.changes.begin_replacement(index);

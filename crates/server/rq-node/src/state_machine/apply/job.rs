@@ -7,11 +7,12 @@ use rq_sqlite::{
 };
 
 use crate::{
+    Error,
     base::{
         command::{Command, tag::Tag},
         sqlite_version::SqliteVersion,
     },
-    state_machine::parking::{SKIPPED, Skippable},
+    state_machine::parking::Skippable,
 };
 
 /// One committed entry to apply.
@@ -41,6 +42,14 @@ impl Job {
         }
     }
 
+    /// The entry's command, if it has one.
+    pub(super) fn command(&self) -> Option<&Arc<Command>> {
+        match &self.content {
+            Content::Command(command) => Some(command),
+            Content::Blank | Content::Membership(_) => None,
+        }
+    }
+
     /// How the entry may be skipped.
     pub(super) fn skippable(&self) -> Skippable {
         let entry = self.entry();
@@ -54,14 +63,14 @@ impl Job {
 
     /// The outcome if the entry is skipped. Each request needs its own error: without an outcome, a write would count
     /// as lost and a transaction as committed.
-    pub(super) fn skipped(&self) -> Applied {
+    pub(super) fn skipped(&self, error: &Error) -> Applied {
         let count = match self.entry().operation {
             Operation::Batch(requests) => requests.len(),
             Operation::Group(members) => members.len(),
             _ => 1,
         };
         let outcome =
-            RequestOutcome { error: Some(SKIPPED.to_owned()), ..RequestOutcome::default() };
+            RequestOutcome { error: Some(error.to_string()), ..RequestOutcome::default() };
         Applied { requests: vec![outcome; count] }
     }
 

@@ -34,6 +34,8 @@ pub(crate) mod durability;
 pub(crate) mod incoming_loads;
 mod install;
 mod job;
+#[cfg(test)]
+mod paced;
 pub(crate) mod pause;
 mod stall;
 pub(crate) mod unlogged;
@@ -167,6 +169,8 @@ impl Applier {
     pub(crate) async fn apply(&self, jobs: Vec<Job>, behind: bool) -> Result<(), String> {
         let stopped = || "the applier has stopped".to_owned();
         match &self.driver {
+            #[cfg(test)]
+            Driver::Inline(worker) if paced::is_slow(worker) => paced::apply(worker, jobs).await,
             Driver::Inline(worker) => {
                 let mut worker = lock(worker);
                 worker.as_mut().ok_or_else(stopped)?.apply(

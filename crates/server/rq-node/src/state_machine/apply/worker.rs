@@ -17,6 +17,7 @@ use super::{
     stall::StallGuard,
 };
 use crate::{
+    Error,
     base::{environment::Clock, observe::metrics::Metrics},
     state_machine::{
         apply::{commits::Commits, durability::Durability, incoming_loads::IncomingLoads},
@@ -49,6 +50,8 @@ pub(super) struct Worker {
     pub(super) backlog: Vec<WaitingEntries>,
     /// Whether this node is a member at the next entry; `None` after the membership has changed.
     pub(super) is_decider: Option<bool>,
+    /// The encoded membership at the next entry, unless `is_decider` is `None`.
+    pub(super) deciders: Arc<[u8]>,
     /// An error if an entry could not be applied: no later entry may be applied then.
     health: Result<(), String>,
     borrowers: mpsc::Receiver<Borrower>,
@@ -117,6 +120,7 @@ impl Worker {
             parking,
             backlog: Vec::new(),
             is_decider: None,
+            deciders: Arc::default(),
             skips_up_to,
             health,
             borrowers,
@@ -297,14 +301,16 @@ impl Worker {
                 {
                     return Ok(parked);
                 }
-                self.metrics.entries_skipped.add(1);
-                tracing::warn!(
-                    component = "store",
-                    "entry {} ({}) was skipped",
-                    job.id.index,
-                    job.excerpt()
-                );
-                Ok(JobOutcome::Applied(job.skipped()))
+                let (index, excerpt) = (job.id.index, job.excerpt());
+                let error = self.parking.skip_error(index);
+                if error == Error::Cancelled {
+                    self.metrics.writes_cancelled.add(1);
+                    tracing::info!(component = "store", "entry {index} ({excerpt}) was cancelled");
+                } else {
+                    self.metrics.entries_skipped.add(1);
+                    tracing::warn!(component = "store", "entry {index} ({excerpt}) was skipped");
+                }
+                Ok(JobOutcome::Applied(job.skipped(&error)))
             }
         }
     }
@@ -342,8 +348,8 @@ impl Worker {
         let (id, wanted) = (job.id, job.respond.is_some() || self.attempts.watches_any(job.tags()));
         #[cfg(test)]
         crate::testing::simulator::history::note(id, &job.content);
-        let mut refused = None;
-        if let Content::Command(command) = &job.content
+        let (command, mut refused) = (job.command(), None);
+        if let Some(command) = command
             && let Some(step) = command.step()
         {
             match self
@@ -358,12 +364,9 @@ impl Worker {
         if self.writer.as_ref().is_some_and(|writer| writer.has_extension_beyond(entry)) {
             self.reopen_database(id.index)?;
         }
+        let interrupt = self.begin_applying(job);
         let writer = self.writer.as_mut().ok_or("the database is not open")?;
-        let command = match &job.content {
-            Content::Command(command) => Some(command),
-            Content::Blank | Content::Membership(_) => None,
-        };
-        let _applying = self.progress.begin_applying(id.index, command, writer.position());
+        writer.set_interrupt(interrupt);
         let mut stall = StallGuard::new(&self.progress, id.index);
         // The members may have erased the records of the entries from before this node joined.
         let is_recorded = self.is_decider != Some(false) || command.is_none();
@@ -376,26 +379,30 @@ impl Worker {
         loop {
             self.parking.begin_attempt(id.index);
             #[cfg(not(test))]
-            let attempt = writer.apply(entry, wanted);
+            let apply = || writer.apply(entry, wanted);
             #[cfg(test)]
-            let attempt =
-                crate::testing::simulator::poison::apply(&self.parking, writer, entry, wanted);
+            let apply =
+                || crate::testing::simulator::poison::apply(&self.parking, writer, entry, wanted);
+            let attempt = self.progress.visible.raise_at_commit(id.index, apply);
             if attempt.is_err() {
                 self.parking.forget_crashes();
             }
             match attempt {
-                Ok(applied) => {
+                Ok(mut applied) => {
                     stall.end();
                     writer.set_history(None);
                     self.history.commit(id.index);
                     let is_step = matches!(command, Some(command) if command.step().is_some());
                     let outcome = RequestOutcome { error: refused, ..RequestOutcome::default() };
-                    let applied = if is_step || has_forgotten {
-                        Applied { requests: vec![outcome] }
-                    } else {
-                        applied
-                    };
+                    if is_step || has_forgotten {
+                        applied.requests = vec![outcome];
+                    }
                     return Ok(JobOutcome::Applied(applied));
+                }
+                Err(ApplyError::Interrupted) => {
+                    stall.end();
+                    writer.set_history(None);
+                    return Ok(JobOutcome::Parked(Obstacle::Cancelled));
                 }
                 Err(ApplyError::Persistent(fault)) => {
                     stall.end();

@@ -62,9 +62,17 @@ impl Fence {
         *lock(&self.state) == State::Awaited
     }
 
+    /// The fence, if it is known.
+    pub(crate) fn index(&self) -> Option<u64> {
+        match *lock(&self.state) {
+            State::At(index) => Some(index),
+            State::Awaited | State::Revoked => None,
+        }
+    }
+
     /// Whether the database would contain this entry if the node had ever applied it.
     pub(crate) fn is_below(&self, index: u64) -> bool {
-        matches!(*lock(&self.state), State::At(fence) if fence < index)
+        self.index().is_some_and(|fence| fence < index)
     }
 
     /// Sets the fence. If it cannot be stored, the next start obtains a later one.

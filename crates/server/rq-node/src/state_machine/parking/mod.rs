@@ -1,4 +1,4 @@
-//! This node's part in deciding about an entry that fails; `skipping` has the protocol and its rules.
+//! This node's part in deciding about an entry that fails or is cancelled; `skipping` has the protocol and its rules.
 //!
 //! The applier asks [`Parking::admit`] before each entry. Only the applier's thread changes the stored state, and it
 //! holds no lock that others need while it writes.
@@ -20,13 +20,16 @@ use tokio::sync::Notify;
 
 use self::{crashes::Crashes, fence::Fence};
 use crate::{
-    OpenError,
+    Error, OpenError,
     base::{environment::Environment, sqlite_version::SqliteVersion},
 };
 
 /// The error of each request of a skipped entry.
 pub(crate) const SKIPPED: &str = "not done: the log entry with this request failed on every node, and was skipped. \
                                   It may have held other requests too; a node's log names the cause";
+
+/// Takes the place of the failure in the promise for a cancelled entry.
+const CANCELLED: &str = "a user has cancelled it";
 
 /// After this many crashes on one entry, the node parks.
 const CRASHES_MAX: u64 = 3;
@@ -54,6 +57,8 @@ pub(crate) enum Obstacle {
     Failed(String),
     /// The entry has failed again after another node applied it, so this node needs a repair.
     FailedAlone(String),
+    /// The entry was interrupted here, because a user cancels it.
+    Cancelled,
 }
 
 /// What the applier does with an entry.
@@ -88,6 +93,9 @@ pub(crate) struct ParkingReport {
     /// See [`Skips::known_from`].
     #[prost(uint64, tag = "4")]
     pub(crate) skips_known_from: u64,
+    /// The promised or skipped entries that a user has cancelled.
+    #[prost(uint64, repeated, tag = "5")]
+    pub(crate) cancelled: Vec<u64>,
 }
 
 /// The content of `raft/parked.json`.
@@ -192,7 +200,11 @@ impl Parking {
                 Admission::Run
             }
         } else if let Some(failure) = stored.promises.get(&index) {
-            Admission::Park(Obstacle::Failed(failure.clone()))
+            if failure == CANCELLED {
+                Admission::Park(Obstacle::Cancelled)
+            } else {
+                Admission::Park(Obstacle::Failed(failure.clone()))
+            }
         } else if crashes >= CRASHES_MAX {
             Admission::Park(Obstacle::Failed(crashed()))
         } else if skippable == Skippable::ByPromises && !is_decider && index >= stored.recovered_at
@@ -201,6 +213,21 @@ impl Parking {
         } else {
             Admission::Run
         }
+    }
+
+    /// Whether this node knows that the entry is skipped, or that another node has applied it.
+    pub(crate) fn is_decided(&self, index: u64) -> bool {
+        let State { stored, skips, .. } = &*lock(&self.state);
+        index <= stored.confirmed || skips.indexes.contains(&index)
+    }
+
+    /// Whether the entry precedes a recovery from a lost quorum, so that any survivor may run it.
+    pub(crate) fn precedes_recovery(&self, index: u64) -> bool {
+        index < lock(&self.state).stored.recovered_at
+    }
+
+    pub(crate) fn has_promised(&self, index: u64) -> bool {
+        lock(&self.state).stored.promises.contains_key(&index)
     }
 
     /// Lets this process run the entries up to `index`, even if they were proposed under another SQLite, until the
@@ -221,8 +248,7 @@ impl Parking {
 
     /// The obstacle of an entry whose attempt has just failed.
     pub(crate) fn obstacle(&self, index: u64, failure: String) -> Obstacle {
-        let State { stored, skips, .. } = &*lock(&self.state);
-        if index <= stored.confirmed || skips.indexes.contains(&index) {
+        if self.is_decided(index) {
             Obstacle::FailedAlone(failure)
         } else {
             Obstacle::Failed(failure)
@@ -250,21 +276,22 @@ impl Parking {
     /// # Errors
     /// The promise cannot be stored, and is not made.
     pub(crate) fn promise(&self) -> Result<(), String> {
-        match self.parked() {
-            Some(ParkedEntry {
-                index,
-                obstacle: Obstacle::Failed(failure),
-                skippable: Skippable::ByPromises,
-                ..
-            }) if self.fence.is_below(index) => {
-                self.store(|stored| {
-                    // Earlier entries are decided. Later ones may have been promised before a power cut.
-                    stored.promises = stored.promises.split_off(&index);
-                    stored.promises.insert(index, failure);
-                })
-            }
-            _ => Ok(()),
+        let Some(ParkedEntry { index, obstacle, skippable, .. }) = self.parked() else {
+            return Ok(());
+        };
+        let failure = match obstacle {
+            Obstacle::Failed(failure) => failure,
+            Obstacle::Cancelled => CANCELLED.to_owned(),
+            _ => return Ok(()),
+        };
+        if skippable != Skippable::ByPromises || !self.fence.is_below(index) {
+            return Ok(());
         }
+        self.store(|stored| {
+            // Earlier entries are decided. Later ones may have been promised before a power cut.
+            stored.promises = stored.promises.split_off(&index);
+            stored.promises.insert(index, failure);
+        })
     }
 
     /// Records that another node has passed the entries up to `index`. Its skips must be recorded first.
@@ -283,16 +310,21 @@ impl Parking {
         self.store(|stored| stored.recovered_at = index)
     }
 
-    /// Records durably that these entries are skipped.
+    /// Records durably that these entries are skipped. Those in `cancelled` have not failed.
     ///
     /// # Errors
     /// The database's metadata cannot be written.
-    pub(crate) fn skip(&self, writer: &mut Writer, indexes: &[u64]) -> Result<(), String> {
+    pub(crate) fn skip(
+        &self,
+        writer: &mut Writer,
+        indexes: &[u64],
+        cancelled: &[u64],
+    ) -> Result<(), String> {
         debug_assert!(
             indexes.iter().all(|index| *index > writer.base() || self.is_skipped(*index)),
             "no entry is both applied and skipped"
         );
-        writer.record_skips(indexes).map_err(|error| error.to_string())?;
+        writer.record_skips(indexes, cancelled).map_err(|error| error.to_string())?;
         self.reload_skips(writer);
         Ok(())
     }
@@ -307,10 +339,22 @@ impl Parking {
         lock(&self.state).skips.indexes.contains(&index)
     }
 
+    /// The error of each request of a skipped entry.
+    pub(crate) fn skip_error(&self, index: u64) -> Error {
+        if lock(&self.state).skips.cancelled.contains(&index) {
+            Error::Cancelled
+        } else {
+            Error::Request(SKIPPED.to_owned())
+        }
+    }
+
     /// The report for other nodes. It covers every applied index that was read before this call.
     pub(crate) fn report(&self) -> ParkingReport {
         let State { stored, skips, parked, .. } = &*lock(&self.state);
+        let promised_cancels = stored.promises.iter().filter(|(_, failure)| *failure == CANCELLED);
+        let cancelled = promised_cancels.map(|(index, _)| index).chain(&skips.cancelled);
         ParkingReport {
+            cancelled: cancelled.copied().collect(),
             parked: parked.as_ref().map(|parked| parked.index),
             promised: stored.promises.keys().copied().collect(),
             skipped: skips.indexes.iter().copied().collect(),

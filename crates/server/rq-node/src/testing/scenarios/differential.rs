@@ -109,6 +109,7 @@ async fn on_node(session: &mut Session, sql: &str) -> Observed {
         may_write: true,
         begin: crate::BeginOption::AsWritten,
         releases_lock: false,
+        holds_lock: false,
     };
     match session.execute(Statement::new(sql), &caller).await {
         Ok(done) => Ok((done.rows.columns.into_iter().map(|it| it.name).collect(), done.rows.rows)),

@@ -66,10 +66,8 @@ pub(crate) fn note(id: EntryId, content: &Content) {
 /// Called after a node has applied or skipped an entry.
 pub(crate) fn note_outcome(index: u64, is_skipped: bool, node: &Environment) {
     let Some(history) = LISTENING.with_borrow(Clone::clone) else { return };
+    history.expect_outcome(index, is_skipped);
     let mut entries = lock(&history.entries);
-    if entries.is_skipped.insert(index, is_skipped) == Some(!is_skipped) {
-        entries.contradiction.get_or_insert(format!("entry {index} was both applied and skipped"));
-    }
     entries.ran_on.insert(index, node.sqlite());
     let Some((_, Recorded::Command(command))) = entries.by_index.get(&index) else { return };
     let (Some(version), Some(world), false) = (command.sqlite(), &node.world, is_skipped) else {
@@ -86,6 +84,15 @@ pub(crate) fn note_outcome(index: u64, is_skipped: bool, node: &Environment) {
 }
 
 impl History {
+    /// Records that all nodes must skip this entry, or that all must apply it.
+    pub(crate) fn expect_outcome(&self, index: u64, is_skipped: bool) {
+        let mut entries = lock(&self.entries);
+        if entries.is_skipped.insert(index, is_skipped) == Some(!is_skipped) {
+            let contradiction = format!("entry {index} was both applied and skipped");
+            entries.contradiction.get_or_insert(contradiction);
+        }
+    }
+
     /// Sets the disks that belong to the cluster.
     pub(crate) fn set_holders(&self, holders: Vec<Arc<World>>) {
         lock(&self.entries).holders = holders;

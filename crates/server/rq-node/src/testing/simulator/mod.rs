@@ -6,6 +6,7 @@
 //! | [`node`] | one node, and requests to it |
 //! | [`threads`] | real threads on the paused clock |
 //! | [`world`], [`pause`], [`poison`] | faults: of disks, of processes and of entries |
+//! | [`pace`] | appliers of unequal speed |
 //! | [`versions`] | a fictitious next SQLite |
 //! | [`workload`], [`history`] | requests with known effects, and a reference engine |
 //! | [`switchboard`], [`cluster`] | several nodes on a network that can be partitioned |
@@ -15,6 +16,7 @@
 pub(crate) mod cluster;
 pub(crate) mod history;
 pub(crate) mod node;
+pub(crate) mod pace;
 pub(crate) mod pause;
 pub(crate) mod poison;
 pub(crate) mod schedules;

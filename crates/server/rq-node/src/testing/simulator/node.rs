@@ -36,6 +36,7 @@ pub(crate) fn limits() -> Limits {
         query_memory_max: 2 << 30,
         memory_bytes: u64::MAX,
         backlog_bytes_max: 64 << 20,
+        write_wait_max: None,
         enqueue_timeout: Duration::from_secs(10),
         free_bytes_min: 1,
         wal_bytes_max: 1 << 30,

@@ -15,7 +15,9 @@ use rq_sync::lock;
 
 use crate::{
     Environment,
-    testing::simulator::{node::simulated, poison::Poison, seeded::Seeded, versions::HeldEffects},
+    testing::simulator::{
+        node::simulated, pace::Pace, poison::Poison, seeded::Seeded, versions::HeldEffects,
+    },
 };
 
 /// A fault at a file operation.
@@ -54,6 +56,7 @@ pub(crate) const FAULTS: [(Event, Fate); 6] = [
 #[derive(Debug, Default)]
 pub(crate) struct World {
     pub(crate) poison: Mutex<Poison>,
+    pub(crate) pace: Mutex<Option<Pace>>,
     pub(crate) effects: Mutex<HeldEffects>,
     state: Mutex<State>,
 }

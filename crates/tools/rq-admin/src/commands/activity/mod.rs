@@ -2,6 +2,7 @@
 //! `sample` collects them for the screen of `top`.
 
 pub mod query;
+mod running;
 pub mod sample;
 pub mod statements;
 

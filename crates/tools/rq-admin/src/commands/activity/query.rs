@@ -1,18 +1,18 @@
-//! `query`: lists and cancels running reads, and shows the statistics by statement.
+//! `query`: lists and cancels running reads and writes, and shows the statistics by statement.
 
 use rq_api::{
-    bodies::{Running, RunningRead, StatementCounts, Statements},
+    bodies::{Running, StatementCounts, Statements},
     paths,
 };
-use rq_client::{Client, Method, Request, Upload};
+use rq_client::{Client, Error, Method, Request, Upload};
 use rq_terminal::{
     failure::{Exit, Failure},
     report::{Format, Report, table, table_without},
-    terminal::{Danger, warn},
+    terminal::Danger,
 };
 use serde_json::json;
 
-use super::{MemberReport, Reports, format_seconds, statements};
+use super::{MemberReport, Reports, format_seconds, running, statements};
 use crate::{
     Context,
     cli::Query,
@@ -63,65 +63,40 @@ pub async fn run(context: &Context, command: &Query) -> Result<(), Failure> {
     }
 }
 
-/// The reads of all members, longest first, each with its ID in the cluster.
-pub(super) fn reads(
-    reports: &[MemberReport<Running>],
-) -> Vec<(String, &MemberReport<Running>, &RunningRead)> {
-    let mut reads = Vec::new();
-    for report in reports {
-        reads.extend(
-            report
-                .body
-                .reads
-                .iter()
-                .map(|read| (format!("{}/{}", report.node, read.id), report, read)),
-        );
-    }
-    reads.sort_by(|(.., left), (.., right)| right.seconds.total_cmp(&left.seconds));
-    reads
-}
-
-/// Cancels the read or the transaction at a path of one member.
+/// Cancels the read, the write or the transaction at a path of one member.
 pub(super) async fn delete(member: &Client, path: &str) -> Result<(), Failure> {
-    member
-        .send(Request { method: Method::DELETE, ..Request::post(path, Upload::empty()) })
-        .await?
-        .accept()
-        .await?;
-    Ok(())
+    let request = Request { method: Method::DELETE, ..Request::post(path, Upload::empty()) };
+    let response = async { member.send(request).await?.accept().await };
+    match response.await {
+        Ok(_) => Ok(()),
+        Err(Error::Refused { status: 409, message, .. }) => {
+            Err(Failure::new(Exit::Refused, message))
+        }
+        Err(Error::Refused { status: 400, .. }) if path.starts_with(paths::RUNNING_WRITES) => {
+            let message = "cancelling a write needs rq 0.8.0 or later on every member";
+            Err(Failure::new(Exit::Incompatible, message))
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn list(context: &Context, reports: &[MemberReport<Running>]) -> Result<(), Failure> {
-    let (mut documents, mut names, mut rows) = (Vec::new(), Vec::new(), Vec::new());
-    for (id, report, read) in reads(reports) {
-        let mut document = json!(read);
-        (document["id"], document["node"]) = (json!(id), json!(report.node));
-        documents.push(document);
+    let queries = running::all(reports);
+    let mut rows = Vec::new();
+    for query in &queries {
         let [user, client] =
-            [&read.user, &read.client].map(|name| name.clone().unwrap_or_else(|| "-".to_owned()));
-        rows.push(vec![
-            id.clone(),
-            format_seconds(read.seconds),
-            user,
-            client,
-            read.level.clone(),
-            read.sql.clone(),
-        ]);
-        names.push(id);
+            [&query.user, &query.client].map(|name| name.clone().unwrap_or_else(|| "-".to_owned()));
+        let level = if query.kind == "read" { &query.level } else { query.kind };
+        let age = format_seconds(query.seconds);
+        rows.push(vec![query.id.clone(), age, user, client, level.to_owned(), query.sql.clone()]);
     }
     let text = if rows.is_empty() {
-        "No long read is running.\n".to_owned()
+        "No long read or write is running.\n".to_owned()
     } else {
         table_without(&["LEVEL"], &["ID", "AGE", "USER", "CLIENT", "LEVEL", "STATEMENT"], rows)
     };
-    if let Some(write) = reports.iter().find_map(|report| report.body.writes.first()) {
-        let sql = write.sql.as_ref().map(|sql| format!(" ({sql})")).unwrap_or_default();
-        warn(&format!(
-            "the write in log entry {}{sql} has run for {} s, and cannot be cancelled; see rqctl status",
-            write.index, write.seconds
-        ));
-    }
-    context.print(&Report { data: json!(documents), names, text })
+    let names = queries.iter().map(|query| query.id.clone()).collect();
+    context.print(&Report { data: json!(queries), names, text })
 }
 
 async fn cancel(
@@ -129,22 +104,23 @@ async fn cancel(
     reports: &[MemberReport<Running>],
     id: &str,
 ) -> Result<(), Failure> {
-    let Some((_, report, read)) = reads(reports).into_iter().find(|(known, ..)| known == id) else {
+    let Some(query) = running::all(reports).into_iter().find(|query| query.id == id) else {
         let list = context.command(&["query", "list"]);
-        return Err(Failure::new(
-            Exit::NotFound,
-            format!(
-                "no read {id} is running; for the IDs, which have the form NODE/NUMBER, run: {list}"
-            ),
-        ));
+        let message = format!(
+            "no read or write {id} is running; it may have finished. For the IDs, run: {list}"
+        );
+        return Err(Failure::new(Exit::NotFound, message));
     };
-    let path = format!("{}/{}", paths::RUNNING, read.id);
-    let change = format!("This cancels read {id}, running for {}", format_seconds(read.seconds));
-    if !context.agree(&change, Some(&Danger::Moderate), &[format!("DELETE {path}")])? {
+    let (kind, age) = (query.kind, format_seconds(query.seconds));
+    let mut change = format!("This cancels {kind} {id}, running for {age}");
+    if kind == "write" {
+        change += ", and any writes that share its log entry";
+    }
+    if !context.agree(&change, Some(&Danger::Moderate), &[format!("DELETE {}", query.path)])? {
         return Ok(());
     }
-    delete(&report.client, &path).await?;
-    context.done(&format!("cancelled read {id}"), id, json!({ "id": id, "changed": true }))
+    delete(&query.member, &query.path).await?;
+    context.done(&format!("cancelled {kind} {id}"), id, json!({ "id": id, "changed": true }))
 }
 
 /// Lists the statements whose results have changed most often. They are rarely the slowest ones.

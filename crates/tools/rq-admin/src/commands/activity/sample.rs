@@ -8,9 +8,12 @@ use rq_api::{
 };
 use rq_client::Client;
 pub use rq_health::{Tone, Verdict};
-use rq_terminal::failure::{Exit, Failure};
+use rq_terminal::failure::Failure;
 
-use super::{MemberReport, Reports, query};
+use super::{
+    MemberReport, Reports, query,
+    running::{self, RunningQuery},
+};
 use crate::{
     cluster::Cluster,
     commands::{maintenance::transaction, monitoring::status},
@@ -67,8 +70,8 @@ pub struct Operation {
     /// The running or the last statement.
     pub sql: String,
     member: Client,
-    /// The path at which the operation is cancelled. A write has none.
-    path: Option<String>,
+    /// The path at which the operation is cancelled.
+    path: String,
 }
 
 impl Sample {
@@ -118,17 +121,9 @@ impl Traffic {
 }
 
 impl Operation {
-    /// Whether [`Self::cancel`] applies. A write that is in the log must run on every node.
-    pub fn can_be_cancelled(&self) -> bool {
-        self.path.is_some()
-    }
-
-    /// Cancels the read, or rolls the transaction back.
+    /// Cancels the read or the write, or rolls the transaction back.
     pub async fn cancel(&self) -> Result<(), Failure> {
-        let Some(path) = &self.path else {
-            return Err(Failure::new(Exit::Refused, "a running write cannot be cancelled"));
-        };
-        query::delete(&self.member, path).await
+        query::delete(&self.member, &self.path).await
     }
 }
 
@@ -136,17 +131,18 @@ fn operations(
     running: &[MemberReport<Running>],
     open: &[MemberReport<OpenTransactions>],
 ) -> Vec<Operation> {
-    let reads = query::reads(running).into_iter().map(|(id, report, read)| Operation {
-        name: format!("read {id}"),
-        node: report.node.clone(),
-        state: "read".to_owned(),
-        seconds: read.seconds,
-        user: read.user.clone(),
-        client: read.client.clone(),
-        sql: read.sql.clone(),
-        member: report.client.clone(),
-        path: Some(format!("{}/{}", paths::RUNNING, read.id)),
-    });
+    let listed = |query: RunningQuery| Operation {
+        name: format!("{} {}", query.kind, query.id),
+        node: query.node,
+        state: query.kind.to_owned(),
+        seconds: query.seconds,
+        user: query.user,
+        client: query.client,
+        sql: query.sql,
+        member: query.member,
+        path: query.path,
+    };
+    let reads = running::reads(running).into_iter().map(listed);
     let transactions = transaction::merge(open).into_iter().filter_map(|transaction| {
         let listing = open.iter().filter(|report| {
             report.body.transactions.iter().any(|listed| listed.id == transaction.id)
@@ -154,7 +150,7 @@ fn operations(
         Some(Operation {
             member: listing.max_by_key(|report| report.node == transaction.node)?.client.clone(),
             name: format!("transaction {}", transaction.id),
-            path: Some(format!("{}/{}", paths::TRANSACTIONS, transaction.id)),
+            path: format!("{}/{}", paths::TRANSACTIONS, transaction.id),
             state: format!(
                 "tx {}",
                 if transaction.holds_lock { "has lock" } else { &transaction.state }
@@ -168,23 +164,5 @@ fn operations(
     });
     let mut operations: Vec<_> = reads.chain(transactions).collect();
     operations.sort_by(|left, right| right.seconds.total_cmp(&left.seconds));
-    running_write(running).into_iter().chain(operations).collect()
-}
-
-/// The newest running write. Every node applies it, but only one knows its client.
-fn running_write(running: &[MemberReport<Running>]) -> Option<Operation> {
-    let writes = running.iter().filter_map(|report| Some((report, report.body.writes.first()?)));
-    let (report, write) = writes
-        .max_by_key(|(_, write)| (write.index, write.client.is_some(), write.sql.is_some()))?;
-    Some(Operation {
-        name: format!("write {}", write.index),
-        node: report.node.clone(),
-        state: "write".to_owned(),
-        seconds: write.seconds as f64,
-        user: write.user.clone(),
-        client: write.client.clone(),
-        sql: write.sql.clone().unwrap_or_else(|| format!("(log entry {})", write.index)),
-        member: report.client.clone(),
-        path: None,
-    })
+    running::write(running).map(listed).into_iter().chain(operations).collect()
 }

@@ -239,7 +239,7 @@ impl<'a> Sender<'a> {
         let unknown = |sender: &Self, reason: &str| {
             let message = sender.ended(Exit::OutcomeUnknown, reason).message;
             let advice = format!(
-                "{message}. Lines {first} to {last} may or may not have been inserted: check before you retry"
+                "{message}. Lines {first} to {last} may or may not have been inserted: check before you retry, at level strong"
             );
             Failure::new(Exit::OutcomeUnknown, advice)
         };

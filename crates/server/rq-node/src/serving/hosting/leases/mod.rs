@@ -10,7 +10,8 @@
 //!    resent commit. The node never relies on a leader's record of leases, which lacks those of former leaders.
 //! 3. The leader grants a lease after it has obtained and applied a read index. The lease names the leader's *applied*
 //!    index, and is usable once the mount has reached it. With the read index, a lease that is granted after a write
-//!    was applied could still lack that write.
+//!    was applied could still lack that write. A long entry that no node has applied need not be
+//!    applied here either (`read/passing.rs`).
 //! 4. The leader proposes a deregistration one lease after both its last grant and its own start, and grants nothing to
 //!    that mount afterwards: no write would wait for such a lease.
 //!

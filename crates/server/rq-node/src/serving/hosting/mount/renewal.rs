@@ -16,7 +16,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Mounts, entry_id, position_of, rejected, unknown_request};
 use crate::{
     Error,
-    serving::hosting::leases::{LeaseTable, MOUNTED},
+    serving::{
+        hosting::leases::{LeaseTable, MOUNTED},
+        read::LongEntryPolicy,
+    },
 };
 
 /// How often the leader checks for expired leases.
@@ -83,6 +86,23 @@ impl Mounts {
             && !table.registry.lineage.excludes(known)
     }
 
+    /// Waits briefly until this node may serve reads at a read index, and returns whether it may.
+    async fn catch_up(&self, read_index: u64, renewal: &Renewal) -> bool {
+        let (policy, round_trips) = if renewal.wants_read_lease {
+            (LongEntryPolicy::Pass, 1)
+        } else {
+            (LongEntryPolicy::Wait, 0)
+        };
+        let wait = RENEWAL_INTERVAL + self.replication.consensus.round_trips(round_trips);
+        self.reads.catch_up_or_pass(read_index, wait, policy).await.is_ok()
+    }
+
+    /// The URL of the leader, followed by those of all members.
+    fn api_urls(&self) -> Vec<String> {
+        let view = self.replication.consensus.view();
+        view.leader.into_iter().chain(view.members).map(|member| member.api_url).collect()
+    }
+
     /// Renews the leases that can be granted soon. The exclusive lease does not wait for a slow entry to be applied.
     pub(super) async fn renew(
         &self,
@@ -109,7 +129,7 @@ impl Mounts {
         self.leases.registry_check.notify_one();
         let read_index = self.replication.consensus.confirm().await?;
         let deadline = Instant::now() + RENEWAL_INTERVAL;
-        drop(self.state.progress.wait_applied(read_index, RENEWAL_INTERVAL).await);
+        let is_fresh = self.catch_up(read_index, renewal).await;
         let is_registered = |table: &mut LeaseTable| {
             table.version > 0 && (table.may_read(mount) || !renewal.wants_read_lease)
         };
@@ -118,9 +138,8 @@ impl Mounts {
             return Err(self.replication.consensus.not_leader(&self.base.identity));
         }
         let has_applied = self.state.progress.applied().index >= read_index;
-        let view = self.replication.consensus.view();
-        let members: Vec<_> =
-            view.leader.into_iter().chain(view.members).map(|it| it.api_url).collect();
+        let grants_reads = renewal.wants_read_lease && (has_applied || is_fresh);
+        let members = self.api_urls();
         self.leases.update(|table| {
             if table.term != term
                 || table.version == 0
@@ -150,7 +169,7 @@ impl Mounts {
                 cluster,
                 applied: position_of(applied),
                 is_current,
-                has_read_lease: renewal.wants_read_lease && has_applied && table.may_read(mount),
+                has_read_lease: grants_reads && table.may_read(mount),
                 commit_bytes_max: self.base.options.transactions.mount_commit_bytes,
                 briefing: table.briefing(name, mount, &members),
                 members,

@@ -33,6 +33,7 @@ impl Client {
             may_write: true,
             begin: crate::BeginOption::AsWritten,
             releases_lock: false,
+            holds_lock: false,
         };
         Self(Session::new(node.clone(), SessionState::default()), caller)
     }

@@ -1,8 +1,11 @@
 //! Scripted scenarios in the simulated cluster, each with an exact expected outcome.
 
+mod cancels;
 mod directories;
 mod drains;
 mod failovers;
+mod long_reads;
+mod long_writes;
 mod mounts;
 mod priorities;
 mod restores;

@@ -40,12 +40,12 @@ fn with_tables(adjust: fn(&mut Options), scenario: &impl AsyncFn(&mut Story, usi
     });
 }
 
-async fn milliseconds(count: u64) {
+pub(super) async fn milliseconds(count: u64) {
     sleep(Duration::from_millis(count)).await;
 }
 
 impl Story {
-    fn target(&self, position: usize) -> Target {
+    pub(super) fn target(&self, position: usize) -> Target {
         let life = self.life(position);
         (life.node.clone(), Arc::clone(&life.host))
     }
@@ -358,4 +358,24 @@ fn commits_are_rejected_above_the_limit_and_beside_change_data_capture() {
             assert!(result.unwrap().unwrap_err().contains(flag));
         });
     }
+}
+
+#[test]
+fn a_read_lease_is_renewed_until_the_first_node_finishes_a_long_write() {
+    with_tables(keep_log, &async |story, leader| {
+        let mut mount = story.mount(1, leader).await;
+        let (_, write) = story.begin_long_write(leader).await;
+        for _ in 0..20 {
+            mount.renew(&story.target(leader)).await.unwrap();
+            sleep(RENEWAL_INTERVAL).await;
+            assert!(mount.may_read());
+        }
+        story.finish_long_write([(leader + 1) % 3]).await;
+        for _ in 0..5 {
+            mount.renew(&story.target(leader)).await.unwrap();
+        }
+        assert!(!mount.may_read(), "another node may have acknowledged the write");
+        story.finish_long_write(0..3).await;
+        write.await.unwrap().unwrap();
+    });
 }

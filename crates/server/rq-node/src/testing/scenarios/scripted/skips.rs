@@ -26,7 +26,7 @@ use crate::{
 const POISON: &str = "CREATE TABLE poison (x)";
 
 /// Runs a scenario in a cluster whose first node is the leader.
-fn in_cluster(nodes: usize, scenario: &impl AsyncFn(&mut Story)) {
+pub(super) fn in_cluster(nodes: usize, scenario: &impl AsyncFn(&mut Story)) {
     watch_panics();
     simulated_runtime().block_on(async {
         let mut story = Story::new(1, Trace::default());
@@ -50,7 +50,7 @@ impl Story {
     }
 
     /// The positions of the running nodes that are parked.
-    fn parked(&self) -> Vec<usize> {
+    pub(super) fn parked(&self) -> Vec<usize> {
         let running = (0..self.machines.len()).filter(|it| self.machines[*it].life.is_some());
         running
             .filter(|it| self.life(*it).node.inner().state.engine.parking.parked().is_some())
@@ -70,7 +70,7 @@ impl Story {
     }
 
     #[track_caller]
-    fn assert_advice(&self, position: usize, advice: &str) {
+    pub(super) fn assert_advice(&self, position: usize, advice: &str) {
         let fault = self.life(position).node.apply_fault().unwrap_or_default();
         assert!(fault.contains(advice), "{fault}");
     }
@@ -206,6 +206,7 @@ fn a_skipped_commit_whose_response_was_lost_is_neither_acknowledged_nor_sent_aga
             level: Level::Linearizable,
             may_write: true,
             releases_lock: false,
+            holds_lock: false,
             begin: crate::BeginOption::AsWritten,
         };
         let mut session = Session::new(story.life(1).node.clone(), SessionState::default());

@@ -117,13 +117,14 @@ pub(crate) fn start(
 }
 
 /// A client that may write, and has set no options.
-pub(super) fn caller() -> Caller {
+pub(crate) fn caller() -> Caller {
     Caller {
         route: route(10_000),
         level: Level::Linearizable,
         may_write: true,
         begin: crate::BeginOption::AsWritten,
         releases_lock: false,
+        holds_lock: false,
     }
 }
 

@@ -1,0 +1,160 @@
+//! Reads and writes beside a long write, its cancellation, and `/lock/hold/`, on real nodes.
+
+use std::{fs, thread, time::Duration};
+
+use rq_tests::{Node, Process, Request, binaries, cluster::Cluster, wait_until};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::{desk::Desk, hrana::Stream};
+
+const NO_STEP_LIMIT: [&str; 2] = ["-limit-write-steps", "0"];
+
+/// Runs until it is cancelled, so that no test races against it.
+const ENDLESS: &str =
+    "INSERT INTO big WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
+
+const TABLES: &str = r#"["CREATE TABLE small (x)", "CREATE TABLE big (x)"]"#;
+
+/// Sends the endless write, and returns the thread that waits for its response.
+fn send_endless(node: &Node, target: &str) -> thread::JoinHandle<String> {
+    let (mut connection, request) =
+        (node.connect(), Request::post(target, json!([ENDLESS]).to_string()));
+    thread::spawn(move || connection.request(&request).map(|sent| sent.text()).unwrap_or_default())
+}
+
+/// Waits until the node lists a running write, and returns its index.
+fn running_write(node: &Node) -> Value {
+    let index = || node.get("/db/running").json()["writes"][0]["index"].clone();
+    wait_until("the write is listed", || !index().is_null());
+    index()
+}
+
+#[test]
+fn reads_continue_and_writes_know_their_outcome_until_an_operator_cancels() {
+    let (mut cluster, mut desk) = (Cluster::builder(3).flags(NO_STEP_LIMIT).start(), Desk::new());
+    let (leader, follower) =
+        (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    desk.connect(follower);
+    leader.execute(TABLES);
+    let long = send_endless(follower, "/db/execute?timeout=5m");
+    let index = running_write(leader);
+
+    for member in 0..3 {
+        let (node, mut stream) = (cluster.node(member), Stream::new(""));
+        assert_eq!(stream.run(node, "SELECT count(*) FROM small"), "0");
+        stream.all(node, &["BEGIN", "SELECT * FROM small", "SELECT * FROM big", "COMMIT"]);
+        let unified = node.post("/db/request?level=linearizable", r#"["SELECT 7"]"#).json();
+        assert_eq!(unified["results"][0]["values"], json!([[7]]));
+    }
+    let refused = follower.post("/db/execute?timeout=4s", r#"["INSERT INTO small VALUES (1)"]"#);
+    let error = refused.json()["results"][0]["error"].to_string();
+    assert!(
+        error.contains(&format!("not done, because a long write (log entry {index})")),
+        "{error}"
+    );
+    assert_eq!(refused.header("x-rq-error"), Some("timeout_before_proposal; outcome=not-done"));
+
+    assert_eq!(desk.ok("rqctl query list -o name --fields id,kind"), format!("{index}\twrite"));
+    desk.expect(&format!("rqctl query cancel {index}"), 11, "--yes");
+    desk.expect(&format!("rqctl query cancel {index} --yes"), 0, "cancelled write");
+    assert!(long.join().unwrap().contains("not done: a user cancelled this write"));
+    follower.execute(r#"["INSERT INTO small VALUES (2)"]"#);
+    assert_eq!(follower.value("SELECT group_concat(x) FROM small"), "2");
+    wait_until("all is well", || desk.run("rqctl status").1.contains("All is well"));
+    let metrics = leader.get("/metrics").text();
+    for line in ["rq_writes_cancelled_total 1", "rq_entries_skipped_total 0"] {
+        assert!(metrics.lines().any(|found| found == line), "{line}");
+    }
+    cluster.assert_equal_images();
+}
+
+#[test]
+fn a_member_that_is_down_stops_no_read_but_must_return_for_a_cancel() {
+    let mut cluster = Cluster::builder(3).flags(NO_STEP_LIMIT).errors_expected().start();
+    let (leader, down, mut desk) = (cluster.wait_leader(), cluster.a_follower(), Desk::new());
+    cluster.kill(down);
+    desk.connect(cluster.node(leader));
+    cluster.node(leader).execute(TABLES);
+    let long = send_endless(cluster.node(leader), "/db/execute");
+    let cancel = format!("rqctl query cancel {} --yes", running_write(cluster.node(leader)));
+    for member in (0..3).filter(|member| *member != down) {
+        assert_eq!(Stream::new("").run(cluster.node(member), "SELECT count(*) FROM small"), "0");
+    }
+    desk.expect(&cancel, 11, &format!("node {} is unreachable", Cluster::id(down)));
+    cluster.launch_again(down);
+    wait_until("the write is cancelled", || desk.run(&cancel).0 == 0);
+    assert!(long.join().unwrap().contains("cancelled"));
+}
+
+#[test]
+fn ctrl_c_cancels_the_shells_own_write_and_no_other() {
+    let (node, mut desk) = (Node::builder().flags(NO_STEP_LIMIT).start(), Desk::new());
+    desk.connect(&node);
+    node.execute(TABLES);
+    let arguments = ["--host", node.http_addr(), "-c", ENDLESS];
+    let mut shell = Process::start(binaries::rqsh(), &arguments);
+    let index = running_write(&node);
+    let cancel = Request::new("DELETE", "/db/running/writes/own", "");
+    assert_eq!(node.request(&cancel).status, 400);
+    assert_eq!(node.request(&cancel.header("X-Rq-Cancel-Key", "1")).status, 404);
+    assert_eq!(running_write(&node), index);
+
+    shell.signal(Signal::INT);
+    assert_eq!(shell.wait(Duration::from_secs(60)).code(), Some(130));
+    wait_until("the outcome is printed", || shell.stderr().concat().contains("not done"));
+    node.execute(r#"["INSERT INTO small VALUES (1)"]"#);
+}
+
+#[test]
+fn a_queued_write_and_a_statement_of_a_transaction_are_cancelled() {
+    let (node, mut desk) =
+        (Node::builder().flags(NO_STEP_LIMIT).errors_expected().start(), Desk::new());
+    desk.connect(&node);
+    node.execute(TABLES);
+    let cancel = |kind| {
+        wait_until("it is listed", || desk.ok("rqctl query list -o name --fields kind") == kind);
+        desk.ok("rqctl query cancel $(rqctl query list -o name) --yes");
+    };
+    let queued = send_endless(&node, "/db/execute?queue&wait");
+    node.post("/db/execute?queue", r#"["INSERT INTO small VALUES (1)"]"#);
+    cancel("write");
+    assert!(queued.join().unwrap().contains("cancelled"));
+
+    let mut stream = Stream::new("");
+    stream.all(&node, &["BEGIN"]);
+    thread::scope(|scope| {
+        let statement = scope.spawn(|| stream.run(&node, ENDLESS));
+        cancel("transaction");
+        assert_eq!(statement.join().unwrap(), "SQLITE_ABORT");
+    });
+    node.execute(r#"["INSERT INTO small VALUES (2)"]"#);
+}
+
+#[test]
+fn lock_hold_lets_a_user_with_load_outlast_the_limits_of_the_lock() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("auth.json");
+    let users = json!([
+        { "username": "*", "perms": ["join", "status", "ready", "query", "execute"] },
+        { "username": "ada", "password": "pwd", "perms": ["load"] },
+    ]);
+    fs::write(&path, users.to_string()).unwrap();
+    let auth = format!("-auth={}", path.display());
+    let flags = [&auth, "-limit-lock-hold=100ms", "-limit-lock-idle=100ms"];
+    let cluster = Cluster::builder(2).flags(flags).start();
+    let (leader, follower) =
+        (cluster.node(cluster.wait_leader()), cluster.node(cluster.a_follower()));
+    leader.execute(TABLES);
+    assert_eq!(leader.request(&Request::new("DELETE", "/db/running/writes/1", "")).status, 401);
+
+    let (mut anonymous, mut migration) = (Stream::new(""), Stream::new("ada:pwd"));
+    (anonymous.options, migration.options) = ("/lock/hold", "/lock/hold");
+    assert_eq!(anonymous.run(follower, "BEGIN"), "401 UNAUTHORIZED");
+    migration.all(follower, &["BEGIN", "CREATE INDEX by_x ON big (x)"]);
+    // Without the option, either limit would give the lock to this write.
+    let blocked = leader.post("/db/execute?db_timeout=1s", r#"["INSERT INTO small VALUES (1)"]"#);
+    assert!(blocked.text().contains("deadline exceeded"), "{}", blocked.text());
+    migration.all(leader, &["PRAGMA user_version = 2", "COMMIT"]);
+    assert_eq!(leader.value("PRAGMA user_version"), 2);
+}
