@@ -62,7 +62,7 @@ Exit codes (treat any other code as a failure):
     4  credentials are missing or wrong, or lack the permission
     5  no node can be reached, or TLS fails
     6  the cluster is not ready, or a read would be stale
-    7  outcome unknown: check the data before you retry
+    7  outcome unknown: check the data before you retry, at level strong
     8  a file is corrupt
     9  not found
    11  refused for safety, or not confirmed

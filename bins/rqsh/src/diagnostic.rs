@@ -132,7 +132,7 @@ pub(crate) fn request_failure(error: Error) -> Failure {
     if code.is_none() && failure.exit == Exit::OutcomeUnknown {
         failure
             .message
-            .push_str("\nThe write may have been applied; check the data before you retry");
+            .push_str("\nThe write may have been applied; check the data before you retry, at level strong");
     }
     with_page(failure, code)
 }

@@ -211,7 +211,7 @@ fn abandoned(failure: &Failure, effect: Effect) -> Failure {
         Effect::Write => Failure::new(
             Exit::OutcomeUnknown,
             format!(
-                "{}; the write may have been applied, so check the data before you retry",
+                "{}; the write may have been applied, so check the data before you retry, at level strong",
                 failure.message
             ),
         ),

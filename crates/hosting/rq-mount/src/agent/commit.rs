@@ -35,7 +35,7 @@ impl CommitError {
 
     pub(super) fn report(&self, transaction: u64) -> Report {
         let outcome = if self.is_unknown {
-            "its outcome is unknown, so check before you repeat it"
+            "its outcome is unknown, so check before you repeat it, inside BEGIN IMMEDIATE"
         } else {
             "nothing was committed"
         };

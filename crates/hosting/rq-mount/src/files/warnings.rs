@@ -91,7 +91,7 @@ impl Warning {
                  write on the active host (rqctl status), or with rqsh"
             }
             Self::UnknownOutcome { cause, .. } => &format!(
-                "a commit failed, and its outcome is unknown, so check before you repeat it: {cause}"
+                "a commit failed, and its outcome is unknown, so check before you repeat it, inside BEGIN IMMEDIATE: {cause}"
             ),
             Self::UnknownWalPattern => {
                 "a transaction was rejected, because the application writes the WAL unlike any version of SQLite that \

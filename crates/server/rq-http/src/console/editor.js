@@ -250,7 +250,7 @@ async function send(statements, isTransaction, { values, level, signal }) {
   } catch (error) {
     if (error instanceof Failure && error.status !== 0) throw error;
     const cause = signal?.aborted ? "Stopped waiting. A read is cancelled, but" : "The node is unreachable, and";
-    throw new Error(`${cause} a write may still be done: check before you run it again.`);
+    throw new Error(`${cause} a write may still be done: check before you run it again, at level strong.`);
   }
   const { results, error } = parse(body);
   if (error !== undefined) throw new Error(error);

@@ -274,6 +274,7 @@ async fn revalidation_ignores_facts_about_the_node_and_is_limited_in_total() {
     insert(&leader, 2).await.unwrap();
     let error = client.try_run("COMMIT").await.unwrap_err().to_string();
     assert!(error.contains("running its statements again"), "{error}");
+    assert!(error.contains("/lock/hold/"), "{error}");
     cluster.close().await;
 }
 
