@@ -130,9 +130,9 @@ pub(crate) fn request_failure(error: Error) -> Failure {
     let mut failure = Failure::from(error);
     // rqlite can fail after the commit, for example while it encodes the results.
     if code.is_none() && failure.exit == Exit::OutcomeUnknown {
-        failure
-            .message
-            .push_str("\nThe write may have been applied; check the data before you retry, at level strong");
+        failure.message.push_str(
+            "\nThe write may have been applied; check the data before you retry, at level strong",
+        );
     }
     with_page(failure, code)
 }

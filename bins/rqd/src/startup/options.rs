@@ -142,9 +142,9 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
             enqueue_timeout: config.raft.apply_timeout.unwrap_or(crate::config::FOREVER),
             // The node must report *not done* before the HTTP server abandons the request. For
             // libSQL's clients, that happens up to 5 s before the limit, or after half of it.
-            write_wait_max: limits.request_time.map(|limit| {
-                limit.saturating_sub(Duration::from_secs(6)).max(limit / 3)
-            }),
+            write_wait_max: limits
+                .request_time
+                .map(|limit| limit.saturating_sub(Duration::from_secs(6)).max(limit / 3)),
             free_bytes_min: limits.free_space_bytes,
             wal_bytes_max: limits.wal_bytes.unwrap_or(u64::MAX),
         },
