@@ -9,6 +9,8 @@ struct RqIdHook {
   void (*report_id)(void *generator, const char *table, Pgno root, i64 id, _Bool is_insert);
   void (*report_key)(void *generator, Pgno root, i64 key, _Bool is_generated);
   void (*report_unknown_rows)(void *generator);
+  void (*report_deletion)(void *generator, Pgno root);
+  void (*report_upsert)(void *generator, Pgno root);
 };
 
 /* The table that the running statement has inserted into last. */
@@ -110,6 +112,21 @@ static void rq_report_current_row(const VdbeCursor *cursor){
   }
 }
 
+/* Whether an OP_Insert belongs to an upsert or a REPLACE on a unique index. SQLite compiles the
+** check of that index, and the change of the old row, between OP_NewRowid and the insert. */
+static int rq_is_upsert(const Vdbe *program, const VdbeOp *insert){
+  const VdbeOp *op;
+  int changes_old_row = 0;
+  for(op=insert-1; op>program->aOp; op--){
+    if( op->opcode==OP_NewRowid && op->p1==insert->p1 ) break;
+    if( op->opcode==OP_NoConflict && changes_old_row ) return 1;
+    if( op->opcode==OP_Delete || op->opcode==OP_Insert ){
+      changes_old_row |= op->p4type==P4_TABLE && op->p4.pTab==insert->p4.pTab;
+    }
+  }
+  return 0;
+}
+
 /* Reports the row that `op` is about to change, unless that row is an index entry or internal. */
 static void rq_report_change(Vdbe *program, const VdbeOp *op){
   void *generator = rq_id_hook->generator;
@@ -133,9 +150,14 @@ static void rq_report_change(Vdbe *program, const VdbeOp *op){
   }else if( op->opcode==OP_Delete && op->p4type==P4_TABLE ){
     /* An update that keeps its rowid is reported by its OP_Insert. */
     if( !cursor->isTable || !(op->p2 & OPFLAG_ISNOOP) ) rq_report_current_row(cursor);
+    /* Only a DELETE has this flag; an UPDATE and a REPLACE store the row again. */
+    if( op->p2 & OPFLAG_NCHANGE ) rq_id_hook->report_deletion(generator, cursor->pgnoRoot);
   }else if( op->opcode==OP_Insert && op->p4type==P4_TABLE && cursor->isTable ){
     i64 rowid = program->aMem[op->p3].u.i;
     int is_insert = (op->p5 & OPFLAG_ISUPDATE)==0;
+    if( is_insert && rq_is_upsert(program, op) ){
+      rq_id_hook->report_upsert(generator, cursor->pgnoRoot);
+    }
     if( op->p4.pTab->iPKey>=0 ){
       rq_id_hook->report_id(generator, op->p4.pTab->zName, cursor->pgnoRoot, rowid, is_insert);
     }else{

@@ -224,6 +224,19 @@ impl IdGenerator {
         }
     }
 
+    /// Records that a `DELETE` has removed a row of this table.
+    pub(super) fn report_deletion(&mut self, root_page: u32) {
+        self.written.rows.insert(RowHash::any_deleted(root_page));
+    }
+
+    /// Records that an upsert or a `REPLACE` has inserted a row. An overtaking write may have
+    /// deleted a row with the same unique key, which is the same row under another rowid.
+    pub(super) fn report_upsert(&mut self, root_page: u32) {
+        if !self.order.is_empty() {
+            self.order.changed_rows.insert(RowHash::any_deleted(root_page));
+        }
+    }
+
     pub(super) fn report_unknown_rows(&mut self) {
         self.written.rows.insert_all();
         self.order.changed_rows.insert_all();

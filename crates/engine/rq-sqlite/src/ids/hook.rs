@@ -25,6 +25,8 @@ struct Callbacks<'a> {
     report_id: unsafe extern "C" fn(&Generator, *const c_char, u32, i64, bool),
     report_key: extern "C" fn(&Generator, u32, i64, bool),
     report_unknown_rows: extern "C" fn(&Generator),
+    report_deletion: extern "C" fn(&Generator, u32),
+    report_upsert: extern "C" fn(&Generator, u32),
 }
 
 /// As `RqSearchHook` in `searches.c`.
@@ -66,6 +68,8 @@ pub(crate) fn with_generator<T>(generator: &Generator, statement: impl FnOnce() 
         report_id,
         report_key,
         report_unknown_rows,
+        report_deletion,
+        report_upsert,
     };
     // SAFETY: only this thread uses the pointer, and the guard removes it before `callbacks` ends.
     unsafe { rq_set_id_hook(ptr::from_ref(&callbacks).cast()) };
@@ -147,6 +151,14 @@ extern "C" fn report_key(generator: &Generator, root_page: u32, key: i64, is_gen
 
 extern "C" fn report_unknown_rows(generator: &Generator) {
     generator.borrow_mut().report_unknown_rows();
+}
+
+extern "C" fn report_deletion(generator: &Generator, root_page: u32) {
+    generator.borrow_mut().report_deletion(root_page);
+}
+
+extern "C" fn report_upsert(generator: &Generator, root_page: u32) {
+    generator.borrow_mut().report_upsert(root_page);
 }
 
 /// Returns null after the last table. A name stays valid until the statement ends.

@@ -13,6 +13,11 @@ impl RowHash {
     pub(super) fn new(root_page: u32, key: i64) -> Self {
         Self(mix(mix(root_page.into()) ^ key.cast_unsigned()))
     }
+
+    /// The hash that represents all deleted rows of a table.
+    pub(super) fn any_deleted(root_page: u32) -> Self {
+        Self::new(root_page, i64::MIN)
+    }
 }
 
 /// A set of rows of limited size.

@@ -242,6 +242,27 @@ async fn a_row_that_two_writes_change_first_orders_their_ids() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_that_is_deleted_and_stored_again_is_the_same_row() {
+    let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
+    done(&leader, &[EVENTS, "CREATE TABLE settings (k TEXT PRIMARY KEY, v)"]).await;
+    let upsert = "INSERT INTO settings VALUES ('a', 1) ON CONFLICT DO UPDATE SET v = 1";
+    let replace = "REPLACE INTO settings VALUES ('a', 1)";
+    let delete = "DELETE FROM settings WHERE k = 'a'";
+    for (own, other, conflicts) in [
+        (upsert, delete, true),
+        (replace, delete, true),
+        ("INSERT INTO settings VALUES ('c', 1)", delete, false),
+        (replace, "REPLACE INTO settings VALUES ('b', 1)", false),
+    ] {
+        let rows = "INSERT INTO settings VALUES ('a', 0), ('b', 0)";
+        done(&leader, &["DELETE FROM settings", rows]).await;
+        let error = overtake(&leader, &[own, OWN_EVENT], &[other, OTHER_EVENT]).await;
+        assert_eq!(error.is_empty(), !conflicts, "{own}, {other}: {error}");
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_ids_of_one_transaction_ascend() {
     let (cluster, [leader, ..]) = three_nodes(|_| {}).await;
     let trigger = "CREATE TRIGGER noted AFTER INSERT ON other WHEN EXISTS (SELECT 1 FROM t) \
