@@ -146,6 +146,22 @@ fn force_keeps_a_backup_that_the_new_one_does_not_continue() {
 }
 
 #[test]
+fn forced_backups_do_not_stop_later_automatic_restores() {
+    let (mut desk, _node) = start();
+    let config =
+        serde_json::json!({ "type": "file", "sub": { "dir": desk.path("b"), "name": "db" } });
+    std::fs::write(desk.path("restore.json"), config.to_string()).unwrap();
+    desk.ok("rqctl backup create b/db");
+    let second = Node::builder().flags(["-auto-restore", &desk.name("restore.json")]).start();
+    second.execute(r#"["UPDATE t SET v = 'late'"]"#);
+    desk.connect(&second);
+    desk.expect("rqctl backup create b/db --force", 0, "kept as");
+    let third = Node::builder().flags(["-auto-restore", &desk.name("restore.json")]).start();
+    assert_eq!(third.value("SELECT v FROM t"), "late");
+    assert!(third.log().contains("db.of-"));
+}
+
+#[test]
 fn rules_that_are_all_zero_remove_nothing() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");

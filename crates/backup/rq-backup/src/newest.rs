@@ -7,6 +7,7 @@ use tokio::io::AsyncReadExt as _;
 use crate::{
     config::RestoreConfig,
     error::Error,
+    order::MANIFEST_SUFFIX,
     succession::{NewestBackup, OtherBackup},
 };
 
@@ -47,9 +48,21 @@ pub async fn restore_objection(
     database: &Path,
 ) -> Result<Option<String>, Error> {
     let store = &config.store;
-    let mut preserved = store.names().await?;
+    let is_empty = is_empty_database(database).await?;
+    let files = store.names().await?;
+    let mut preserved = files.clone();
     preserved.retain(|name| split_preserved_name(name).is_some_and(|(of, _)| of == store.path()));
     preserved.sort_unstable();
+    // A backup with a manifest was preserved by `rqctl`. Unlike a node, `rqctl` also does so after an
+    // automatic restore, so a refusal would stop every later start with an empty disk.
+    let has_manifest = |name: &String| files.contains(&format!("{name}{MANIFEST_SUFFIX}"));
+    if !is_empty && !preserved.is_empty() && preserved.iter().all(has_manifest) {
+        tracing::warn!(
+            "auto-restore: the backups of earlier clusters may have data that this one lacks: {}",
+            preserved.join(", ")
+        );
+        preserved.clear();
+    }
     let mut names = if config.timestamp { store.stamped().await? } else { Vec::new() };
     let newest = names.pop().unwrap_or_default();
     names.extend_from_slice(&preserved);
@@ -60,8 +73,7 @@ pub async fn restore_objection(
         is_preserved: preserved.contains(name),
     };
     let others: Vec<_> = names.iter().map(describe).collect();
-    let backup =
-        NewestBackup { is_empty: is_empty_database(database).await?, ..NewestBackup::default() };
+    let backup = NewestBackup { is_empty, ..NewestBackup::default() };
     let Some(hidden) = backup.hides(&others) else { return Ok(None) };
 
     let choose = r#"set its name in the -auto-restore file, without "timestamp""#;
