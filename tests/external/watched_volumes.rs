@@ -18,6 +18,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
         Suite { name: "watched_volumes::without_leases", need, run: without_leases },
         Suite { name: "watched_volumes::a_member_of_the_group", need, run: group_member },
+        Suite { name: "watched_volumes::a_sidecar", need, run: sidecar },
         Suite {
             name: "upgrade::format_8::a_volume_that_is_behind_is_restored",
             need: || FORMAT_8.rqctl().map(drop),
@@ -84,6 +85,20 @@ fn group_member() {
         "chmod g+s data; {member} data vault; {AS_USER} {SQLITE} data/a.db 'UPDATE t SET v = 2'"
     ));
     desk.expect(&format!("rm data/*; {member} data vault --restore"), 11, "was not restored");
+}
+
+/// The volume has the owner and mode that Kubernetes sets for an `fsGroup`.
+fn sidecar() {
+    let desk = Desk::new();
+    desk.ok(&format!(
+        "chmod 777 .; cp bin/rqctl .; mkdir data; sqlite3 data/a.db {CREATE}; chown 0:2345 data; chmod 2775 data; chown 1234:2345 data/a.db; chmod 664 data/a.db"
+    ));
+    desk.ok(
+        "setpriv --reuid 1235 --regid 1235 --groups 2345 ./rqctl archive watch --once data vault",
+    );
+    desk.ok(&format!(
+        "setpriv --reuid 1234 --regid 1234 --groups 2345 {SQLITE} data/a.db 'UPDATE t SET v = 2'"
+    ));
 }
 
 fn old_volume() {

@@ -38,9 +38,14 @@ pub(super) fn check_sharing(database: &Path) -> Result<(), Error> {
     let inherits_group = cfg!(target_os = "macos") || directory.mode() & SET_GROUP_ID != 0;
     let new_group = if inherits_group { directory.gid() } else { getegid().as_raw() };
     let group_writes = file.mode() & GROUP_WRITE != 0;
+    // An owner who can create the WAL only through the directory's group must be in that group. The
+    // account files do not show the groups that a container gets, such as an `fsGroup`.
+    let depends_on_group = directory.uid() != user
+        && directory.gid() == group
+        && directory.mode() & (GROUP_WRITE | OTHERS_WRITE) == GROUP_WRITE;
     let serves_owner = user == geteuid().as_raw()
         || user == 0
-        || (group_writes && new_group == group && is_member(user, group));
+        || (group_writes && new_group == group && (depends_on_group || is_member(user, group)));
     // An application that writes through the group needs the directory too, to create the WAL.
     let needs_group = group_writes && directory.mode() & (GROUP_WRITE | OTHERS_WRITE) != 0;
     if serves_owner && (new_group == group || !needs_group) {
