@@ -18,6 +18,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "watched_volumes::a_one_off_container", need, run: one_off_container },
         Suite { name: "watched_volumes::without_leases", need, run: without_leases },
         Suite { name: "watched_volumes::a_member_of_the_group", need, run: group_member },
+        Suite { name: "watched_volumes::the_user_of_the_command", need, run: command_user },
         Suite { name: "watched_volumes::a_sidecar", need, run: sidecar },
         Suite {
             name: "upgrade::format_8::a_volume_that_is_behind_is_restored",
@@ -99,6 +100,19 @@ fn sidecar() {
     desk.ok(&format!(
         "setpriv --reuid 1234 --regid 1234 --groups 2345 {SQLITE} data/a.db 'UPDATE t SET v = 2'"
     ));
+}
+
+/// Images that can run with any user ID give their files to group 0.
+fn command_user() {
+    for user in [AS_USER, "setpriv --reuid 1235 --regid 0 --clear-groups"] {
+        let desk = Desk::new();
+        desk.ok(&format!(
+            "chmod 777 .; cp bin/rqctl .; mkdir -m 775 data; sqlite3 data/a.db {CREATE}; chmod 664 data/a.db; chown -R 1234:0 data"
+        ));
+        desk.ok(&format!("{user} ./{WATCH} -- {SQLITE} data/a.db 'UPDATE t SET v = 2'"));
+        desk.ok("rqctl restore run vault/a.db --to copy.db");
+        assert_eq!(desk.ok("sqlite3 copy.db 'SELECT v FROM t'"), "2");
+    }
 }
 
 fn old_volume() {

@@ -70,6 +70,7 @@ pub use service::{
     Database, Leadership, Moments, Service, Settings,
     plain::PlainFile,
     proof::Proof,
+    sharing::ApplicationUser,
     status::{Restorable, Status},
     temporary::{create_scratch_directory, remove_temporary_files},
     watcher::{

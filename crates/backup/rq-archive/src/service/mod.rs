@@ -14,7 +14,7 @@ mod maintenance;
 pub(crate) mod plain;
 pub(crate) mod proof;
 mod record;
-mod sharing;
+pub(crate) mod sharing;
 mod signal;
 mod spool;
 pub(crate) mod status;

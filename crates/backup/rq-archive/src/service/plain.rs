@@ -17,7 +17,7 @@ use rq_sqlite::{FileReplacement, TrackedSnapshot, WatchedDatabase};
 use rq_sync::lock;
 
 use super::{Database, Leadership, Moments, POLL_INTERVAL, sharing::check_sharing, signal::Signal};
-use crate::{Error, FileCopy};
+use crate::{ApplicationUser, Error, FileCopy};
 
 /// The most free space that is left to the other program.
 const RESERVE_BYTES_MAX: u64 = 256 << 20;
@@ -28,6 +28,7 @@ const RESERVE_DIVISOR: u64 = 16;
 pub struct PlainFile {
     pub(super) path: PathBuf,
     scratch: PathBuf,
+    application: ApplicationUser,
     pub(super) history: Arc<FileHistory>,
     awaited: AtomicU64,
     archived: AtomicU64,
@@ -69,23 +70,25 @@ impl PlainFile {
     ///
     /// # Errors
     /// The file is missing, is not a database, or is not in WAL mode.
-    pub fn open(path: &Path, scratch: &Path) -> Result<Self, Error> {
+    pub fn open(path: &Path, scratch: &Path, application: ApplicationUser) -> Result<Self, Error> {
         let path = path.canonicalize().map_err(Error::file(path))?;
-        check_sharing(&path)?;
+        check_sharing(&path, application)?;
         WatchedDatabase::open(&path, scratch)?;
-        Ok(Self::new(path, scratch, || {}))
+        Ok(Self::new(path, scratch, application, || {}))
     }
 
     /// Does not open the file. `hurry` is called when a thread begins to wait for the archive.
     pub(super) fn new(
         path: PathBuf,
         scratch: &Path,
+        application: ApplicationUser,
         hurry: impl Fn() + Send + Sync + 'static,
     ) -> Self {
         let (history, awaited, archived, progress) = Default::default();
         Self {
             path,
             scratch: scratch.to_owned(),
+            application,
             history,
             awaited,
             archived,
@@ -109,7 +112,7 @@ impl PlainFile {
     }
 
     pub(super) fn open_current_file(&self) -> Result<WatchedDatabase, Error> {
-        check_sharing(&self.path)?;
+        check_sharing(&self.path, self.application)?;
         let mut replacement = lock(&self.history.replacement);
         let watched = match *replacement {
             Some(found) => WatchedDatabase::open_after(found, &self.path, &self.scratch)?,
@@ -199,7 +202,11 @@ pub(super) fn owner_of(path: &Path) -> String {
 }
 
 /// Switches a database to WAL mode, unless that could lock its application out.
-pub(super) fn enable_wal(path: &Path, scratch: &Path) -> Result<(), Error> {
-    check_sharing(path)?;
+pub(super) fn enable_wal(
+    path: &Path,
+    scratch: &Path,
+    application: ApplicationUser,
+) -> Result<(), Error> {
+    check_sharing(path, application)?;
     Ok(WatchedDatabase::enable_wal(path, scratch)?)
 }

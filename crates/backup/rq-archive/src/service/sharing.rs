@@ -23,8 +23,17 @@ static CHANGES_OWNERS: LazyLock<bool> = LazyLock::new(|| {
     geteuid().is_root() && capabilities.is_none_or(|bits| bits & 1 == 1)
 });
 
+/// What is known of the user and the groups with which the application runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ApplicationUser {
+    /// The application may be anyone who can write the database.
+    Unknown,
+    /// This process starts the application.
+    Inherited,
+}
+
 /// Fails if opening the database could lock out a user who can write it now.
-pub(super) fn check_sharing(database: &Path) -> Result<(), Error> {
+pub(super) fn check_sharing(database: &Path, application: ApplicationUser) -> Result<(), Error> {
     // Opening the database reports a missing file.
     let (Ok(file), Some(Ok(directory))) =
         (database.metadata(), database.parent().map(Path::metadata))
@@ -38,6 +47,11 @@ pub(super) fn check_sharing(database: &Path) -> Result<(), Error> {
     let inherits_group = cfg!(target_os = "macos") || directory.mode() & SET_GROUP_ID != 0;
     let new_group = if inherits_group { directory.gid() } else { getegid().as_raw() };
     let group_writes = file.mode() & GROUP_WRITE != 0;
+    // A child can write whatever this process creates, unless it starts as root and changes its user.
+    let is_same_user = application == ApplicationUser::Inherited && !geteuid().is_root();
+    if is_same_user && (user == geteuid().as_raw() || (group_writes && new_group == group)) {
+        return Ok(());
+    }
     // An owner who can create the WAL only through the directory's group must be in that group. The
     // account files do not show the groups that a container gets, such as an `fsGroup`.
     let depends_on_group = directory.uid() != user

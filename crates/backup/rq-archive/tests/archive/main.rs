@@ -116,7 +116,12 @@ impl Fixture {
     }
 
     fn start(&self) -> Service {
-        let file = PlainFile::open(&self.path("app.db"), self.folder.path()).unwrap();
+        let file = PlainFile::open(
+            &self.path("app.db"),
+            self.folder.path(),
+            rq_archive::ApplicationUser::Unknown,
+        )
+        .unwrap();
         Service::start(self.faulty(), Arc::new(file), self.settings.clone())
     }
 

@@ -16,6 +16,7 @@ fn options(fixture: &Fixture) -> WatchOptions {
         path: fixture.path("app.db"),
         selection: Selection::File,
         enables_wal: false,
+        application: rq_archive::ApplicationUser::Unknown,
         settings: fixture.settings.clone(),
         takeover_delay: Duration::MAX,
         report_supersession: Arc::new(|_, _| {}),

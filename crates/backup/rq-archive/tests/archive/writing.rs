@@ -247,8 +247,13 @@ fn only_a_database_in_wal_mode_is_accepted() {
     for (name, reason) in
         [("none", "No such file"), ("text", "not a database"), ("journal", "journal_mode = WAL")]
     {
-        let error =
-            PlainFile::open(&fixture.path(name), fixture.folder.path()).unwrap_err().to_string();
+        let error = PlainFile::open(
+            &fixture.path(name),
+            fixture.folder.path(),
+            rq_archive::ApplicationUser::Unknown,
+        )
+        .unwrap_err()
+        .to_string();
         assert!(error.contains(reason), "{error}");
     }
 }

@@ -135,7 +135,7 @@ impl WatchedFile {
     fn prepare(&self) -> Result<(), Error> {
         let (shared, resources) = (&self.shared, &self.resources);
         if resources.options.enables_wal {
-            enable_wal(&self.plain.path, &shared.settings.scratch)?;
+            enable_wal(&self.plain.path, &shared.settings.scratch, resources.options.application)?;
         }
         // A file that cannot be archived gets no archive.
         lock(&self.source).open(&self.plain, &resources.open_databases)?;

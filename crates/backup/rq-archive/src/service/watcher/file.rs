@@ -139,7 +139,12 @@ impl WatchedFile {
         Arc::new_cyclic(|file: &Weak<Self>| {
             let file = file.clone();
             let hurry = move || file.upgrade().iter().for_each(|file| file.request(Task::Record));
-            let plain = Arc::new(PlainFile::new(path, &settings.scratch, hurry));
+            let plain = Arc::new(PlainFile::new(
+                path,
+                &settings.scratch,
+                resources.options.application,
+                hurry,
+            ));
             let shared = ServiceState::new(archive, Arc::clone(&plain) as _, settings.clone());
             lock(&shared.status).behind_since = Some(Timestamp::now());
             let schedule = Schedule {

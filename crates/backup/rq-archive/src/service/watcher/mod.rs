@@ -32,7 +32,7 @@ use self::{
     scan::Scanner,
 };
 use super::{POLL_INTERVAL, Settings, status::Status};
-use crate::{Archive, provenance::wal_metadata, service::plain::enable_wal};
+use crate::{ApplicationUser, Archive, provenance::wal_metadata, service::plain::enable_wal};
 
 /// The longest time between two polls.
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -60,6 +60,8 @@ pub struct WatchOptions {
     pub selection: Selection,
     /// Whether databases are switched to WAL mode.
     pub enables_wal: bool,
+    /// The user who must remain able to write the databases.
+    pub application: ApplicationUser,
     /// The settings of every archive.
     pub settings: Settings,
     /// How long an archive must have had no new point before its watcher counts as gone.
@@ -161,7 +163,11 @@ impl Watcher {
         let options = &watcher.resources.options;
         for name in watcher.files.keys().filter(|_| options.enables_wal) {
             // The start of the file tries again, and reports a failure.
-            drop(enable_wal(&options.path_of(name), &options.settings.scratch));
+            drop(enable_wal(
+                &options.path_of(name),
+                &options.settings.scratch,
+                options.application,
+            ));
         }
         watcher
     }

@@ -9,7 +9,10 @@ use super::life::{Baseline, FileFacts, PointFacts};
 use crate::{
     Archive, At, Error, FileCopy, Head, Point,
     provenance::{ancestor_of, record_ancestor, wal_metadata},
-    service::{plain::owner_of, sharing::check_sharing},
+    service::{
+        plain::owner_of,
+        sharing::{ApplicationUser, check_sharing},
+    },
 };
 
 /// What was known about a file before its application started.
@@ -57,9 +60,14 @@ impl FileOrigin {
     ///
     /// # Errors
     /// The file or the archive cannot be read.
-    pub fn examine(archive: &Archive, path: &Path, scratch: &Path) -> Result<Self, Error> {
+    pub fn examine(
+        archive: &Archive,
+        path: &Path,
+        scratch: &Path,
+        application: ApplicationUser,
+    ) -> Result<Self, Error> {
         let copy = FileCopy::of(path).map_err(Error::file(path))?;
-        check_sharing(path)?;
+        check_sharing(path, application)?;
         let bytes = match wal_metadata(path) {
             Some(_) => WatchedDatabase::bytes_of(path, scratch)?,
             None => path.metadata().map_err(Error::file(path))?.len(),

@@ -160,7 +160,11 @@ impl WatchedFile {
             source.recorded = None;
             source.close(self.has_other_connections());
             if self.resources.options.enables_wal && matches!(error, Error::NotInWalMode(_)) {
-                enable_wal(&self.plain.path, &self.shared.settings.scratch)?;
+                enable_wal(
+                    &self.plain.path,
+                    &self.shared.settings.scratch,
+                    self.resources.options.application,
+                )?;
             }
             // The application may have emptied its directory.
             drop(create_scratch_directory(&self.shared.settings.scratch));

@@ -93,7 +93,12 @@ async fn examine(
     names.retain(|name| archive.child(name).is_ok());
     let (tree, options) = (ArchiveTree { root: archive.clone(), names }, options.clone());
     let examine = move |name: &str, archive: &Archive| {
-        match FileOrigin::examine(archive, &options.path_of(name), &options.settings.scratch) {
+        match FileOrigin::examine(
+            archive,
+            &options.path_of(name),
+            &options.settings.scratch,
+            options.application,
+        ) {
             // The watcher reports the failure, and compares the file once that is possible.
             Err(error)
                 if action == StaleAction::Warn

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rq_archive::{Archive, PlainFile, Selection, Settings, WatchOptions};
+use rq_archive::{ApplicationUser, Archive, PlainFile, Selection, Settings, WatchOptions};
 use rq_mount_protocol::patterns::Patterns;
 use rq_terminal::failure::{Exit, Failure};
 
@@ -78,6 +78,7 @@ pub(super) async fn resolve(
         path,
         selection,
         enables_wal: args.enable_wal,
+        application: application_user(args),
         settings,
         takeover_delay: TAKEOVER_DELAY.saturating_add(args.interval),
         report_supersession: Arc::new(move |path, point| {
@@ -93,8 +94,12 @@ async fn find_archive_below(file: &Path, root: &Archive) -> Option<Archive> {
     find_catalog(root).await.ok()?.is_none().then_some(below)
 }
 
+fn application_user(args: &ArchiveWatch) -> ApplicationUser {
+    if args.command.is_empty() { ApplicationUser::Unknown } else { ApplicationUser::Inherited }
+}
+
 fn check_file(args: &ArchiveWatch, path: &Path, scratch: &Path) -> Result<(), Failure> {
-    match PlainFile::open(path, scratch) {
+    match PlainFile::open(path, scratch, application_user(args)) {
         Ok(_) => Ok(()),
         Err(rq_archive::Error::NotInWalMode(_)) if args.enable_wal => Ok(()),
         Err(error @ rq_archive::Error::OtherOwner { .. }) => {
