@@ -162,6 +162,13 @@ fn forced_backups_do_not_stop_later_automatic_restores() {
 }
 
 #[test]
+fn a_choice_among_undated_dumps_gets_a_warning() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create - --format sql > b/tuesday.sql; cp b/tuesday.sql b/monday.sql");
+    desk.expect("rqctl restore run b --to restored.db -q", 0, "by modification time");
+}
+
+#[test]
 fn rules_that_are_all_zero_remove_nothing() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");

@@ -61,8 +61,10 @@ pub(crate) fn index_conflicts(chosen: &BackupFile, backups: &[BackupFile]) -> Ve
 /// The warnings that go with the choice of `chosen` from `backups`.
 pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String> {
     let mut warnings = index_conflicts(chosen, backups);
+    let is_candidate =
+        |other: &BackupFile| other.has_data() || (chosen.may_be_script() && other.may_be_script());
     let mut others =
-        backups.iter().rev().filter(|other| other.path != chosen.path && other.has_data());
+        backups.iter().rev().filter(|other| other.path != chosen.path && is_candidate(other));
     let is_decided_by_modification = |other: &BackupFile| {
         let lacks_time_of_day =
             [chosen, other].iter().any(|backup| backup.time_source() == TimeSource::Day);
