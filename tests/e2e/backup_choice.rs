@@ -169,6 +169,13 @@ fn a_choice_among_undated_dumps_gets_a_warning() {
 }
 
 #[test]
+fn a_local_time_in_a_name_gets_a_warning() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create - > b/app-$(TZ=JST-9 date +%F_%H%M).db; rqctl backup create b");
+    desk.expect("rqctl backup verify b -q", 0, "read as UTC");
+}
+
+#[test]
 fn rules_that_are_all_zero_remove_nothing() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");

@@ -9,7 +9,7 @@ use jiff::{
 use super::time::time_in_name;
 
 /// How far a local time can be ahead of UTC.
-const ZONE_OFFSET_MAX: SignedDuration = SignedDuration::from_hours(14);
+pub(super) const ZONE_OFFSET_MAX: SignedDuration = SignedDuration::from_hours(14);
 
 /// The numbers that count as the output of `date +%s`: the years 2017 to 2049.
 const UNIX_TIMES: std::ops::Range<i64> = 1_500_000_000..2_500_000_000;
@@ -17,8 +17,10 @@ const UNIX_TIMES: std::ops::Range<i64> = 1_500_000_000..2_500_000_000;
 /// Where the time of a backup comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeSource {
-    /// The manifest or the name has the date and the time of day.
+    /// The manifest or the name has the time in UTC.
     Recorded,
+    /// The name has a date and a time of day, which may be local.
+    UnknownZone,
     /// The name has only the date.
     Day,
     /// Only the modification time is known.
@@ -77,7 +79,7 @@ fn civil_time(text: &str) -> Option<(Timestamp, TimeSource)> {
     let date = Date::new(year.parse().ok()?, field()?, field()?).ok()?;
     let time = field()
         .and_then(|hour| Time::new(hour, field().unwrap_or(0), field().unwrap_or(0), 0).ok());
-    let source = if time.is_some() { TimeSource::Recorded } else { TimeSource::Day };
+    let source = if time.is_some() { TimeSource::UnknownZone } else { TimeSource::Day };
     Some((Offset::UTC.to_timestamp(date.to_datetime(time.unwrap_or_default())).ok()?, source))
 }
 
@@ -92,11 +94,11 @@ mod tests {
             ("app-20260311.sqlite", "11T00:00", Day),
             ("é2_2026-03-11.db.gz", "11T00:00", Day),
             ("2026.03.15.db", "15T12:00", Day),
-            ("app_2026-03-11_04-05-06.db", "11T04:05:06", Recorded),
-            ("app-20260311T0405.db", "11T04:05", Recorded),
-            ("2026031104.db", "11T04:00", Recorded),
+            ("app_2026-03-11_04-05-06.db", "11T04:05:06", UnknownZone),
+            ("app-20260311T0405.db", "11T04:05", UnknownZone),
+            ("2026031104.db", "11T04:00", UnknownZone),
             ("app-1773187200.db", "11T00:00", Recorded),
-            ("tokyo-20260320-0900.db", "20T00:00", Recorded),
+            ("tokyo-20260320-0900.db", "20T00:00", UnknownZone),
             ("20261311.db", "15T12:00", Modification),
             ("tenant-120260311.db", "15T12:00", Modification),
             ("db.of-a20260311f", "15T12:00", Modification),

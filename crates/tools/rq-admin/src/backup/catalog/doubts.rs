@@ -8,7 +8,7 @@ use std::{
 use rq_backup::BackupStamp;
 
 use super::{
-    dating::{TimeSource, is_same_day},
+    dating::{TimeSource, ZONE_OFFSET_MAX, is_same_day},
     entry::BackupFile,
     listing::NO_MANIFEST,
     manifest::Manifest,
@@ -87,6 +87,12 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
             chosen.path, other.path
         ));
     }
+    if let Some(other) = others.clone().find(|other| depends_on_time_zone(chosen, other)) {
+        warnings.push(format!(
+            "{} was chosen over {} by a time in a file name, which was read as UTC; to use another backup, name its file",
+            chosen.path, other.path
+        ));
+    }
     if let Err(problem) = &chosen.manifest
         && problem.reason != NO_MANIFEST
         && others.next().is_some()
@@ -95,6 +101,14 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
             .push(format!("{} was chosen without its log index: {}", chosen.path, problem.reason));
     }
     warnings
+}
+
+/// Whether the order of two backups could change if the name of one has a local time.
+fn depends_on_time_zone(one: &BackupFile, other: &BackupFile) -> bool {
+    let sources = [one.time_source(), other.time_source()];
+    sources.contains(&TimeSource::UnknownZone)
+        && sources.contains(&TimeSource::Recorded)
+        && one.time().duration_since(other.time()).abs() <= ZONE_OFFSET_MAX
 }
 
 /// The warning for a new backup whose log index is below that of its cluster's most advanced one.
