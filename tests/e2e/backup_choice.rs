@@ -176,6 +176,15 @@ fn a_local_time_in_a_name_gets_a_warning() {
 }
 
 #[test]
+fn force_replaces_a_hard_link_to_the_backup_of_another_cluster() {
+    let ((mut desk, _node), (_other_desk, other)) = (start(), start());
+    desk.ok("rqctl backup create b/1.db; ln b/1.db b/latest.db");
+    desk.connect(&other);
+    desk.ok("rqctl backup create b/latest.db --force");
+    desk.expect("rqctl backup verify b/1.db", 0, "matches its manifest");
+}
+
+#[test]
 fn rules_that_are_all_zero_remove_nothing() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");

@@ -24,6 +24,8 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
     let location = path.display().to_string();
     let name = cloud::file_name(&location);
     let (suffix, reason) = match BackupFile::find(path).await {
+        // Replacing a hard link leaves the backup under its own name.
+        Ok(old) if old.path != location => return Ok(false),
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),
