@@ -185,6 +185,16 @@ fn force_replaces_a_hard_link_to_the_backup_of_another_cluster() {
 }
 
 #[test]
+fn force_keeps_a_local_file_without_a_manifest() {
+    let (desk, node) = start();
+    desk.ok("rqctl backup create - > copy.db; cp copy.db b/app.db");
+    node.execute(r#"["DELETE FROM t"]"#);
+    desk.expect("rqctl backup create b/app.db --force -q", 0, "kept as b/app.db.unknown");
+    assert_eq!(desk.ok("rqctl backup create b/app.db --force -q"), "");
+    desk.ok("cmp copy.db b/app.db.unknown");
+}
+
+#[test]
 fn rules_that_are_all_zero_remove_nothing() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create b/1.db; rqctl backup create b/2.db");

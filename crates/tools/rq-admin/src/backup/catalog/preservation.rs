@@ -26,6 +26,9 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
     let (suffix, reason) = match BackupFile::find(path).await {
         // Replacing a hard link leaves the backup under its own name.
         Ok(old) if old.path != location => return Ok(false),
+        Ok(old) if new.cluster.is_some() && has_unknown_origin(&old) => {
+            (".unknown".to_owned(), "has no usable manifest")
+        }
         Ok(old) => match reason_to_preserve(&old, new) {
             Some(found) => found,
             None => return Ok(false),
@@ -48,6 +51,12 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
     })?;
     warn(&format!("{previous}, and may have data that the new one lacks. It is kept as {kept}"));
     Ok(true)
+}
+
+/// Whether a local file may be another cluster's backup, as after it was copied without its manifest.
+fn has_unknown_origin(old: &BackupFile) -> bool {
+    let lacks_manifest = old.manifest.as_ref().is_err_and(|problem| !problem.is_damaged());
+    lacks_manifest && old.bytes > 0 && !old.is_empty && Path::new(&old.path).is_file()
 }
 
 /// The suffix for the name of a backup that must be kept, and the reason.
@@ -73,6 +82,10 @@ async fn keep(directory: &Directory, name: &str, suffix: &str) -> Result<File, F
         }
     }
     directory.preserve(name, &kept).await?;
-    directory.preserve(&format!("{name}{SUFFIX}"), &format!("{kept}{SUFFIX}")).await?;
+    let manifest = format!("{name}{SUFFIX}");
+    let has_manifest = directory.file(&manifest)?.local_path().is_none_or(Path::exists);
+    if has_manifest {
+        directory.preserve(&manifest, &format!("{kept}{SUFFIX}")).await?;
+    }
     directory.file(&kept)
 }
