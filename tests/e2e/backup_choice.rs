@@ -191,6 +191,7 @@ fn force_keeps_a_local_file_without_a_manifest() {
     node.execute(r#"["DELETE FROM t"]"#);
     desk.expect("rqctl backup create b/app.db --force -q", 0, "kept as b/app.db.unknown");
     assert_eq!(desk.ok("rqctl backup create b/app.db --force -q"), "");
+    assert_eq!(desk.ok("rm b/app.db.manifest.json; rqctl backup create b/app.db --force -q"), "");
     desk.ok("cmp copy.db b/app.db.unknown");
 }
 

@@ -56,7 +56,9 @@ pub(crate) async fn preserve_replaced(path: &Path, new: &Manifest) -> Result<boo
 /// Whether a local file may be another cluster's backup, as after it was copied without its manifest.
 fn has_unknown_origin(old: &BackupFile) -> bool {
     let lacks_manifest = old.manifest.as_ref().is_err_and(|problem| !problem.is_damaged());
-    lacks_manifest && old.bytes > 0 && !old.is_empty && Path::new(&old.path).is_file()
+    // A job that removes its manifest after every run must not fill the disk with kept files.
+    let is_first = !Path::new(&format!("{}.unknown", old.path)).exists();
+    lacks_manifest && old.bytes > 0 && !old.is_empty && Path::new(&old.path).is_file() && is_first
 }
 
 /// The suffix for the name of a backup that must be kept, and the reason.
