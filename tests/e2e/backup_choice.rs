@@ -162,6 +162,14 @@ fn forced_backups_do_not_stop_later_automatic_restores() {
 }
 
 #[test]
+fn a_later_dump_that_may_be_a_script_gets_a_warning() {
+    let (desk, _node) = start();
+    desk.ok("rqctl backup create - > b/app-20250101.db");
+    desk.ok("rqctl backup create - --format sql > b/app-20260101.sql");
+    desk.expect("rqctl restore run b --to restored.db -q", 0, "the later b/app-20260101.sql");
+}
+
+#[test]
 fn a_choice_among_undated_dumps_gets_a_warning() {
     let (desk, _node) = start();
     desk.ok("rqctl backup create - --format sql > b/tuesday.sql; cp b/tuesday.sql b/monday.sql");

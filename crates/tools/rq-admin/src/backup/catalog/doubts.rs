@@ -93,6 +93,17 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
             chosen.path, other.path
         ));
     }
+    let is_later_sql = |other: &&BackupFile| {
+        other.may_be_script()
+            && other.time_source() != TimeSource::Modification
+            && other.time() > chosen.time()
+    };
+    if let Some(other) = backups.iter().rfind(is_later_sql) {
+        warnings.push(format!(
+            "{} was chosen over the later {}, which has no manifest and may be a script; to use that file, name it",
+            chosen.path, other.path
+        ));
+    }
     if let Err(problem) = &chosen.manifest
         && problem.reason != NO_MANIFEST
         && others.next().is_some()
