@@ -132,6 +132,11 @@ mod tests {
         UPDATE t SET (a, [ID]) = (1, 2) | the key id
         UPDATE t SET oid = 1 | the key id
         UPDATE t SET a = total_changes() | total_changes()
+        UPDATE t SET b = 1 + (row_number() OVER (ORDER BY u.a)) FROM u | row_number() would see
+        UPDATE t SET b = coalesce((SELECT 1), SUM(u.a)) FROM u | sum() would see
+        UPDATE t SET b = max(coalesce(u.a, 0)) FROM u | max() would see
+        UPDATE t SET b = max(u.a, 0) + (SELECT sum(a) FROM u) FROM u | ok
+        UPDATE t SET b = n FROM (SELECT a, rank() OVER (ORDER BY a) AS n FROM u) x WHERE x.a = id | ok
         UPDATE OR IGNORE t SET a = 1 | OR IGNORE
         UPDATE w SET a = 1 | ON CONFLICT REPLACE | TABLE w (a UNIQUE ON CONFLICT REPLACE)
         UPDATE OR ABORT w SET a = 1 | ok | TABLE w (a UNIQUE ON CONFLICT REPLACE)

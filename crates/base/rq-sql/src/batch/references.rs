@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    schema::cursor::significant_tokens,
+    schema::cursor::{Cursor, significant_tokens},
     token::{Token, TokenKind},
 };
 
@@ -12,6 +12,11 @@ pub(super) type Names = BTreeSet<String>;
 
 /// The reserved words after which a comma no longer separates tables.
 const AFTER_TABLES: [&str; 7] = ["SELECT", "VALUES", "WHERE", "GROUP", "HAVING", "ORDER", "LIMIT"];
+
+/// The functions that are aggregates with any number of arguments, unlike `min` and `max`.
+const AGGREGATES: &str = "avg count group_concat json_group_array json_group_object \
+    jsonb_group_array jsonb_group_object median percentile percentile_cont percentile_disc \
+    string_agg sum total";
 
 /// Every token that could be a name. SQLite also accepts a string as one.
 pub(super) fn names(sql: &str) -> Names {
@@ -57,6 +62,29 @@ pub(super) fn function_among(sql: &str, functions: &[&str]) -> Option<String> {
         .filter(|pair| pair[1].kind == TokenKind::OpenParenthesis)
         .filter_map(|pair| lowercase_name(&pair[0]))
         .find(|name| functions.contains(&name.as_str()))
+}
+
+/// The first aggregate or window function that the text calls outside its subqueries.
+pub(super) fn function_of_many_rows(sql: &str) -> Option<String> {
+    let tokens = significant_tokens(sql);
+    let mut cursor = Cursor { sql, tokens: &tokens };
+    loop {
+        if cursor.is_at_any(&["( SELECT", "( WITH"]) {
+            cursor.skip();
+            continue;
+        }
+        let token = cursor.token()?;
+        let mut ahead = cursor;
+        let Some(name) = lowercase_name(&token) else { continue };
+        let Some(arguments) = ahead.group() else { continue };
+        let is_aggregate = match name.as_str() {
+            "min" | "max" => arguments.items().len() == 1,
+            _ => AGGREGATES.split(' ').any(|aggregate| aggregate == name),
+        };
+        if is_aggregate || ahead.accept("OVER") {
+            return Some(name);
+        }
+    }
 }
 
 /// Whether the definition of a table has `ON CONFLICT` with this action.

@@ -1,6 +1,6 @@
 //! Splits an `UPDATE` or `DELETE` into its clauses.
 
-use super::references::{Names, function_among, tables_read};
+use super::references::{Names, function_among, function_of_many_rows, tables_read};
 use crate::{
     schema::cursor::{Cursor, significant_tokens},
     token::TokenKind,
@@ -60,6 +60,13 @@ impl BatchStatement {
         }
         if let Some(function) = function_among(sql, COUNTERS) {
             return Err(format!("{function}() would start again in each batch; use a constant"));
+        }
+        // SQLite accepts these functions in `SET` if the statement has `FROM`.
+        if let Some(function) = statement.assignments.as_deref().and_then(function_of_many_rows) {
+            return Err(format!(
+                "{function}() would see only the rows of one batch; store its results in another \
+                 table first, and read that table"
+            ));
         }
         let texts = [statement.selection(), statement.assignments.clone().unwrap_or_default()];
         let target = statement.table.to_ascii_lowercase();
