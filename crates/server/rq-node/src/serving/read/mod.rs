@@ -3,7 +3,7 @@
 //! | level | what must hold before the query runs |
 //! |---|---|
 //! | none | nothing (on a node that does not lead: the freshness bound) |
-//! | weak | this node believes it leads, and has applied an entry of its own term |
+//! | weak | this node believes it leads, and has applied an entry of its own term or may pass a long one |
 //! | linearizable | this node has applied everything up to a read index (see below) |
 //! | strong | an entry written for this purpose has gone through the log; all waiting reads share it. As linearizable while a transaction holds the write lock |
 //! | auto | as weak on a voter |
@@ -195,7 +195,14 @@ impl Reads {
                 if !self.replication.consensus.leads_unchallenged().await {
                     return Err(self.replication.consensus.not_leader(&self.base.identity));
                 }
-                self.wait_for_own_term().await?;
+                // The first entry of a new leader may wait behind a long one. The round is boxed
+                // only once it is needed, to keep every other read cheap.
+                let passed = async { Box::pin(self.passing.wait(false)).await };
+                tokio::select! {
+                    biased;
+                    applied = self.wait_for_own_term() => applied?,
+                    _ = passed, if policy != LongEntryPolicy::Wait => {}
+                }
             }
             // A node that no longer participates never catches up, or has diverged.
             Level::Linearizable if self.state.progress.stop_reason().is_some() => {

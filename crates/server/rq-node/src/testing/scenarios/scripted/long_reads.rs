@@ -126,6 +126,22 @@ fn reads_continue_through_a_join_and_a_change_of_the_leader() {
 }
 
 #[test]
+fn a_new_leader_serves_weak_reads_until_another_node_finishes() {
+    in_cluster(3, &async |story| {
+        let (_, write) = story.begin_long_write(1).await;
+        story.life(0).node.step_down(Some("c"), &route(5_000)).await.unwrap();
+        seconds(3).await;
+        for position in 0..3 {
+            assert_eq!(story.sees_long_write(position, Level::Weak).await, Some(false));
+        }
+        story.finish_long_write([0]).await;
+        assert_eq!(story.sees_long_write(2, Level::Weak).await, None);
+        story.finish_long_write(0..3).await;
+        write.await.unwrap().unwrap();
+    });
+}
+
+#[test]
 fn a_member_that_was_down_before_the_entry_stops_no_read() {
     for fault in ["killed", "frozen", "partitioned"] {
         in_cluster(3, &async |story| {
