@@ -63,8 +63,8 @@ impl Warning {
             ),
             Self::NoLease => {
                 "statements wait, and then fail with \"locking protocol\", because this mount has no read lease: the \
-                 cluster is unavailable, or a write transaction on this host has lost the write lock and must be \
-                 rolled back; see rqctl runbook stuck-mount"
+                 cluster is unavailable, the mount is fetching the pages of a large write, or a write transaction on \
+                 this host has lost the write lock and must be rolled back; see rqctl runbook stuck-mount"
             }
             Self::Overwrite => &format!(
                 "a program wrote directly to {name}. The write was rejected, but applications may have read its data, \
