@@ -3010,7 +3010,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Show statistics by statement, and list or cancel running reads
+  # Show statistics by statement, and list or cancel running queries
   export extern "rqctl query" [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -3055,7 +3055,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # List the long-running reads of all nodes, with their users and clients
+  # List the long-running reads and writes of all nodes, with their users and clients
   export extern "rqctl query list" [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -3100,7 +3100,7 @@ module completions {
     [ "text" "json" ]
   }
 
-  # Cancel a read; its client gets an error
+  # Cancel a read, or a write on all nodes; its client gets an error
   export extern "rqctl query cancel" [
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -3127,7 +3127,7 @@ module completions {
     --yes(-y)                 # Answer yes to yes/no prompts
     --confirm: string         # Confirm a change that risks data or the quorum, with the name that the prompt asks for
     --help(-h)                # Print help (see more with '--help')
-    id: string                # ID of the read, like db1/7; rqctl query list shows it
+    id: string                # ID of the read or write, like db1/7 or 5012; rqctl query list shows it
   ]
 
   def "nu-complete rqctl query stats sort" [] {
@@ -3185,11 +3185,11 @@ module completions {
   export extern "rqctl query help" [
   ]
 
-  # List the long-running reads of all nodes, with their users and clients
+  # List the long-running reads and writes of all nodes, with their users and clients
   export extern "rqctl query help list" [
   ]
 
-  # Cancel a read; its client gets an error
+  # Cancel a read, or a write on all nodes; its client gets an error
   export extern "rqctl query help cancel" [
   ]
 
@@ -6851,15 +6851,15 @@ module completions {
   export extern "rqctl help top" [
   ]
 
-  # Show statistics by statement, and list or cancel running reads
+  # Show statistics by statement, and list or cancel running queries
   export extern "rqctl help query" [
   ]
 
-  # List the long-running reads of all nodes, with their users and clients
+  # List the long-running reads and writes of all nodes, with their users and clients
   export extern "rqctl help query list" [
   ]
 
-  # Cancel a read; its client gets an error
+  # Cancel a read, or a write on all nodes; its client gets an error
   export extern "rqctl help query cancel" [
   ]
 
