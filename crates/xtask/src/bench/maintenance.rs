@@ -42,7 +42,7 @@ const UPDATE: &str = "UPDATE events SET seen = seen + 1";
 /// Sends one request of the application, and returns whether it has succeeded.
 type Client = Box<dyn FnMut() -> bool + Send>;
 
-/// What the application has noticed during one piece of work.
+/// What the application has noticed during one operation.
 struct Observation {
     seconds: f64,
     /// The latencies of the reads and of the writes, in milliseconds.
