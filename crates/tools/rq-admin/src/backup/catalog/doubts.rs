@@ -93,17 +93,6 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
             chosen.path, other.path
         ));
     }
-    let is_later_sql = |other: &&BackupFile| {
-        other.may_be_script()
-            && other.time_source() != TimeSource::Modification
-            && other.time() > chosen.time()
-    };
-    if let Some(other) = backups.iter().rfind(is_later_sql) {
-        warnings.push(format!(
-            "{} was chosen over the later {}, which has no manifest and may be a script; to use that file, name it",
-            chosen.path, other.path
-        ));
-    }
     if let Err(problem) = &chosen.manifest
         && problem.reason != NO_MANIFEST
         && others.next().is_some()
@@ -112,6 +101,17 @@ pub(crate) fn doubts(chosen: &BackupFile, backups: &[BackupFile]) -> Vec<String>
             .push(format!("{} was chosen without its log index: {}", chosen.path, problem.reason));
     }
     warnings
+}
+
+/// The warning about a SQL file that was no candidate, although its name has a later date.
+pub(super) fn later_script_warning(chosen: &BackupFile, scripts: &[BackupFile]) -> Option<String> {
+    let later = scripts.iter().rfind(|script| {
+        script.time_source() != TimeSource::Modification && script.time() > chosen.time()
+    })?;
+    Some(format!(
+        "{} was chosen over the later {}, which has no manifest and may be a script; to use that file, name it",
+        chosen.path, later.path
+    ))
 }
 
 /// Whether the order of two backups could change if the name of one has a local time.

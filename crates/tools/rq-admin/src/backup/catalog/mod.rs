@@ -198,8 +198,10 @@ async fn resolve_among(path: &Path, at: Option<At>, warns: bool) -> Result<PathB
 async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result<PathBuf, Failure> {
     let inventory = inventory(&Directory::of(path)?).await?;
     let mut copies = if warns { inventory.with_warnings() } else { inventory.backups };
+    let mut scripts = Vec::new();
     if !copies.iter().all(BackupFile::may_be_script) {
-        copies.retain(|copy| !copy.may_be_script());
+        (scripts, copies) = copies.into_iter().partition(BackupFile::may_be_script);
+        scripts.retain(|script| at.is_none_or(|at| script.time() <= at));
     }
     let oldest = copies.iter().map(BackupFile::time).min().map(whole_seconds);
     copies.retain(|copy| at.is_none_or(|at| copy.time() <= at));
@@ -217,7 +219,8 @@ async fn choose(path: &Path, at: Option<jiff::Timestamp>, warns: bool) -> Result
     if let Some(newest) = newest {
         newest::check_newest(path, newest, &copies)?;
         if warns {
-            for warning in doubts(newest, &copies) {
+            let about_script = doubts::later_script_warning(newest, &scripts);
+            for warning in doubts(newest, &copies).into_iter().chain(about_script) {
                 warn(&warning);
             }
         }
