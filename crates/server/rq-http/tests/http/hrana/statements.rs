@@ -116,7 +116,7 @@ fn an_atomic_batch_has_the_results_of_its_steps_without_an_interactive_transacti
     let counters = fixture.slot.get().unwrap().transaction_counters();
     for (statements, expected) in [
         (&[insert, insert, count][..], &["ok", "ok", "SQLITE_CONSTRAINT", "-", "-", "ok"][..]),
-        (&[count, "SELECT nope", count], &["ok", "0", "SQLITE_ERROR", "-", "-", "ok"]),
+        (&[count, "SELECT nope", insert], &["ok", "0", "SQLITE_ERROR", "-", "-", "ok"]),
         (&["INSERT INTO child VALUES (9)"], &["ok", "ok", "SQLITE_CONSTRAINT", "ok"]),
         (&[insert, count, "DELETE FROM t"], &["ok", "ok", "1", "ok", "ok", "-"]),
     ] {
@@ -129,6 +129,14 @@ fn an_atomic_batch_has_the_results_of_its_steps_without_an_interactive_transacti
         assert_eq!(stream.batch(&steps), expected);
         assert_eq!(counters.committed.get() + counters.rolled_back.get(), before + 1);
     }
+    // Without a write, only the lock makes BEGIN IMMEDIATE wait for a write that is still running.
+    for (begin, transactions) in [("BEGIN", 0), ("BEGIN IMMEDIATE", 1)] {
+        let before = counters.committed.get() + counters.rolled_back.get();
+        assert_eq!(stream.batch(&transaction(0, begin, &[count])), ["ok", "0", "ok", "-"]);
+        assert_eq!(counters.committed.get() + counters.rolled_back.get(), before + transactions);
+    }
+    let failing = transaction(0, "BEGIN", &[count, "SELECT nope", count]);
+    assert_eq!(stream.batch(&failing), ["ok", "0", "SQLITE_ERROR", "-", "-", "ok"]);
     let readonly = transaction(0, "BEGIN TRANSACTION READONLY", &[insert]);
     assert_eq!(stream.batch(&readonly), ["ok", "SQLITE_READONLY", "-", "ok"]);
 

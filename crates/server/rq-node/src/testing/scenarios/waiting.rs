@@ -219,7 +219,8 @@ async fn committed_but_unapplied_writes_count_towards_the_backlog() {
         match tokio::time::timeout(TEST_TIMEOUT, end).await.expect("it ends").unwrap() {
             Ok(_) => accepted += 1,
             Err(error) => {
-                assert_eq!(error, Error::EnqueueTimeout);
+                // The error also names the blocked entry, once that counts as a long write.
+                assert!(error.to_string().starts_with(&Error::EnqueueTimeout.to_string()));
                 assert_eq!(error.outcome(), EffectKnown::NotDone);
                 assert!(error.is_retryable() && error.retry_after().is_some());
             }
