@@ -95,7 +95,8 @@ function lose(error, mayCommit, signal) {
   const isRefused = error instanceof Failure && error.status >= 400 && error.status < 500;
   let cause = signal?.aborted ? "Stopped waiting." : "The node is unreachable.";
   if (error instanceof Failure && error.status !== 0) cause = error.message.replace(/\.?$/, ".");
-  if (!wasOpen) return isRefused ? cause : `${cause} A write may still be done: check before you run it again, at level strong.`;
+  if (!wasOpen)
+    return isRefused ? cause : `${cause} A write may still be done: check before you run it again, at level strong.`;
   transaction.state = "lost";
   if (mayCommit && !isRefused)
     return `${cause} The transaction may have been committed: check before you run it again, at level strong.`;
