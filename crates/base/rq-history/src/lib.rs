@@ -8,9 +8,12 @@
 //! 4. [`undo`] chooses writes, finds their conflicts with later ones, and builds the log entry.
 //!    If the writes have changed the schema, [`migration`] first computes their net effect.
 //!
+//! [`equivalence`] has the rules for renames and losses, which a rehearsal uses too.
+//!
 //! The protobuf messages of this crate are stored and sent between nodes, so field numbers are never reused.
 
 pub mod document;
+pub mod equivalence;
 mod id;
 mod landmarks;
 pub mod listing;

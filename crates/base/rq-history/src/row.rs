@@ -105,6 +105,25 @@ pub struct Change<'a> {
 /// The columns and values that identify a row.
 pub type RowKey<'a> = Vec<(usize, ValueRef<'a>)>;
 
+impl Affinity {
+    /// The affinity of a declared type, by SQLite's rules.
+    pub(crate) fn of_type(declared_type: &str, is_strict: bool) -> Self {
+        let name = declared_type.to_ascii_uppercase();
+        let has_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
+        if has_any(&["INT"]) {
+            Self::Numeric
+        } else if has_any(&["CHAR", "CLOB", "TEXT"]) {
+            Self::Text
+        } else if has_any(&["BLOB"]) || name.is_empty() || (is_strict && name == "ANY") {
+            Self::Blob
+        } else if has_any(&["REAL", "FLOA", "DOUB"]) {
+            Self::Real
+        } else {
+            Self::Numeric
+        }
+    }
+}
+
 impl Column {
     pub(crate) fn affinity(&self) -> Affinity {
         match u8::try_from(self.affinity) {

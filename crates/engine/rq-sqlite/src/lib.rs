@@ -135,8 +135,8 @@ pub use copy::adopt::{
     AdoptError, adopt, check_schema_memory, mark_adopted, raise_schema_cookie, sync_adopted,
 };
 pub use copy::diff::{
-    BrokenObject, Comparison, Damage, DiffError, Difference, LostObject, LostValues,
-    LoweredCounter, SchemaChange, ValueChange, Violation,
+    BrokenObject, Comparison, Damage, DiffError, Difference, LostValues, LoweredCounter,
+    SchemaChange, ValueChange, Violation,
 };
 pub use copy::dump::{DumpError, RestoreImpact, TableRestore, dump, dump_pages};
 pub use copy::exclude::{ExcludeError, exclude};

@@ -5,10 +5,10 @@ use rq_sql::{
     token::{Token, TokenKind, tokens},
 };
 
-use crate::row::{Affinity, Column};
+use crate::row::Affinity;
 
 /// The value that an `INSERT` stores if it omits the column; `None` unless that is a constant.
-pub(super) fn constant_default(expression: Option<&str>, column: &Column) -> Option<Value> {
+pub(crate) fn constant_default(expression: Option<&str>, affinity: Affinity) -> Option<Value> {
     let Some(expression) = expression else { return Some(Value::Null) };
     let tokens: Vec<_> = tokens(expression).filter(Token::is_significant).collect();
     let mut tokens = tokens.as_slice();
@@ -22,7 +22,7 @@ pub(super) fn constant_default(expression: Option<&str>, column: &Column) -> Opt
         [token] => literal(token)?,
         _ => return None,
     };
-    Some(with_affinity(value, column.affinity()))
+    Some(with_affinity(value, affinity))
 }
 
 fn literal(token: &Token<'_>) -> Option<Value> {
@@ -70,6 +70,7 @@ pub(crate) fn with_affinity(value: Value, affinity: Affinity) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::row::Column;
 
     #[test]
     fn a_literal_gets_the_affinity_of_its_column() {
@@ -84,7 +85,11 @@ mod tests {
             ("(1) + (2)", b'D', None),
         ] {
             let column = Column { affinity: affinity.into(), ..Column::default() };
-            assert_eq!(constant_default(Some(expression), &column), expected, "{expression}");
+            assert_eq!(
+                constant_default(Some(expression), column.affinity()),
+                expected,
+                "{expression}"
+            );
         }
     }
 }

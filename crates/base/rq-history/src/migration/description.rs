@@ -83,7 +83,7 @@ fn describe_change(
 }
 
 /// The names before and after the migration.
-fn renamed_columns(table: &MigratedTable) -> impl Iterator<Item = [&str; 2]> {
+pub(super) fn renamed_columns(table: &MigratedTable) -> impl Iterator<Item = [&str; 2]> {
     table.surviving_slots().into_iter().filter_map(|slot| {
         let slot = &table.slots[slot];
         let old = &table.before.as_ref()?.columns[slot.before?].name;

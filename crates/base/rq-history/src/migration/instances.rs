@@ -238,8 +238,9 @@ impl Instances {
             let stored = *columns[position].get_or_insert(self.columns.len());
             if stored == self.columns.len() {
                 let declared = definition.and_then(|table| table.column(&column.name));
-                let default = declared
-                    .and_then(|declared| constant_default(declared.default.as_deref(), column));
+                let default = declared.and_then(|declared| {
+                    constant_default(declared.default.as_deref(), column.affinity())
+                });
                 let is_new = since.is_effective;
                 self.columns.push(StoredColumn { names: Vec::new(), is_new, default });
             }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{LossSearch, survey::rebuilds};
-use crate::{Filter, NoteKind, Write, WriteId, document::WriteList};
+use crate::{Filter, NoteKind, StoredObject, Write, WriteId, document::WriteList};
 
 /// How many writes before and after a listed one are kept, as possible parts of its rebuild.
 const CONTEXT_WRITES: usize = 12;
@@ -77,7 +77,7 @@ impl MigrationList {
                 .flat_map(|write| &write.schema_events);
             let mut search = LossSearch::new(&members, memory_bytes_max);
             search.recreated =
-                events.flat_map(|event| &event.added).map(|object| object.name.clone()).collect();
+                events.flat_map(|event| &event.added).filter_map(StoredObject::describe).collect();
             Some(search)
         };
         groups.iter().filter_map(search).collect()

@@ -1,19 +1,26 @@
 //! Says which rows, values and objects a migration has lost.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     ops::{ControlFlow, RangeInclusive},
 };
 
 use rq_sql::{
     ValueRef,
-    schema::{ObjectKind, is_migration_journal},
+    schema::{ObjectKind, SchemaObject, TableDefinition, is_migration_journal},
 };
 
-use super::{MigratedTable, Migration, image::Image, matching::values_hash};
+use super::{
+    MigratedTable, Migration,
+    definitions::{find, table_definition},
+    description::renamed_columns,
+    image::Image,
+    matching::values_hash,
+};
 use crate::{
     Damaged, Filter, NoteKind, Page, Write, counted,
     document::WriteList,
+    equivalence::{KeptTable, LostObject, SchemaPart, lost_objects},
     listing::Visitor,
     row::{self, Side},
 };
@@ -88,7 +95,7 @@ pub struct LossSearch {
     memory_bytes_max: usize,
     is_incomplete: bool,
     /// The objects that the next writes have created again.
-    pub(super) recreated: Vec<String>,
+    pub(super) recreated: Vec<SchemaObject>,
 }
 
 impl LossSearch {
@@ -152,16 +159,54 @@ impl LossSearch {
             table.complete();
             losses.extend(table.describe_losses());
         }
-        for change in self.migration.definitions.changes() {
-            let object = change.object();
-            if change.after.is_none()
-                && object.kind != ObjectKind::Table
-                && !self.recreated.contains(&object.name)
-            {
-                losses.push(format!("{} {}", object.kind.as_str(), object.name));
-            }
-        }
+        let definitions = &self.migration.definitions;
+        let after = [&definitions.after[..], &self.recreated].concat();
+        let objects = lost_objects(&definitions.before, &after, self.migration.kept_tables());
+        losses.extend(objects.iter().filter_map(describe_object));
         Some(losses)
+    }
+}
+
+/// Describes a lost definition, unless the lost rows or values already do.
+fn describe_object(object: &LostObject) -> Option<String> {
+    let old = if object.replacement.is_some() { "the old " } else { "" };
+    match object.part {
+        SchemaPart::Object(ObjectKind::Table) | SchemaPart::Column => None,
+        SchemaPart::Object(kind) => Some(format!("{old}{kind} {}", object.name.as_ref()?)),
+        SchemaPart::Clause(_) => Some(format!("{old}{} of {}", object.definition, object.table)),
+    }
+}
+
+impl Migration {
+    /// The surviving tables to which the changed definitions belong.
+    fn kept_tables(&self) -> Vec<KeptTable> {
+        let (before, after) = (&self.definitions.before, &self.definitions.after);
+        // Only changed definitions are recorded, so some tables are known by name alone.
+        let definition = |objects: &[SchemaObject], name: &str| {
+            table_definition(objects, name).unwrap_or_else(|| TableDefinition {
+                name: name.to_owned(),
+                ..TableDefinition::default()
+            })
+        };
+        let mut kept = Vec::new();
+        for name in before.iter().map(|object| &object.table).collect::<BTreeSet<_>>() {
+            let migrated = self.changed_tables().find(|table| {
+                table.before.as_ref().is_some_and(|old| old.name.eq_ignore_ascii_case(name))
+            });
+            let is_dropped = migrated.is_some_and(|table| table.after.is_none());
+            if is_dropped || find(before, ObjectKind::View, name).is_some() {
+                continue;
+            }
+            let renames = migrated.into_iter().flat_map(renamed_columns);
+            kept.push(KeptTable {
+                old: definition(before, name),
+                new: definition(after, migrated.map_or(name.as_str(), MigratedTable::name)),
+                renamed_columns: renames
+                    .map(|[old, new]| (old.to_owned(), new.to_owned()))
+                    .collect(),
+            });
+        }
+        kept
     }
 }
 

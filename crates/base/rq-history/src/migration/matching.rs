@@ -2,48 +2,27 @@
 
 use std::collections::HashSet;
 
-use rq_sql::{Value, ValueRef};
+use rq_sql::ValueRef;
 
 use super::{
     image::{Half, Image},
     net::NetRows,
     table::{MigratedTable, Storage},
 };
-use crate::row::{KeyHash, is_identical};
+use crate::{equivalence::RenameSearch, row::KeyHash};
 
 /// The dropped slots whose values have arrived whole in exactly one added slot, each with that one.
 pub(super) fn renamed_slots(table: &MigratedTable, rows: &NetRows) -> Vec<(usize, usize)> {
     let mut added = table.added_slots();
     added.retain(|slot| !rows.written_slots.contains(slot));
-    // The flag says that the values are no coincidence. Two unrelated columns can have the same
-    // constant in all rows.
-    let mut pairs: Vec<(usize, usize, bool)> = Vec::new();
-    for old in table.dropped_slots() {
-        pairs.extend(added.iter().map(|new| (old, *new, false)));
-    }
-    let kept_rows = || settled(rows).filter(|image| image.old.exists() && image.new.exists());
-    let (first_row, has_one_row) = (kept_rows().next(), kept_rows().nth(1).is_none());
-    for image in kept_rows() {
-        if pairs.is_empty() {
+    let mut search = RenameSearch::new(&table.dropped_slots(), &added);
+    for image in settled(rows).filter(|image| image.old.exists() && image.new.exists()) {
+        if !search.has_candidates() {
             break;
         }
-        pairs.retain_mut(|(old, new, has_evidence)| {
-            let Some(value) = image.old.values[*old] else { return true };
-            let default = table.slots[*new].default.as_ref().map(Value::as_ref);
-            let first = first_row.as_ref().and_then(|row| row.old.values[*old]);
-            let is_usual = default == Some(value)
-                || matches!(value, ValueRef::Null | ValueRef::Integer(0 | 1) | ValueRef::Text(b""));
-            *has_evidence |=
-                first.is_some_and(|first| first != value) || (has_one_row && !is_usual);
-            image.new_value(&table.slots, *new).is_some_and(|arrived| is_identical(value, arrived))
-        });
+        search.add_row(|slot| image.old.values[slot], |slot| image.new_value(&table.slots, slot));
     }
-    let is_unambiguous = |old: usize, new: usize| {
-        pairs.iter().filter(|other| other.0 == old || other.1 == new).count() == 1
-    };
-    let renames =
-        pairs.iter().filter(|(old, new, has_evidence)| *has_evidence && is_unambiguous(*old, *new));
-    renames.map(|(old, new, _)| (*old, *new)).collect()
+    search.finish(|slot| table.slots[slot].default.clone())
 }
 
 /// Whether keys were both lost and gained, or a changed row's values reappear under another key.

@@ -115,6 +115,7 @@ fn attributes(column: &ColumnDefinition) -> String {
     if column.is_not_null {
         text += " NOT NULL";
     }
+    text.extend(column.other_words.iter().map(|word| format!(" {word}")));
     let clauses = [
         ("DEFAULT", &column.default),
         ("COLLATE", &column.collation),

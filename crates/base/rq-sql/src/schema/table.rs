@@ -25,6 +25,19 @@ const COLUMN_CONSTRAINTS: &[&str] = &[
     "AS",
 ];
 
+/// The phrases among the constraints that state a default, or that are read elsewhere.
+const REDUNDANT_PHRASES: &[&str] = &[
+    "AUTOINCREMENT",
+    "DEFERRABLE",
+    "GENERATED ALWAYS",
+    "INITIALLY IMMEDIATE",
+    "NOT DEFERRABLE INITIALLY DEFERRED",
+    "NOT DEFERRABLE",
+    "NULL",
+    "ON CONFLICT ABORT",
+    "VIRTUAL",
+];
+
 /// A table, as its definition describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableDefinition {
@@ -69,6 +82,8 @@ pub struct ColumnDefinition {
     pub is_generated: bool,
     /// The expression of a generated column in parentheses, followed by `STORED` if that applies.
     pub generated_as: Option<String>,
+    /// The words that no other field describes, such as the `ON CONFLICT` clause of `NOT NULL`.
+    pub other_words: Vec<String>,
     /// The whole definition, as `ADD COLUMN` takes it.
     pub sql: String,
 }
@@ -200,6 +215,8 @@ impl TableDefinition {
             Some(list) if list.tokens.iter().any(|token| token.is_word("COLLATE")) => {
                 single_line(list.text())
             }
+            // The direction of a single column has no effect, because an index can be read backward.
+            Some(list) if columns.len() > 1 => display_with_directions(&columns, list),
             _ => display_names(&columns),
         };
         let mut text = format!("{keyword} ({terms})");
@@ -281,7 +298,7 @@ impl ColumnDefinition {
         Some(Self { name, declared_type, sql, ..Self::default() })
     }
 
-    /// Reads a clause that is neither a key nor a check, or skips a token.
+    /// Reads a clause that is neither a key nor a check, or else one word.
     fn read_attribute(&mut self, cursor: &mut Cursor<'_>) -> Option<()> {
         if cursor.accept("NOT NULL") {
             self.is_not_null = true;
@@ -301,11 +318,20 @@ impl ColumnDefinition {
             cursor.accept("STORED");
             self.is_generated = true;
             self.generated_as = Some(cursor.since(start).text().to_owned());
-        } else {
-            cursor.skip();
+        } else if cursor.accept_any(REDUNDANT_PHRASES).is_none() {
+            self.other_words.push(cursor.token()?.text.to_owned());
         }
         Some(())
     }
+}
+
+fn display_with_directions(names: &[String], list: Cursor<'_>) -> String {
+    let mut terms = Vec::new();
+    for (name, term) in names.iter().zip(list.items()) {
+        let is_descending = term.tokens.iter().skip(1).any(|token| token.is_word("DESC"));
+        terms.push(display_name(name) + if is_descending { " DESC" } else { "" });
+    }
+    terms.join(", ")
 }
 
 fn display_names(names: &[String]) -> String {

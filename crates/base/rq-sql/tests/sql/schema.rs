@@ -35,7 +35,7 @@ fn a_table_is_described_in_any_spelling() {
             "CHECK (generated NOT NULL)",
             "UNIQUE (generated)",
             "FOREIGN KEY (parent) REFERENCES p ON DELETE SET DEFAULT",
-            "PRIMARY KEY (key, check)",
+            "PRIMARY KEY (key DESC, check)",
             "UNIQUE (parent COLLATE rtrim) ON CONFLICT IGNORE",
         ]
     );

@@ -50,7 +50,7 @@ pub struct Rehearse {
     /// Show each row that differs
     #[arg(long)]
     pub rows: bool,
-    /// Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint; may be repeated
+    /// Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint, or one kind of them, like users.fax:not-null; may be repeated
     #[arg(long, value_name = "NAME")]
     pub allow_loss: Vec<String>,
     /// Enforce foreign keys, as rqd -fk does [default: as in the cluster]

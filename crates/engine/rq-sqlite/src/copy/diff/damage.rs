@@ -1,19 +1,26 @@
 //! Finds the rows that a migration has lost and the references that it has broken, and collects
-//! the findings of `lost_values`, `lost_objects` and `broken_objects`.
+//! the findings of `lost_values`, `broken_objects` and `rq_history::equivalence`.
 //!
 //! A migration may rename a table, renumber its rows, or convert its keys. So a row counts as kept if the new table has
 //! its key, or else its other values.
 
 use std::collections::BTreeMap;
 
-use rq_history::document::RowCounts;
-use rq_sql::{quote_identifier, schema::is_migration_journal};
+use rq_history::{
+    document::RowCounts,
+    equivalence::{KeptTable, LostObject, SchemaPart, default_value, lost_objects},
+};
+use rq_sql::{
+    Value,
+    literal::quote_text,
+    quote_identifier,
+    schema::{ObjectKind, is_migration_journal},
+};
 
 use super::{
     Comparison, DiffError, Difference,
     broken_objects::BrokenObject,
     file::{DatabaseFile, Table, position},
-    lost_objects::{KeptTable, LostObject},
     lost_values::LostValues,
     merge::TablePair,
 };
@@ -24,6 +31,8 @@ use crate::connection::name_at;
 pub struct Damage {
     /// The number of lost rows, by the old name of their table.
     pub lost_rows: BTreeMap<String, u64>,
+    /// The tables that were dropped with rows.
+    pub dropped_tables: Vec<String>,
     /// For each table that was renamed, the new table that has its rows.
     pub renamed: BTreeMap<String, String>,
     /// The number of references that have become NULL, by `TABLE.COLUMN`.
@@ -42,6 +51,30 @@ pub struct Damage {
     pub broken_objects: Vec<BrokenObject>,
     /// The counters that would generate IDs which were used before.
     pub lowered_counters: Vec<LoweredCounter>,
+    /// The tables and columns that were filled with the name of the column.
+    pub filled_with_name: Vec<(String, String)>,
+}
+
+impl Damage {
+    /// Whether a dropped table or column is already reported with its rows or values.
+    fn has_data_of(&self, object: &LostObject) -> bool {
+        match object.part {
+            SchemaPart::Object(ObjectKind::Table) => {
+                position(&self.dropped_tables, &object.table).is_some()
+            }
+            SchemaPart::Column => self
+                .lost_values
+                .iter()
+                .any(|loss| loss.table == object.table && object.columns.contains(&loss.column)),
+            _ => false,
+        }
+    }
+
+    /// The name that a table had before the migration.
+    fn old_name<'a>(&'a self, name: &'a str) -> &'a str {
+        let renamed = self.renamed.iter().find(|(_, new)| new.eq_ignore_ascii_case(name));
+        renamed.map_or(name, |(old, _)| old)
+    }
 }
 
 /// An `AUTOINCREMENT` counter that has decreased.
@@ -98,9 +131,12 @@ impl Comparison {
                 created.retain(|table| table.name != successor);
                 damage.renamed.insert(old.name.clone(), successor);
                 lost = missing;
+            } else if new.is_none() {
+                damage.dropped_tables.push(old.name.clone());
             }
             damage.lost_rows.extend((lost > 0).then(|| (old.name.clone(), lost)));
         }
+        self.follow_empty_tables(&mut damage);
         // A table that had rows of its own has been replaced by one that has none.
         for old in difference
             .not_compared
@@ -120,10 +156,66 @@ impl Comparison {
         damage.lost_rows.retain(|table, _| !is_migration_journal(table));
         let kept = self.examine_kept_tables(difference, &mut damage)?;
         if !difference.is_empty() {
-            damage.lost_objects = self.lost_objects(&kept);
+            let mut objects = lost_objects(&self.before.objects, &self.after.objects, kept);
+            objects.retain(|object| !damage.has_data_of(object));
+            damage.lost_objects = objects;
+            self.add_columns_filled_with_name(&mut damage)?;
             damage.broken_objects = self.broken_objects()?;
         }
         Ok(damage)
+    }
+
+    /// Adds the renames of tables that have no rows to be recognized by.
+    fn follow_empty_tables(&self, damage: &mut Damage) {
+        for old in self.before.tables.values() {
+            if self.after.table(&old.name).is_some()
+                || damage.renamed.contains_key(&old.name)
+                || damage.lost_rows.contains_key(&old.name)
+            {
+                continue;
+            }
+            // An index without rows of its own may have been created again, and be empty.
+            let candidates = self.after.tables.values().filter(|new| {
+                old.obstacle.is_none()
+                    && self.before.table(damage.old_name(&new.name)).is_none()
+                    && new.has_columns(&old.columns)
+            });
+            if let Some(new) = candidates.max_by_key(|new| self.is_altered_in_place(old, new)) {
+                damage.renamed.insert(old.name.clone(), new.name.clone());
+            }
+        }
+    }
+
+    /// Finds the result of selecting a missing column in double quotes, which SQLite reads as a string.
+    fn add_columns_filled_with_name(&self, damage: &mut Damage) -> Result<(), DiffError> {
+        for new in self.after.tables.values().filter(|new| new.obstacle.is_none()) {
+            let old =
+                self.before.table(damage.old_name(&new.name)).filter(|old| old.obstacle.is_none());
+            for column in new.definition.columns.iter().filter(|column| !column.is_generated) {
+                let name = &column.name;
+                let condition =
+                    format!("{} = {} COLLATE NOCASE", quote_identifier(name), quote_text(name));
+                let is_default = matches!(
+                    default_value(&new.definition, column),
+                    Some(Value::Text(text)) if text.eq_ignore_ascii_case(name.as_bytes())
+                );
+                if is_default || !self.after.begins_with(new, &condition)? {
+                    continue;
+                }
+                // The migration may also have inserted rows of its own.
+                let mut copied_rows = self.after.count(new, "1")?;
+                if let Some(old) = old {
+                    let had_name = position(&old.columns, name).is_some()
+                        && self.before.count(old, &condition)? > 0;
+                    copied_rows =
+                        if had_name { 0 } else { copied_rows.min(self.before.count(old, "1")?) };
+                }
+                if copied_rows > 0 && self.after.count(new, &condition)? >= copied_rows {
+                    damage.filled_with_name.push((new.name.clone(), name.clone()));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Adds the lost values and lowered counters of the surviving tables, and returns those tables.
@@ -131,12 +223,16 @@ impl Comparison {
         &self,
         difference: &Difference,
         damage: &mut Damage,
-    ) -> Result<Vec<KeptTable<'_>>, DiffError> {
+    ) -> Result<Vec<KeptTable>, DiffError> {
         let mut kept = Vec::new();
         for old in self.before.tables.values().filter(|old| !is_migration_journal(&old.name)) {
             let new_name = damage.renamed.get(&old.name).unwrap_or(&old.name);
             let Some(new) = self.after.table(new_name) else { continue };
-            let mut table = KeptTable { old, new, renamed_columns: BTreeMap::new() };
+            let mut table = KeptTable {
+                old: old.definition.clone(),
+                new: new.definition.clone(),
+                renamed_columns: BTreeMap::new(),
+            };
             let has_changed_rows = difference.tables.iter().any(|(name, counts)| {
                 name.eq_ignore_ascii_case(&old.name) && counts.updated + counts.deleted > 0
             });
@@ -255,23 +351,16 @@ impl Comparison {
     }
 
     fn add_violations(&self, damage: &mut Damage) {
-        let old_name = |name: &str| {
-            let renamed = damage.renamed.iter().find(|(_, new)| new.eq_ignore_ascii_case(name));
-            renamed.map_or(name, |(old, _)| old).to_owned()
-        };
         for table in self.after.tables.values().filter(|table| !table.is_virtual) {
-            let before = || {
-                self.before
-                    .table(&old_name(&table.name))
-                    .map_or(Ok(Vec::new()), |old| violations(&self.before, old))
-            };
+            let old = self.before.table(damage.old_name(&table.name));
+            let before = || old.map_or(Ok(Vec::new()), |old| violations(&self.before, old));
             match violations(&self.after, table) {
                 Ok(found) if found.is_empty() => {}
                 Ok(found) => {
                     let known = before().unwrap_or_default();
                     for mut violation in found {
                         let old = known.iter().find(|old| {
-                            old.parent.eq_ignore_ascii_case(&old_name(&violation.parent))
+                            old.parent.eq_ignore_ascii_case(damage.old_name(&violation.parent))
                         });
                         violation.rows =
                             violation.rows.saturating_sub(old.map_or(0, |old| old.rows));

@@ -105,9 +105,26 @@ impl DatabaseFile {
             .map_err(|error| self.unreadable(table, error))
     }
 
+    /// Whether one of the first few rows of a table meets a condition.
+    pub(super) fn begins_with(&self, table: &Table, condition: &str) -> Result<bool, DiffError> {
+        let sql = format!(
+            "SELECT 1 IN (SELECT {condition} FROM {} NOT INDEXED LIMIT 100) IS TRUE",
+            quote_identifier(&table.name)
+        );
+        self.connection
+            .query_row(&sql, [], |row| row.get(0))
+            .map_err(|error| self.unreadable(table, error))
+    }
+
     /// The `AUTOINCREMENT` counter of a table, if there is one.
     pub(super) fn counter(&self, table: &Table) -> Option<i64> {
         let sql = "SELECT seq FROM sqlite_sequence WHERE name = ?";
+        self.connection.query_row(sql, [&table.name], |row| row.get(0)).ok()
+    }
+
+    /// The first page of a table, which `ALTER TABLE` keeps and a rebuild normally does not.
+    pub(super) fn root_page(&self, table: &Table) -> Option<i64> {
+        let sql = "SELECT rootpage FROM sqlite_schema WHERE type = 'table' AND name = ?";
         self.connection.query_row(sql, [&table.name], |row| row.get(0)).ok()
     }
 

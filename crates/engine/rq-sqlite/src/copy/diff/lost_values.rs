@@ -1,12 +1,12 @@
 //! Finds the values that a migration has dropped, emptied or changed in the rows that it has kept.
 //!
-//! NULL is no value, so filling a column loses nothing. Neither does a column whose values all
-//! arrive under another name.
+//! NULL is no value, so filling a column loses nothing. Neither does a renamed column.
 
 use std::{collections::BTreeMap, mem::discriminant};
 
 use rq_history::{
     document::{RowValues, to_json},
+    equivalence::{RenameSearch, default_value},
     row::is_identical,
 };
 use rq_sql::{Value, ValueRef};
@@ -63,7 +63,7 @@ pub(super) struct ColumnOutcome {
 struct ColumnTrace {
     /// The column with the same name.
     namesake: Option<usize>,
-    /// The other columns that have had all values so far.
+    /// The other columns that may be this one under a new name, and have had all values so far.
     copies: Vec<usize>,
     /// The differences from the namesake.
     losses: BTreeMap<ValueChange, LostValues>,
@@ -101,7 +101,8 @@ impl Comparison {
             let changes: u64 = outcome.losses.iter().map(|loss| loss.rows).sum();
             (outcome.unmatched_rows.saturating_sub(lost_rows), changes)
         };
-        let mut best = trace_columns(&pair, old, new)?;
+        let is_in_place = self.is_altered_in_place(old, new);
+        let mut best = trace_columns(&pair, old, new, is_in_place)?;
         if has_key && best.unmatched_rows == lost_rows {
             return Ok(best);
         }
@@ -109,9 +110,18 @@ impl Comparison {
             if cost(&best) == (0, 0) {
                 break;
             }
-            best = std::cmp::min_by_key(best, trace_columns(&alternative, old, new)?, cost);
+            best = std::cmp::min_by_key(
+                best,
+                trace_columns(&alternative, old, new, is_in_place)?,
+                cost,
+            );
         }
         Ok(best)
+    }
+
+    /// Whether a table is still stored where it was, and so seems not to have been rebuilt.
+    pub(super) fn is_altered_in_place(&self, old: &Table, new: &Table) -> bool {
+        self.before.root_page(old) == self.after.root_page(new)
     }
 }
 
@@ -119,19 +129,33 @@ fn trace_columns(
     pair: &TablePair<'_>,
     old: &Table,
     new: &Table,
+    is_in_place: bool,
 ) -> Result<ColumnOutcome, DiffError> {
-    let has_added_columns = !old.has_columns(&new.columns);
+    let (dropped, added) = (own_columns(old, new), own_columns(new, old));
+    let mut search = RenameSearch::new(&dropped, &added);
     let mut traces = Vec::new();
-    for name in &old.columns {
+    for (column, name) in old.columns.iter().enumerate() {
         let namesake = position(&new.columns, name);
-        let copies =
-            (0..new.columns.len()).filter(|copy| has_added_columns && Some(*copy) != namesake);
+        let copies = (0..new.columns.len()).filter(|copy| {
+            // `RENAME COLUMN` keeps the position, but earlier columns may have been dropped.
+            let has_same_place = *copy == column
+                || (namesake.is_none() && rank(column, &dropped) == rank(*copy, &added));
+            let is_altered =
+                is_in_place && has_same_place && has_same_type((old, column), (new, *copy));
+            let is_same_key =
+                key_part(old, column).is_some_and(|part| key_part(new, *copy) == Some(part));
+            Some(*copy) != namesake && (is_altered || is_same_key)
+        });
         traces.push(ColumnTrace { namesake, copies: copies.collect(), losses: BTreeMap::new() });
     }
     let mut unmatched_rows = 0;
     pair.each_row(|before, after| {
         match (before, after) {
             (Some(before), Some(after)) => {
+                search.add_row(
+                    |column| Some(before.column(column)),
+                    |column| Some(after.column(column)),
+                );
                 for (column, trace) in traces.iter_mut().enumerate() {
                     trace.add_row(column, before, after);
                 }
@@ -142,7 +166,15 @@ fn trace_columns(
         Ok(())
     })?;
     let mut outcome = ColumnOutcome { unmatched_rows, ..ColumnOutcome::default() };
-    let moves = find_moves(&traces, old, new);
+    let default_of = |column: usize| {
+        default_value(&new.definition, new.definition.column(&new.columns[column])?)
+    };
+    let mut moves = BTreeMap::from_iter(search.finish(default_of));
+    for column in dropped {
+        if !moves.contains_key(&column) {
+            moves.extend(chain_of_renames(column, &traces, &moves).unwrap_or_default());
+        }
+    }
     for (column, trace) in traces.into_iter().enumerate() {
         if let Some(target) = moves.get(&column) {
             outcome.renamed.insert(old.columns[column].clone(), new.columns[*target].clone());
@@ -153,39 +185,52 @@ fn trace_columns(
     Ok(outcome)
 }
 
-/// Maps each old column whose values have moved to the new column that has them.
+/// The positions of the columns whose names the other table lacks.
+fn own_columns(table: &Table, other: &Table) -> Vec<usize> {
+    let is_own = |column: &usize| position(&other.columns, &table.columns[*column]).is_none();
+    (0..table.columns.len()).filter(is_own).collect()
+}
+
+/// How many of the columns before `column` both tables have. `own` are the [`own_columns`].
+fn rank(column: usize, own: &[usize]) -> usize {
+    column - own.partition_point(|other| *other < column)
+}
+
+fn key_part(table: &Table, column: usize) -> Option<usize> {
+    position(&table.definition.primary_key, &table.columns[column])
+}
+
+fn has_same_type(old: (&Table, usize), new: (&Table, usize)) -> bool {
+    let [old, new] = [old, new].map(|(table, column)| {
+        table.definition.column(&table.columns[column]).map(|column| &column.declared_type)
+    });
+    old == new
+}
+
+/// Finds the renames that the history would know from the statements, and not from the values.
 ///
-/// The target must be an added column, or one whose own values have moved. So a chain of renames
-/// is recognized, but two swapped columns are not.
-fn find_moves(traces: &[ColumnTrace], old: &Table, new: &Table) -> BTreeMap<usize, usize> {
-    let mut is_free: Vec<_> =
-        new.columns.iter().map(|name| position(&old.columns, name).is_none()).collect();
-    let mut moves = BTreeMap::new();
-    loop {
-        let mut candidates = Vec::new();
-        for (column, trace) in
-            traces.iter().enumerate().filter(|(column, _)| !moves.contains_key(column))
-        {
-            // Only its position shows that a column without values was renamed.
-            let is_plausible =
-                |target| !trace.losses.is_empty() || (trace.namesake.is_none() && target == column);
-            let targets = trace
-                .copies
-                .iter()
-                .copied()
-                .filter(|target| is_free[*target] && is_plausible(*target));
-            candidates.extend(targets.map(|target| (column, target)));
+/// A chain begins with a name that is gone. If the new name is that of another old column, that
+/// column must have been renamed too. So values that were swapped or shifted make no chain.
+fn chain_of_renames(
+    first: usize,
+    traces: &[ColumnTrace],
+    known: &BTreeMap<usize, usize>,
+) -> Option<BTreeMap<usize, usize>> {
+    let (mut chain, mut next) = (BTreeMap::new(), Some(first));
+    while let Some(column) = next {
+        let is_free =
+            |copy: &usize| !known.values().chain(chain.values()).any(|taken| taken == copy);
+        let owner = |copy: usize| traces.iter().position(|trace| trace.namesake == Some(copy));
+        let candidates = traces[column].copies.iter().copied().filter(is_free);
+        let target = candidates.min_by_key(|copy| owner(*copy).is_some())?;
+        next = owner(target);
+        // A column that still has its own values was not renamed.
+        if next.is_some_and(|owner| traces[owner].losses.is_empty()) {
+            return None;
         }
-        let best = candidates.into_iter().min_by_key(|(column, target)| {
-            (traces[*column].losses.is_empty(), column.abs_diff(*target))
-        });
-        let Some((column, target)) = best else { return moves };
-        moves.insert(column, target);
-        is_free[target] = false;
-        if let Some(vacated) = traces[column].namesake {
-            is_free[vacated] = true;
-        }
+        chain.insert(column, target);
     }
+    Some(chain)
 }
 
 impl ColumnTrace {

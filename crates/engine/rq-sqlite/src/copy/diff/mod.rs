@@ -6,7 +6,6 @@
 mod broken_objects;
 mod damage;
 mod file;
-mod lost_objects;
 mod lost_values;
 mod merge;
 mod script;
@@ -20,7 +19,6 @@ use thiserror::Error;
 pub use self::{
     broken_objects::BrokenObject,
     damage::{Damage, LoweredCounter, Violation},
-    lost_objects::LostObject,
     lost_values::{LostValues, ValueChange},
 };
 use self::{
