@@ -13,3 +13,4 @@ pub(crate) mod replication;
 pub(crate) mod source;
 mod tables;
 pub mod undo;
+pub(crate) mod up_section;

@@ -25,6 +25,7 @@ use super::{
     source::RestoreSource,
     tables,
     undo::{UndoPlan, with_undo},
+    up_section::without_down_sections,
 };
 use crate::{
     Context,
@@ -113,6 +114,7 @@ pub async fn load(context: &Context, path: &Path) -> Result<(), Failure> {
         (BackupInput::open(context, &context.locate(path)).await?, context.client()?);
     match source.kind {
         Kind::Sql => {
+            let source = without_down_sections(context, source)?;
             client.prefer_ready_host().await;
             let danger = context.production.clone().map(Danger::Severe);
             run_script(context, &client, source, danger.as_ref()).await?;

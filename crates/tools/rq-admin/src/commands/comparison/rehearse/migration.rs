@@ -24,7 +24,7 @@ use crate::{
         temporary_node::{TemporaryNode, find_program},
     },
     cli::Rehearse,
-    commands::restore::replace::send_script,
+    commands::restore::{replace::send_script, up_section::without_down_sections},
     signals::{stopped, unless_stopped},
 };
 
@@ -126,6 +126,7 @@ impl Migration {
         match self {
             Self::Scripts(inputs) => {
                 for input in inputs {
+                    let input = without_down_sections(context, input)?;
                     unless_stopped(send_script(context, &node.client, input, None), INTERRUPTED)
                         .await?;
                 }
