@@ -156,6 +156,10 @@ impl Visitor for Listing {
         }
         if let Some(migrations) = &mut self.migrations {
             let is_wanted = migrations.add(write, self.list.writes.last().map(|last| last.id));
+            let is_in_range = self.list.writes.len() < self.request.limit;
+            if is_in_range && !is_wanted && migrations.may_hide_migration(write) {
+                self.coverage.writes_without_rows += 1;
+            }
             // The last listed write may be a part of a rebuild that began earlier.
             if self.list.more && migrations.has_context() {
                 return ControlFlow::Break(());

@@ -123,7 +123,7 @@ impl Filter {
             && self.until_ms.is_none_or(|until| oldest_ms <= until)
     }
 
-    fn matches_origin(&self, write: &Write) -> bool {
+    pub(crate) fn matches_origin(&self, write: &Write) -> bool {
         (self.ids.is_empty() || self.ids.binary_search(&write.id).is_ok())
             && self.overlaps(write.time_ms, write.time_ms)
             && self.user.as_deref().is_none_or(|user| write.user() == Some(user))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{LossSearch, survey::rebuilds};
-use crate::{Filter, NoteKind, StoredObject, Write, WriteId, document::WriteList};
+use crate::{Filter, Note, NoteKind, StoredObject, Write, WriteId, document::WriteList};
 
 /// How many writes before and after a listed one are kept, as possible parts of its rebuild.
 const CONTEXT_WRITES: usize = 12;
@@ -47,6 +47,11 @@ impl MigrationList {
         is_migration && self.wanted.matches_write(write)
     }
 
+    /// Whether a write may be a wanted migration although its record shows no change of the schema.
+    pub(crate) fn may_hide_migration(&self, write: &Write) -> bool {
+        write.notes.iter().any(Note::hides_all_rows) && self.wanted.matches_origin(write)
+    }
+
     /// Whether enough older writes have been seen.
     pub(crate) fn has_context(&self) -> bool {
         self.older_count >= CONTEXT_WRITES
@@ -58,11 +63,14 @@ impl MigrationList {
         let rebuilds = rebuilds(&writes);
         let mut groups = BTreeSet::new();
         for listed in &list.writes {
-            let rebuild = rebuilds.iter().find(|rebuild| rebuild.writes.contains(&listed.id));
-            groups.insert(
-                rebuild
-                    .map_or_else(|| BTreeSet::from([listed.id]), |rebuild| rebuild.writes.clone()),
-            );
+            // One write can take part in the rebuilds of several tables.
+            let mut group = BTreeSet::from([listed.id]);
+            while let Some(rebuild) = rebuilds.iter().find(|rebuild| {
+                !rebuild.writes.is_disjoint(&group) && !rebuild.writes.is_subset(&group)
+            }) {
+                group.extend(&rebuild.writes);
+            }
+            groups.insert(group);
         }
         let search = |group: &BTreeSet<WriteId>| {
             let position =

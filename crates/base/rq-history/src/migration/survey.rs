@@ -213,7 +213,8 @@ pub(crate) fn rebuilds(writes: &[&Write]) -> Vec<Rebuild> {
             let is_new_table = |changes: &crate::TableChanges| {
                 let moment = (write.id, changes.events_before as usize);
                 let version = tables.version_at(&changes.name, moment);
-                version.is_some_and(|version| tables.versions[version].instance == number)
+                changes.inserted > 0
+                    && version.is_some_and(|version| tables.versions[version].instance == number)
             };
             write.changed_tables().any(is_new_table) && write.copies_rows()
         };
@@ -237,6 +238,7 @@ pub(crate) fn rebuilds(writes: &[&Write]) -> Vec<Rebuild> {
             );
         } else if let Some(copy) = later.iter().take(2).find(|write| fills_table(write))
             && ids.len() > 1
+            && new.dropped.is_none_or(|dropped| copy.id < dropped.moment.0)
         {
             // The rows have waited in a third table.
             ids.insert(copy.id);
@@ -255,7 +257,7 @@ fn is_single_statement(write: &Write) -> bool {
 }
 
 /// The statements of a write, without those of its transaction and its session's settings.
-fn main_statements(write: &Write) -> impl Iterator<Item = &str> {
+pub(super) fn main_statements(write: &Write) -> impl Iterator<Item = &str> {
     let spans = write.statements.iter().flat_map(|sql| statements(sql));
     let texts = spans.filter(|span| !span.is_empty).map(|span| span.text);
     texts.filter(|sql| !begins_with(sql, &["begin", "commit", "pragma"]))
