@@ -103,6 +103,34 @@ fn strict_fails_on_every_finding_until_it_is_allowed() {
 }
 
 #[test]
+fn the_advised_names_accept_only_their_own_findings() {
+    let (_node, desk) = library();
+    desk.ok("rqsh -c 'ALTER TABLE author ALTER name SET NOT NULL'
+        echo 'ALTER TABLE author ALTER name DROP NOT NULL' >1.sql
+        echo 'UPDATE author SET name = NULL' >2.sql");
+    let output = desk.expect("rqctl rehearse --strict 1.sql", 8, "author.name:not-null");
+    let allowed = format!("rqctl rehearse --strict {} 1.sql", after(&output, "intended, add "));
+    desk.expect(&allowed, 0, "(allowed)");
+    desk.expect(&format!("{allowed} 2.sql"), 8, "add --allow-loss author.name:emptied");
+    desk.ok("rqctl rehearse --strict 1.sql 2.sql --allow-loss author.name");
+}
+
+#[test]
+fn only_the_up_section_of_a_file_is_run() {
+    let (node, desk) = library();
+    desk.ok("rqsh -c 'CREATE INDEX by_name ON author (name); ALTER TABLE author ADD unused'");
+    let script = "-- +goose Up\nALTER TABLE author RENAME unused TO spare; DROP INDEX by_name\n\
+        -- +goose Down\nCREATE INDEX by_name ON author (name);\n";
+    fs::write(desk.path("2.sql"), script).unwrap();
+    for command in ["rqctl rehearse --strict 2.sql", "rqctl rehearse --strict <2.sql"] {
+        let output = desk.expect(command, 8, "only its Up section");
+        assert!(output.ends_with("add --allow-loss by_name:index"), "{output}");
+    }
+    desk.expect("rqctl load 2.sql --quiet", 0, "only its Up section");
+    assert_eq!(node.value("SELECT count(*) FROM sqlite_schema WHERE name = 'by_name'"), 0);
+}
+
+#[test]
 fn the_report_says_whether_undo_could_revert_the_migration() {
     let (_node, mut desk) = library();
     let update = "echo 'UPDATE author SET name = 1' | rqctl rehearse";

@@ -3,9 +3,9 @@
 #[path = "../../../crates/engine/rq-sqlite/tests/apply/undo/oracle.rs"]
 mod oracle;
 
-use std::fs;
+use std::{fs, thread};
 
-use rq_tests::{Node, cluster::Cluster};
+use rq_tests::{Node, cluster::Cluster, wait_until};
 use serde_json::json;
 
 use self::oracle::{Subject, UndoResult};
@@ -130,6 +130,50 @@ fn a_refusal_prints_the_three_ways_back() {
     ] {
         installation.desk.expect(line, code, text);
     }
+}
+
+#[test]
+fn the_advice_for_a_required_column_fills_it_and_warns_of_revived_data() {
+    let mut installation = Installation::new();
+    installation.write("CREATE TABLE login (id INTEGER PRIMARY KEY, hash TEXT NOT NULL); INSERT INTO login VALUES (1, 'h')");
+    let id = installation
+        .write("CREATE TABLE secret AS SELECT * FROM login; ALTER TABLE login DROP hash");
+    installation.write("INSERT INTO login VALUES (2); DELETE FROM secret");
+    for (options, text) in [
+        ("hash=x", "use TABLE.COLUMN=VALUE"),
+        ("login.hash=x --fill login.hash=y", "twice"),
+        ("login.hash=x --table login", "cannot be used with"),
+    ] {
+        installation.desk.expect(&format!("rqctl undo {id} --fill {options}"), 2, text);
+    }
+    let refusal = installation.undo(&id);
+    assert!(refusal.text.contains("old values come back"), "{refusal:?}");
+    let undone = installation.undo(&refusal.advice[0]);
+    assert!(undone.text.contains("inserted later get '' in login.hash"), "{undone:?}");
+    assert_eq!(installation.texts("SELECT hash FROM login"), ["h", ""]);
+}
+
+#[test]
+fn an_undo_is_done_if_its_node_dies_at_the_prompt() {
+    let (mut cluster, desk) = (Cluster::builder(3).start(), Desk::new());
+    let victim = cluster.a_follower();
+    let survivor = (victim + 1) % 3;
+    write(cluster.node(victim), SCHEMA);
+    let id = write(cluster.node(victim), "ALTER TABLE users DROP phone");
+    let hosts = [victim, survivor].map(|node| cluster.node(node).http_addr().to_owned()).join(",");
+    let command = format!(
+        "timeout 120 sh -c 'until [ -e killed ]; do sleep 0.1; done; echo y' |
+         script -qefc 'rqctl --host {hosts} undo {id}' screen"
+    );
+    thread::scope(|scope| {
+        scope.spawn(|| desk.expect(&command, 0, "To undo"));
+        wait_until("the prompt is shown", || {
+            fs::read_to_string(desk.path("screen")).is_ok_and(|screen| screen.contains("[y/N]"))
+        });
+        cluster.kill(victim);
+        fs::write(desk.path("killed"), "").unwrap();
+    });
+    assert_eq!(cluster.node(survivor).value("SELECT count(phone) FROM users"), 2);
 }
 
 #[test]

@@ -189,6 +189,9 @@ pub struct UndoRequest {
     /// The name of a new table for the lost values of one table. Nothing is reverted then.
     #[serde(rename = "as", skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
+    /// For each dropped column, as `TABLE.COLUMN`, the value that rows get which were inserted later.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub fill: BTreeMap<String, String>,
 }
 
 /// The plan or the result of an undo.
@@ -245,6 +248,12 @@ pub struct UndoReport {
     /// A name for the copy, if the requested one is taken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_name: Option<String>,
+    /// The columns of `fill`, each with the SQL literal that later rows get.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub filled: BTreeMap<String, String>,
+    /// The columns that need `fill`, each with an example of a value.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unfilled: BTreeMap<String, String>,
 }
 
 /// A conflict that cannot be skipped, because a later write would be lost.
@@ -392,6 +401,12 @@ impl UndoRequest {
             return Err(
                 "set_aside is for rolling a schema back, and so cannot be used with tables",
             );
+        }
+        if !self.fill.is_empty() && !self.writes.tables.is_empty() {
+            return Err("fill is for rolling a schema back, and so cannot be used with tables");
+        }
+        if self.fill.values().any(|value| value.len() > 10_000 || value.contains('\0')) {
+            return Err("a value of fill must have at most 10,000 bytes, and no NUL character");
         }
         let Some(name) = &self.copy else { return Ok(()) };
         if self.writes.tables.len() != 1 || self.skip_conflicts || !self.keep_columns.is_empty() {

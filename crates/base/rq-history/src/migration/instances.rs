@@ -172,14 +172,14 @@ impl Instances {
         })
     }
 
-    fn root(&self, mut instance: usize) -> usize {
+    pub(super) fn root(&self, mut instance: usize) -> usize {
         while let Some(version) = self.instances[instance].predecessor {
             instance = self.versions[version].instance;
         }
         instance
     }
 
-    fn link(&mut self, predecessor: usize, instance: usize, takeover: usize) {
+    pub(super) fn link(&mut self, predecessor: usize, instance: usize, takeover: usize) {
         if let Some(former) = self.instances[instance].predecessor.replace(predecessor) {
             self.instances[self.versions[former].instance].successor = None;
         }

@@ -37,6 +37,16 @@ impl Migration {
     /// Follows writes in their order, each with whether it is effective (see [`Occasion`]).
     /// `other_tables` are added unless an event mentions them.
     pub(crate) fn new(writes: &[(&Write, bool)], other_tables: &[Table]) -> Self {
+        Self::for_tables(writes, other_tables, &[])
+    }
+
+    /// Like [`Self::new`], for an undo of the `wanted` tables. If one of those was copied to another
+    /// name and dropped, it counts as dropped and not as renamed.
+    pub(crate) fn for_tables(
+        writes: &[(&Write, bool)],
+        other_tables: &[Table],
+        wanted: &[String],
+    ) -> Self {
         let mut instances = Instances::default();
         let (mut phase, mut previous_kind) = (0, None);
         for &(write, is_effective) in writes {
@@ -49,6 +59,7 @@ impl Migration {
             }
         }
         instances.link_successors();
+        instances.link_copies(writes, wanted);
         for table in other_tables {
             instances.add_unchanged(table);
         }

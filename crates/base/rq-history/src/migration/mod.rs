@@ -6,11 +6,13 @@
 //! 1. `survey` collects the writes that change the schema, and finds those that belong together.
 //! 2. `definitions` computes the definitions before and after the migration.
 //! 3. `instances` follows each stored table through its renames, and finds the one that replaces
-//!    it. `lineage` joins them to [`MigratedTable`]s, in which each column has a *slot*.
+//!    it, as `copied_tables` does under a new name. `lineage` joins them to [`MigratedTable`]s, in
+//!    which each column has a *slot*.
 //! 4. `net` keeps two versions of each changed row: as the row is, and as it would be without the
 //!    migration. `matching` compares them, to find renamed columns and renumbered rows.
 //! 5. `losses` says which rows and values are gone, and `list` adds that to a list of writes.
 
+mod copied_tables;
 pub(crate) mod default_value;
 pub(crate) mod definitions;
 mod description;

@@ -59,6 +59,11 @@ impl Way {
                 }
             }
         }
+        for (column, value) in &request.fill {
+            if !known.fill.contains_key(column) {
+                options.extend(["--fill".to_owned(), format!("{column}={value}")]);
+            }
+        }
         if request.set_aside && !known.set_aside {
             options.push("--set-aside".to_owned());
         }
@@ -187,6 +192,10 @@ fn amend(request: &mut UndoRequest, report: &UndoReport) -> bool {
     }
     if report.free_name.is_some() {
         request.copy.clone_from(&report.free_name);
+        return true;
+    }
+    if !report.unfilled.is_empty() {
+        request.fill.extend(report.unfilled.clone());
         return true;
     }
     let conflicts = &report.schema_conflicts;

@@ -64,7 +64,11 @@ impl Selection {
         let is_described = !own().any(Write::lacks_definitions);
         if self.request.copy.is_some() {
             let own: Vec<_> = own().filter(|_| is_described).map(|write| (write, true)).collect();
-            self.migration = Migration::new(&own, self.overview.copied_table.as_slice());
+            self.migration = Migration::for_tables(
+                &own,
+                self.overview.copied_table.as_slice(),
+                &self.request.writes.tables,
+            );
             self.adopt_migration(Goal::Copy, named, is_migration);
             return Ok(());
         }
@@ -88,7 +92,7 @@ impl Selection {
             });
             let followed: Vec<_> =
                 followed.into_iter().map(|write| (write, !cancelled.contains(&write.id))).collect();
-            self.migration = Migration::new(&followed, &[]);
+            self.migration = Migration::for_tables(&followed, &[], &self.request.writes.tables);
             if is_whole {
                 self.adopt_migration(Goal::Rollback, named, true);
                 return self.check_dependents(&others);

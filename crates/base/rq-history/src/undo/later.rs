@@ -17,7 +17,7 @@ use super::{
 use crate::{
     WriteId,
     document::{SchemaConflict, literal, to_json},
-    migration::{MigratedTable, Placement, Storage, definitions::table_definition},
+    migration::{MigratedTable, Placement, Storage},
     row::{Change, Operation, Side},
 };
 
@@ -34,6 +34,8 @@ pub(super) struct Culprits(BTreeSet<WriteId>);
 #[derive(Debug, Default)]
 struct TableWrites {
     all: Culprits,
+    /// The writes that have updated or deleted something in a created table or an added column.
+    overwriting: Culprits,
     to_new_table: Culprits,
     to_temporary_table: Culprits,
     /// For each added slot, the writes that have set a value.
@@ -71,6 +73,10 @@ impl Culprits {
         }
     }
 
+    pub(super) fn first(&self) -> Option<WriteId> {
+        self.0.first().copied()
+    }
+
     fn include(&mut self, others: Option<&Self>) {
         for write in others.iter().flat_map(|others| &others.0) {
             self.add(*write);
@@ -104,6 +110,9 @@ impl LaterChanges {
     ) {
         let writes = self.migrated.entry(placement.table).or_default();
         writes.all.add(write);
+        if table.before.is_none() && change.operation != Operation::Insert {
+            writes.overwriting.add(write);
+        }
         if !placement.sides.is_old {
             writes.to_new_table.add(write);
         }
@@ -125,6 +134,9 @@ impl LaterChanges {
                 _ => continue,
             };
             culprits.entry(number).or_default().add(write);
+            if change.operation != Operation::Insert {
+                writes.overwriting.add(write);
+            }
         }
     }
 
@@ -140,6 +152,7 @@ impl LaterChanges {
         let filled = change
             .cells
             .iter()
+            .filter(|cell| cell.after != ValueRef::Null)
             .filter(|cell| change.operation == Operation::Insert || cell.differs());
         self.filled_columns.extend(filled.map(|cell| (change.table, cell.column)));
         if !self.tracks_keys {
@@ -229,8 +242,39 @@ impl Planner {
         }
         if can_set_aside && self.selection.request.set_aside && !culprits.0.is_empty() {
             self.later.set_aside.insert(number, slots);
+            self.warn_of_revived_data(number, &writes.overwriting);
         } else {
             self.add_later_conflict(&culprits, &predicate, can_set_aside);
+        }
+    }
+
+    /// The migration may have moved data into what is set aside. The rollback then restores that
+    /// data in its old place, without the later updates and deletions.
+    fn warn_of_revived_data(&mut self, number: usize, culprits: &Culprits) {
+        if culprits.0.is_empty() {
+            return;
+        }
+        let restored = self.restored.iter().filter(|(_, values)| !values.columns.is_empty());
+        let mut tables: BTreeSet<_> = restored.map(|(table, _)| *table).collect();
+        for change in (0..self.changes.count()).map(|number| self.changes.get(number, &self.schema))
+        {
+            let has_old_value =
+                change.cells.iter().any(|cell| cell.differs() && cell.before != ValueRef::Null);
+            if change.operation == Operation::Delete || has_old_value {
+                tables.insert(change.table);
+            }
+        }
+        let names = tables.into_iter().map(|table| self.schema.tables[table].name.as_str());
+        let names: Vec<_> = names.filter(|name| !is_migration_journal(name)).collect();
+        if !names.is_empty() {
+            self.selection.report.warnings.push(format!(
+                "{} later deleted or changed data of {} that is set aside. If the migration had moved \
+                 that data from {}, the deleted rows and old values come back there; repeat those \
+                 changes after the undo",
+                culprits.subject(),
+                self.selection.migration.tables[number].name(),
+                names.join(" or ")
+            ));
         }
     }
 
@@ -271,30 +315,12 @@ impl Planner {
             } else {
                 format!(" after {}", culprits.subject())
             };
-            let remedy = match self.required_dropped_column(&name) {
-                Some(column) => format!(
-                    "Add the column {column} again, fill it in the later rows, and undo that ALTER TABLE together with the migration"
-                ),
-                None => "Correct that row, and undo again".to_owned(),
-            };
+            let remedy = self.remedy_for_misfit(&name, &reason);
             let reason = format!(
                 "{row} of {name} does not fit the old definition{cause}: {reason}. {remedy}"
             );
             self.add_schema_conflict(&culprits, reason, false);
         }
-    }
-
-    /// A column that comes back, and for which later rows have no value.
-    fn required_dropped_column(&self, name: &str) -> Option<String> {
-        let table = self.selection.rolled_back(name)?;
-        let definition = table_definition(&self.selection.migration.definitions.before, name)?;
-        let mut dropped = table
-            .dropped_slots()
-            .into_iter()
-            .filter_map(|slot| definition.column(&table.slots[slot].name));
-        dropped
-            .find(|column| column.is_not_null && column.default.is_none())
-            .map(|column| column.name.clone())
     }
 
     /// An unmatched table is replaced as a whole, so a skipped row would be lost.

@@ -27,12 +27,13 @@
 //! Rolling the schema back (`rollback`) has two more conflicts, which cannot be skipped (`later`):
 //!
 //! 7. a later change touched a table that the migration created, or a column that it added;
-//! 8. a later row does not fit the old definition.
+//! 8. a later row does not fit the old definition. `fill` supplies the values that it lacks.
 
 pub mod advice;
 mod conflicts;
 mod copy;
 mod entry;
+mod fill;
 mod full_text;
 mod goal;
 mod index_review;

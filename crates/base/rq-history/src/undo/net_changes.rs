@@ -142,7 +142,8 @@ impl Planner {
                         || (link.parent == position && link.parent_columns.contains(&column))
                 }),
                 is_kept: self.kept_columns.contains(&(position, column)),
-                has_default: declared.is_none_or(|declared| declared.default.is_some()),
+                has_default: self.fills.contains_key(&(position, column))
+                    || declared.is_none_or(|declared| declared.default.is_some()),
             });
         }
         columns.sort_by_key(|column| column.position);

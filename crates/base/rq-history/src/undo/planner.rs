@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use rq_sql::Value;
 
 use super::{
     conflicts::{Conflicts, LaterWrite},
@@ -67,6 +68,8 @@ pub struct Planner {
     pub(super) later: LaterChanges,
     /// The values of dropped columns, by the position of the table in the schema.
     pub(super) restored: BTreeMap<usize, RestoredValues>,
+    /// The values for later rows in dropped columns, by the positions of the table and the column.
+    pub(super) fills: BTreeMap<(usize, usize), Value>,
 }
 
 /// The changes to revert, oldest first, with the tables and columns of the current schema.

@@ -204,6 +204,7 @@ impl Planner {
                 (Some(old), Some(new)) if table.needs_net_rows() => {
                     let source = free_name(&format!("{}_before_undo", new.name), names);
                     steps.push(rename(&new.name, &source));
+                    steps.extend(self.fill_steps(table, &source));
                     second_round
                         .extend([self.rebuild(table, old, &source, objects), drop_table(&source)]);
                 }
@@ -250,7 +251,11 @@ impl Planner {
         let position = self.target_position(migrated);
         let table =
             position.map_or_else(Table::default, |position| self.schema.tables[position].clone());
-        let (_, sources) = self.selection.current_layout(&table).unwrap_or((&table, Vec::new()));
+        let (current, mut sources) =
+            self.selection.current_layout(&table).unwrap_or((&table, Vec::new()));
+        for (appended, (column, _)) in (current.columns.len()..).zip(self.fills_of(position)) {
+            sources[column] = Some(appended);
+        }
         let number = |source: Option<usize>| u32::try_from(source? + 1).ok();
         let source = CopySource {
             table: source.to_owned(),

@@ -153,7 +153,11 @@ impl Planner {
         if self.has_later_schema_change {
             self.keep_tables(&self.selection.drops.clone(), "the schema was changed later");
         }
+        if let Err(message) = self.resolve_fills() {
+            return Ok(UndoReport::rejected(UndoOutcome::Refused, message).into());
+        }
         self.choose_net_changes();
+        self.check_filled_references();
         self.review_later_changes();
         if self.selection.goal == Goal::Rollback {
             self.plan_rollback(&mut outline);

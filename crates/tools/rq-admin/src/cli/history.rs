@@ -105,6 +105,9 @@ pub struct Undo {
     /// When rolling a migration back, keep the tables and columns that it added in new tables, if later writes changed them
     #[arg(long, conflicts_with = "tables")]
     pub set_aside: bool,
+    /// When rolling a migration back, give the rows that were inserted later this value in a dropped column: a SQL literal, or plain text; may be repeated
+    #[arg(long, value_name = "TABLE.COLUMN=VALUE", value_parser = column_value, conflicts_with = "tables", allow_hyphen_values = true)]
+    pub fill: Vec<(String, String)>,
     /// Put the lost rows and values of one --table into a new table with this name, and change nothing else
     #[arg(long = "as", value_name = "COPY", requires = "tables", conflicts_with_all = ["keep_columns", "skip_conflicts"])]
     pub copy: Option<String>,
@@ -124,6 +127,13 @@ impl WriteFilters {
             like,
             before,
         }
+    }
+}
+
+fn column_value(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once('=') {
+        Some((column, value)) if column.contains('.') => Ok((column.to_owned(), value.to_owned())),
+        _ => Err("use TABLE.COLUMN=VALUE, such as users.plan=free"),
     }
 }
 

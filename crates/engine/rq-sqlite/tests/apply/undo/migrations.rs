@@ -1,5 +1,7 @@
 //! What the undo of a migration gives back, and what it refuses.
 
+use rq_history::{Note, NoteKind};
+
 use super::{oracle::Subject as _, recorded::RecordedEngine};
 
 const SCHEMA: &str = r#"
@@ -164,8 +166,8 @@ fn later_rows_must_fit_the_old_definition() {
     let mut engine = check(
         &new_users("phone, zip", "id, phone, zip"),
         "INSERT INTO users (id) VALUES (3)",
-        "Add the column name again",
-        &[COPY],
+        "--fill users.name=VALUE",
+        &["M --fill users.name=", COPY],
     );
     let added = engine.write("ALTER TABLE users ADD name");
     engine.write("UPDATE users SET name = 'eve' WHERE id = 3");
@@ -213,6 +215,10 @@ fn the_rules_for_rows_apply_to_net_changes() {
         "converted the values of users.zip",
         &[],
     );
+    let mut engine = self::engine();
+    let id = engine.write(&converted);
+    engine.write("INSERT INTO users (name) VALUES ('eve')");
+    assert!(!engine.undo(&id).text.contains("converted"));
     let renamed = new_users("name, mobile, zip", "*");
     let mut engine = check(
         &renamed,
@@ -280,8 +286,17 @@ fn the_statements_of_a_rebuild_are_undone_only_together() {
         engine.undo(&format!("{} --dry-run", ids[4])).text.contains(&format!("\"{}\"]", ids[5]))
     );
     let listed = engine.list_migrations(2).writes;
-    let lost =
-        ["2 values of users.phone", "2 values of users.zip", "2 rows of posts", "trigger greet"];
+    let lost = [
+        "2 values of users.phone",
+        "2 values of users.zip",
+        "2 rows of posts",
+        r#"CHECK ("users".name <> "nobody") of users"#,
+        "the old name TEXT of users",
+        "name NOT NULL of users",
+        "the old zip INT of users",
+        "AUTOINCREMENT of users",
+        "trigger greet",
+    ];
     assert_eq!((listed[0].lost.as_deref(), listed[1].migration.len()), (Some(&[][..]), 4));
     assert_eq!(listed[1].lost.as_deref().unwrap(), lost);
     engine.undo(&ids.join(" "));
@@ -404,4 +419,134 @@ fn no_advice_leaves_the_journal_wrong() {
     let [first, second] = [("ALTER TABLE users DROP zip", 2), ("CREATE TABLE t (x)", 3)]
         .map(|(sql, version)| format!("{sql}; UPDATE alembic_version SET version_num = {version}"));
     check(&first, &second, "write L later changed the journal", &["M L", COPY]);
+}
+
+#[test]
+fn fill_gives_a_value_only_to_later_rows() {
+    for (columns, options) in [
+        ("id INTEGER PRIMARY KEY", "STRICT"),
+        ("id INT PRIMARY KEY", "WITHOUT ROWID"),
+        ("id, twice AS (id * 2)", ""),
+    ] {
+        let mut engine = engine();
+        engine.write(&format!(
+            "CREATE TABLE t ({columns}, hash TEXT NOT NULL, level REAL NOT NULL, note ANY) {options};
+             CREATE VIEW ids AS SELECT id FROM t"
+        ));
+        let inserted = engine.write("INSERT INTO t VALUES (1, 'h', 1, NULL)");
+        let id = engine
+            .write("ALTER TABLE t DROP hash; ALTER TABLE t DROP level; ALTER TABLE t DROP note");
+        engine.write("INSERT INTO t VALUES (2)");
+        let migrated = engine.contents();
+        assert_eq!(engine.undo(&id).advice[0], format!("{id} --fill t.hash= --fill t.level=0"));
+        let fill = format!("{id} --fill T.Hash=007 --fill t.level=-2 --fill t.note='it''s'");
+        let rows = "SELECT concat_ws(' ', hash, level, note) FROM t";
+        let undone = engine.undo(&fill);
+        assert!(undone.id.is_some(), "{undone:?}");
+        assert_eq!(engine.texts(rows), ["h 1.0", "007 -2.0 it's"]);
+        let redone = engine.undo(&undone.id.unwrap());
+        assert_eq!(engine.contents(), migrated, "{redone:?}");
+        let again = engine.undo(&fill);
+        assert_eq!(engine.texts(rows), ["h 1.0", "007 -2.0 it's"], "{again:?}");
+        let earlier = engine.undo(&inserted);
+        assert_eq!(engine.texts(rows), ["007 -2.0 it's"], "{earlier:?}");
+    }
+}
+
+#[test]
+fn a_wrong_fill_changes_nothing() {
+    let mut engine = engine();
+    engine.write("CREATE TABLE t (id INTEGER PRIMARY KEY, owner INT NOT NULL CHECK (owner > 0) REFERENCES users); INSERT INTO t VALUES (1, 1)");
+    let id = engine.write("ALTER TABLE t DROP owner");
+    let later = engine.write("INSERT INTO t VALUES (2)");
+    let migrated = engine.contents();
+    for (fill, words) in [
+        ("t.id=1", "the dropped columns are: t.owner"),
+        ("t.owner=random()", "must be a constant"),
+        ("t.owner='1';DROP", "must be a constant"),
+        ("t.owner=NULL", "NOT NULL"),
+        ("t.owner=0", "CHECK"),
+        ("t.owner=7", "missing row of users"),
+        ("t.owner=1 --fill t.OWNER=2", "filled twice"),
+    ] {
+        let result = engine.undo(&format!("{id} --fill {fill}"));
+        assert!(result.text.contains(words), "{fill}: {result:?}");
+        assert_eq!(engine.contents(), migrated);
+    }
+    assert!(engine.undo(&format!("{later} --fill t.owner=2")).text.contains("are: none"));
+    let result = engine.undo(&format!("{id} --fill t.owner=2"));
+    assert_eq!(engine.texts("SELECT id || owner FROM t"), ["11", "22"], "{result:?}");
+}
+
+#[test]
+fn a_table_that_was_renamed_by_copying_keeps_its_later_writes() {
+    let script = "CREATE TABLE notes (id INTEGER PRIMARY KEY, author, title, size); INSERT INTO notes SELECT * FROM posts; DROP TABLE posts";
+    let rows = "SELECT id || ifnull(title, '') FROM posts";
+    for statements in [vec![script], script.split("; ").collect()] {
+        let mut engine = engine();
+        let ids: Vec<_> = statements.iter().map(|sql| engine.write(sql)).collect();
+        let ids = ids.join(" ");
+        engine.write("DELETE FROM notes WHERE id = 2; UPDATE notes SET title = 'later'; INSERT INTO notes (id) VALUES (3)");
+        let migrated = engine.contents();
+        for (options, expected) in [
+            ("", ["1later", "3"]),
+            ("--set-aside", ["1later", "3"]),
+            ("--table posts", ["1first", "2"]),
+        ] {
+            let undone = engine.undo(&format!("{ids} {options}"));
+            assert!(undone.id.is_some(), "{options}: {undone:?}");
+            assert_eq!(engine.texts(rows), expected, "{undone:?}");
+            let redone = engine.undo(&undone.id.unwrap());
+            assert_eq!(engine.contents(), migrated, "{redone:?}");
+        }
+    }
+}
+
+#[test]
+fn setting_aside_warns_if_deleted_data_may_come_back() {
+    let table = "CREATE TABLE phones AS SELECT id, phone FROM users";
+    let moved = format!("{table}; ALTER TABLE users DROP phone");
+    for (migration, later, warns) in [
+        (&*moved, "DELETE FROM phones", true),
+        (&moved, "INSERT INTO phones VALUES (3, 3)", false),
+        (table, "DELETE FROM phones", false),
+        ("CREATE TABLE t AS SELECT * FROM log; DROP TABLE log", "UPDATE t SET line = ''", true),
+        (
+            "ALTER TABLE users ADD x; UPDATE users SET x = phone, phone = NULL",
+            "UPDATE users SET x = NULL",
+            true,
+        ),
+    ] {
+        let mut engine = engine();
+        let id = engine.write(migration);
+        engine.write(later);
+        let result = engine.undo(&format!("{id} --set-aside"));
+        assert!(result.id.is_some(), "{result:?}");
+        assert_eq!(result.text.contains("old values come back"), warns, "{migration}: {result:?}");
+    }
+}
+
+#[test]
+fn a_table_that_was_created_again_joins_no_migrations() {
+    let mut engine = engine();
+    for sql in ["DROP TABLE log", "CREATE TABLE log (line)", "INSERT INTO log VALUES (1)"] {
+        engine.write(sql);
+    }
+    let id =
+        engine.write(&format!("ALTER TABLE users DROP phone; {}", rebuild("log", "line", "*")));
+    let listed = engine.list_migrations(1).writes.remove(0);
+    assert_eq!(listed.migration, []);
+    assert_eq!(listed.lost.unwrap(), ["2 values of users.phone"]);
+    assert!(engine.undo(&id).id.is_some());
+}
+
+#[test]
+fn the_list_of_migrations_mentions_the_commits_of_mounts_in_its_range() {
+    let mut engine = engine();
+    engine.write("DELETE FROM log");
+    let note = Note { kind: NoteKind::Mount.into(), ..Note::default() };
+    engine.writes.last_mut().unwrap().notes.push(note);
+    assert!(engine.list_migrations(1).warnings[0].contains("commits on a mount"));
+    engine.write("DROP TABLE log");
+    assert!(engine.list_migrations(1).warnings.is_empty());
 }

@@ -238,6 +238,11 @@ fn parse(arguments: &str) -> UndoRequest {
             "--keep-column" => request.keep_columns.extend(words.next()),
             "--as" => request.copy = words.next(),
             "--min-rows" => request.writes.min_rows = words.next().unwrap().parse().unwrap(),
+            "--fill" => {
+                let assignment = words.next().unwrap();
+                let (column, value) = assignment.split_once('=').unwrap();
+                request.fill.insert(column.to_owned(), value.to_owned());
+            }
             "--set-aside" => request.set_aside = true,
             "--skip-conflicts" => request.skip_conflicts = true,
             "--dry-run" => request.dry_run = true,

@@ -7,6 +7,7 @@ use rq_history::{
     document::{Criteria, Refusal, UndoReport, UndoRequest},
     undo::advice::{Purpose, Way},
 };
+use rq_sql::schema::is_migration_journal;
 
 use super::text;
 use crate::{Context, command_line, commands::archive::store};
@@ -33,7 +34,14 @@ pub(super) async fn explain(
     }];
     // Advice that names further writes is among the ways, if it works.
     lines.extend(report.advice.clone().filter(|_| report.required_writes.is_empty()));
-    lines.extend(ways.iter().map(|way| describe_way(context, request, way)));
+    for way in ways {
+        lines.push(describe_way(context, request, way));
+        if way.purpose == Purpose::Complete {
+            let warnings =
+                way.report.warnings.iter().filter(|warning| !report.warnings.contains(warning));
+            lines.extend(warnings.map(|warning| format!("  But {warning}")));
+        }
+    }
     if ways.iter().all(|way| way.purpose == Purpose::Copy) {
         let later = report.conflicts.iter().filter_map(|conflict| conflict.write).max();
         if let Some(later) = later.filter(|_| report.advice.is_none()) {
@@ -61,10 +69,17 @@ fn describe_way(context: &Context, request: &UndoRequest, way: &Way) -> String {
             let names: Vec<_> = way.report.set_aside.keys().map(String::as_str).collect();
             format!("roll back, and keep the later values in {}", names.join(" and "))
         }
+        Purpose::Complete if new.fill != request.fill => "roll back".to_owned(),
+        Purpose::Complete if restores_no_row(&way.report) => {
+            "roll back only the schema, without restoring any old value".to_owned()
+        }
         Purpose::Complete => "revert the other rows".to_owned(),
         Purpose::Tables => format!("keep the schema, and revert only the rows of {tables}"),
         Purpose::Copy => format!("put what {tables} has lost into a new table"),
     };
+    if new.fill.keys().any(|column| !request.fill.contains_key(column)) {
+        goal += ", filling the later rows with a placeholder that you can replace";
+    }
     let skipped = way.report.tables.values().map(|table| table.conflicts).sum();
     if skipped > 0 && way.options(request).len() + usize::from(!has_same_writes) > 1 {
         goal += &format!(", skipping {} in conflict", text::quantity(skipped, "row"));
@@ -84,6 +99,11 @@ fn describe_way(context: &Context, request: &UndoRequest, way: &Way) -> String {
         context.command(&words.iter().map(String::as_str).collect::<Vec<_>>())
     };
     format!("To {goal}, run: {command}")
+}
+
+fn restores_no_row(report: &UndoReport) -> bool {
+    !report.schema.is_empty()
+        && report.tables.iter().all(|(name, table)| table.rows == 0 || is_migration_journal(name))
 }
 
 /// The arguments that choose these writes, except for the tables.

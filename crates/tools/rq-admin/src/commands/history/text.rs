@@ -201,6 +201,9 @@ pub(super) fn plan(report: &UndoReport, is_copy: bool) -> String {
     for (name, content) in &report.set_aside {
         lines.push(format!("The new table {name} keeps {content}"));
     }
+    for (column, value) in &report.filled {
+        lines.push(format!("Rows that were inserted later get {} in {column}", shortened(value)));
+    }
     if is_copy {
         for (name, table) in &report.tables {
             lines.push(format!(

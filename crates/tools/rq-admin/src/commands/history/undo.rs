@@ -1,13 +1,14 @@
 //! `undo`: shows the plan, asks, and has the leader revert the writes.
 
 use std::{
+    collections::BTreeMap,
     env,
     io::{self, Write as _},
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use rq_api::paths;
+use rq_api::{params::Params, paths};
 use rq_client::{Client, Effect, Request, Response};
 use rq_history::{
     WriteId,
@@ -26,6 +27,12 @@ use crate::{Context, cli::Undo};
 
 /// How long the leader may work on a request without sending anything.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+/// How long a node may take to say whether it is ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How a node before 0.8.0 rejects `fill` from a client, and from another member.
+const UNKNOWN_FILL: [&str; 2] = ["unknown field `fill`", "malformed request for the history"];
 
 const SKIPPING_WARNING: &str = "skipping rows can revert only one side of a transfer, or of any other change that belongs together";
 
@@ -100,6 +107,9 @@ pub async fn undo(context: &Context, args: &Undo) -> Result<UndoOutcome, UndoFai
             return Ok(UndoOutcome::Planned);
         }
         context.consent.ask(&format!("This {}", summary(args, report)), &danger)?;
+        // The node may have failed during the prompt. A write on its dead connection would have an
+        // unknown outcome, whereas a read moves on to a new connection or another host.
+        drop(client.ready(&Params { timeout: READY_TIMEOUT.into(), ..Params::default() }).await);
         // Writes that have come since the plan are not what the user agreed to.
         request.writes.before = report.newest.map(|id| WriteId { position: id.position + 1, ..id });
         request.confirm = report.outcome == UndoOutcome::Unconfirmed;
@@ -122,8 +132,18 @@ fn first_request(context: &Context, args: &Undo) -> Result<UndoRequest, Failure>
             "--as needs the name of a new table, and exactly one --table",
         ));
     }
+    let mut fill = BTreeMap::new();
+    for (column, value) in &args.fill {
+        if fill.insert(column.clone(), value.clone()).is_some() {
+            return Err(Failure::new(
+                Exit::Usage,
+                format!("--fill names {column} twice; give it one value"),
+            ));
+        }
+    }
     Ok(UndoRequest {
         writes,
+        fill,
         set_aside: args.set_aside,
         copy: args.copy.clone(),
         keep_columns: args.keep_columns.clone(),
@@ -138,6 +158,7 @@ async fn send(
     client: &Client,
     request: &UndoRequest,
 ) -> Result<Received, Failure> {
+    let has_fill = !request.fill.is_empty();
     let request = Request {
         content_type: Some("application/json".to_owned()),
         effect: if request.dry_run { Effect::Read } else { Effect::Write },
@@ -146,6 +167,12 @@ async fn send(
     };
     exchange(client, request).await.map_err(|error| {
         let mut failure = text::request_failure(error, "load");
+        if has_fill && UNKNOWN_FILL.iter().any(|phrase| failure.message.contains(phrase)) {
+            return Failure::new(
+                Exit::Incompatible,
+                "--fill needs rq 0.8.0 or later on this node and on the leader",
+            );
+        }
         if failure.exit == Exit::OutcomeUnknown {
             let list = context.command(&["history"]);
             failure.message += &format!(
