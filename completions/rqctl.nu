@@ -2813,6 +2813,7 @@ module completions {
     --skip-conflicts          # Revert the other rows if some are in conflict with later writes, and save the skipped rows to a file
     --skipped-dir: directory  # Directory for the file of skipped rows [default: the current directory if it is writable, or the temporary one]
     --set-aside               # When rolling a migration back, keep the tables and columns that it added in new tables, if later writes changed them
+    --fill: string            # When rolling a migration back, give the rows that were inserted later this value in a dropped column: a SQL literal, or plain text; may be repeated
     --as: string              # Put the lost rows and values of one --table into a new table with this name, and change nothing else
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
@@ -2916,7 +2917,7 @@ module completions {
     --at: string              # Copy the state at this time, from --from or else from the cluster's archive
     --strict                  # Fail on any loss or breakage, and not only on lost rows
     --rows                    # Show each row that differs
-    --allow-loss: string      # Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint; may be repeated
+    --allow-loss: string      # Accept the findings on this table, TABLE.COLUMN, index, trigger, view or constraint, or one kind of them, like users.fax:not-null; may be repeated
     --fk                      # Enforce foreign keys, as rqd -fk does [default: as in the cluster]
     --extensions-path: path   # SQLite extensions for the copy, as for rqd -extensions-path
     --rqd: path               # Path of rqd [default: next to this program, or in PATH]

@@ -154,6 +154,16 @@ fn the_advice_for_a_required_column_fills_it_and_warns_of_revived_data() {
 }
 
 #[test]
+fn advice_to_skip_all_rows_says_that_it_restores_nothing() {
+    let mut installation = Installation::new();
+    installation.write(SCHEMA);
+    let id = installation.write("ALTER TABLE users DROP phone; ALTER TABLE users ADD phone");
+    installation.write("UPDATE users SET phone = ''");
+    let refusal = installation.undo(&id);
+    assert!(refusal.text.contains("without restoring any old value"), "{refusal:?}");
+}
+
+#[test]
 fn an_undo_is_done_if_its_node_dies_at_the_prompt() {
     let (mut cluster, desk) = (Cluster::builder(3).start(), Desk::new());
     let victim = cluster.a_follower();

@@ -199,6 +199,7 @@ fn lost_and_broken_objects_are_found() {
         ("DROP INDEX i; CREATE UNIQUE INDEX j ON t (LOWER([a]))", ""),
         ("ALTER TABLE t RENAME a TO c; ALTER TABLE log RENAME TO events", ""),
         ("DROP VIEW v; CREATE VIEW v AS SELECT a FROM log WHERE a", "v"),
+        ("ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME TO u", ""),
         ("DROP VIEW v; CREATE TABLE v (a)", "v"),
         ("DROP VIEW v; CREATE VIEW v AS select [a] from LOG", ""),
         (

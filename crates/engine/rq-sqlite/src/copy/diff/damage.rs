@@ -167,18 +167,22 @@ impl Comparison {
 
     /// Adds the renames of tables that have no rows to be recognized by.
     fn follow_empty_tables(&self, damage: &mut Damage) {
-        for old in self.before.tables.values() {
+        for old in self.before.tables.values().filter(|old| old.obstacle.is_none()) {
             if self.after.table(&old.name).is_some()
                 || damage.renamed.contains_key(&old.name)
                 || damage.lost_rows.contains_key(&old.name)
             {
                 continue;
             }
-            // An index without rows of its own may have been created again, and be empty.
             let candidates = self.after.tables.values().filter(|new| {
-                old.obstacle.is_none()
-                    && self.before.table(damage.old_name(&new.name)).is_none()
-                    && new.has_columns(&old.columns)
+                // Some columns may have been renamed too.
+                let shared =
+                    old.columns.iter().filter(|name| position(&new.columns, name).is_some());
+                let is_similar = 2 * shared.count() >= old.columns.len()
+                    && new.columns.len() == old.columns.len();
+                self.before.table(damage.old_name(&new.name)).is_none()
+                    && (new.has_columns(&old.columns)
+                        || (is_similar && self.is_altered_in_place(old, new)))
             });
             if let Some(new) = candidates.max_by_key(|new| self.is_altered_in_place(old, new)) {
                 damage.renamed.insert(old.name.clone(), new.name.clone());

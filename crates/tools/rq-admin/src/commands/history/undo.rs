@@ -166,13 +166,13 @@ async fn send(
         ..Request::post(paths::UNDO, serde_json::to_vec(request).unwrap_or_default().into())
     };
     exchange(client, request).await.map_err(|error| {
-        let mut failure = text::request_failure(error, "load");
-        if has_fill && UNKNOWN_FILL.iter().any(|phrase| failure.message.contains(phrase)) {
+        if has_fill && UNKNOWN_FILL.iter().any(|phrase| error.to_string().contains(phrase)) {
             return Failure::new(
                 Exit::Incompatible,
                 "--fill needs rq 0.8.0 or later on this node and on the leader",
             );
         }
+        let mut failure = text::request_failure(error, "load");
         if failure.exit == Exit::OutcomeUnknown {
             let list = context.command(&["history"]);
             failure.message += &format!(
