@@ -189,7 +189,8 @@ pub struct UndoRequest {
     /// The name of a new table for the lost values of one table. Nothing is reverted then.
     #[serde(rename = "as", skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
-    /// For each dropped column, as `TABLE.COLUMN`, the value that rows get which were inserted later.
+    /// For each dropped column, as `TABLE.COLUMN`, the value that rows get which were inserted
+    /// later.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub fill: BTreeMap<String, String>,
 }

@@ -17,8 +17,8 @@ pub(super) struct Schemas<'a> {
     pub(super) kept: &'a [KeptTable],
 }
 
-/// Lists the parts of `before` for which `after` has no equivalent. A table that is not among `kept`
-/// counts as dropped. The journals of migration tools are ignored.
+/// Lists the parts of `before` for which `after` has no equivalent. A table that is not among
+/// `kept` counts as dropped. The journals of migration tools are ignored.
 pub fn lost_objects(
     before: &[SchemaObject],
     after: &[SchemaObject],

@@ -49,7 +49,8 @@ impl Instances {
         }
     }
 
-    /// Whether a new table has the key and the columns of an old one, and was filled with all its rows.
+    /// Whether a new table has the key and the columns of an old one, and was filled with all its
+    /// rows.
     fn is_whole_copy(&self, old: &Version, new: &Version, writes: &[(&Write, bool)]) -> bool {
         let key = |version: &Version| -> Vec<_> {
             let layout = &version.layout;

@@ -40,8 +40,8 @@ impl Migration {
         Self::for_tables(writes, other_tables, &[])
     }
 
-    /// Like [`Self::new`], for an undo of the `wanted` tables. If one of those was copied to another
-    /// name and dropped, it counts as dropped and not as renamed.
+    /// Like [`Self::new`], for an undo of the `wanted` tables. If one of those was copied to
+    /// another name and dropped, it counts as dropped and not as renamed.
     pub(crate) fn for_tables(
         writes: &[(&Write, bool)],
         other_tables: &[Table],

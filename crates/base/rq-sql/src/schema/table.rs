@@ -215,7 +215,8 @@ impl TableDefinition {
             Some(list) if list.tokens.iter().any(|token| token.is_word("COLLATE")) => {
                 single_line(list.text())
             }
-            // The direction of a single column has no effect, because an index can be read backward.
+            // The direction of a single column has no effect, because an index can be read
+            // backward.
             Some(list) if columns.len() > 1 => display_with_directions(&columns, list),
             _ => display_names(&columns),
         };

@@ -190,7 +190,8 @@ impl Comparison {
         }
     }
 
-    /// Finds the result of selecting a missing column in double quotes, which SQLite reads as a string.
+    /// Finds the result of selecting a missing column in double quotes, which SQLite reads as a
+    /// string.
     fn add_columns_filled_with_name(&self, damage: &mut Damage) -> Result<(), DiffError> {
         for new in self.after.tables.values().filter(|new| new.obstacle.is_none()) {
             let old =

@@ -25,7 +25,8 @@ enum Section {
     Down,
 }
 
-/// Reads a script, with empty lines in place of its Down sections, so that errors name the right line.
+/// Reads a script, with empty lines in place of its Down sections, so that errors name the right
+/// line.
 struct UpSections<R> {
     source: R,
     splitter: Splitter,
@@ -35,7 +36,8 @@ struct UpSections<R> {
     output: VecDeque<u8>,
 }
 
-/// Restricts a script to its Up sections and says so, if an Up comment precedes its first statement.
+/// Restricts a script to its Up sections and says so, if an Up comment precedes its first
+/// statement.
 pub(crate) fn without_down_sections(
     context: &Context,
     script: BackupInput,
