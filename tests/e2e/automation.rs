@@ -196,6 +196,7 @@ fn a_new_id_at_an_old_address_is_told_to_remove_the_old_member() {
     let mut rebuilt = builder.flags(flags).errors_expected().spawn();
     wait("the log names no cure", || rebuilt.log().contains("rqctl node remove 3"));
     expect(&nodes[..2], "status", 0, "rqctl node remove 3");
+    assert_eq!(nodes[0].get("/nodes").json()["3"]["error_codes"], json!(["other_node"]));
     expect(&nodes[..2], "node remove 3 --yes", 0, "was removed");
     rebuilt.wait_ready();
 }

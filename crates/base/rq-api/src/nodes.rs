@@ -51,6 +51,9 @@ pub struct Condition {
     pub free_bytes: Option<u64>,
 }
 
+/// The codes of the errors of unreachable nodes, by node ID. Releases before 0.8.0 send none.
+pub type ErrorCodes = BTreeMap<String, Vec<String>>;
+
 /// Encodes a list of nodes: an object keyed by id, or an object with a list; sorted by id in both. A node's replication
 /// and disk state is included if given.
 pub fn encode(nodes: &[(Node, Option<Condition>)], version: NodesVersion, pretty: bool) -> Vec<u8> {
@@ -61,6 +64,17 @@ pub fn encode(nodes: &[(Node, Option<Condition>)], version: NodesVersion, pretty
 pub fn encode_with_latencies(
     nodes: &[(Node, Option<Condition>)],
     latencies: &BTreeMap<String, Latency>,
+    version: NodesVersion,
+    pretty: bool,
+) -> Vec<u8> {
+    encode_with_error_codes(nodes, latencies, &ErrorCodes::new(), version, pretty)
+}
+
+/// Like [`encode_with_latencies`], and adds `error_codes` to each node that has an entry in `codes`.
+pub fn encode_with_error_codes(
+    nodes: &[(Node, Option<Condition>)],
+    latencies: &BTreeMap<String, Latency>,
+    codes: &ErrorCodes,
     version: NodesVersion,
     pretty: bool,
 ) -> Vec<u8> {
@@ -78,7 +92,7 @@ pub fn encode_with_latencies(
             json::write_string(&mut out, node.id.as_bytes());
             out.push(b':');
         }
-        write_node(&mut out, node, *condition, latencies.get(&node.id));
+        write_node(&mut out, node, *condition, latencies.get(&node.id), codes);
     }
     out.extend_from_slice(match version {
         NodesVersion::Legacy => b"}",
@@ -90,7 +104,7 @@ pub fn encode_with_latencies(
 /// Encodes one node, as the response of `GET /leader`.
 pub fn encode_leader(node: &Node, pretty: bool) -> Vec<u8> {
     let mut out = Vec::new();
-    write_node(&mut out, node, None, None);
+    write_node(&mut out, node, None, None, &ErrorCodes::new());
     json::finish(out, pretty)
 }
 
@@ -99,6 +113,14 @@ pub fn encode_leader(node: &Node, pretty: bool) -> Vec<u8> {
 /// # Errors
 /// The body has neither form.
 pub fn decode(body: &[u8]) -> Result<Vec<Node>, serde_json::Error> {
+    decode_with_error_codes(body).map(|(nodes, _)| nodes)
+}
+
+/// Like [`decode`], and also returns the codes of the errors.
+///
+/// # Errors
+/// The body has neither form.
+pub fn decode_with_error_codes(body: &[u8]) -> Result<(Vec<Node>, ErrorCodes), serde_json::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum List {
@@ -109,7 +131,11 @@ pub fn decode(body: &[u8]) -> Result<Vec<Node>, serde_json::Error> {
         List::Two { nodes } => nodes,
         List::Legacy(nodes) => nodes.into_values().collect(),
     };
-    Ok(nodes.into_iter().map(Node::from).collect())
+    let codes = nodes
+        .iter()
+        .filter_map(|node| Some((node.id.clone(), node.error_codes.clone()?)))
+        .collect();
+    Ok((nodes.into_iter().map(Node::from).collect(), codes))
 }
 
 /// Decodes the response of `GET /leader`.
@@ -137,6 +163,7 @@ struct Received {
     time: f64,
     #[serde(default)]
     error: String,
+    error_codes: Option<Vec<String>>,
     #[serde(default)]
     warning: String,
 }
@@ -161,6 +188,7 @@ fn write_node(
     node: &Node,
     condition: Option<Condition>,
     latency: Option<&Latency>,
+    codes: &ErrorCodes,
 ) {
     let (api_url, version, is_leader, elapsed, error) = match &node.contact {
         Contact::Reached { api_url, version, is_leader, elapsed } => {
@@ -214,6 +242,11 @@ fn write_node(
             out.push(b',');
             write_text(out, key, text);
         }
+    }
+    if let Some(codes) = codes.get(&node.id) {
+        out.push(b',');
+        write_key(out, "error_codes");
+        out.extend_from_slice(serde_json::json!(codes).to_string().as_bytes());
     }
     out.push(b'}');
 }

@@ -372,6 +372,14 @@ impl Client {
     /// Returns all members, including read replicas, as reported by the best-informed host. Each host gets at most
     /// `timeout`.
     pub async fn nodes(&self, timeout: Duration) -> Result<Vec<Node>, Error> {
+        self.nodes_with_error_codes(timeout).await.map(|(nodes, _)| nodes)
+    }
+
+    /// Like [`Client::nodes`], and also returns the codes of the errors of unreachable members.
+    pub async fn nodes_with_error_codes(
+        &self,
+        timeout: Duration,
+    ) -> Result<(Vec<Node>, nodes::ErrorCodes), Error> {
         let params = Params {
             nonvoters: true,
             nodes_version: NodesVersion::Two,
@@ -383,7 +391,8 @@ impl Client {
         let ask = |host: Self| {
             let request = Request::get(&target);
             async move {
-                let (response, nodes) = host.decoded(request, nodes::decode).await?;
+                let (response, (nodes, codes)) =
+                    host.decoded(request, nodes::decode_with_error_codes).await?;
                 let cluster = response.headers().get(rq_api::headers::CLUSTER);
                 let cluster = cluster.and_then(|id| id.to_str().ok()).map(str::to_owned);
                 let score = match score_members(&nodes) {
@@ -392,7 +401,7 @@ impl Client {
                     _ if !is_alone && host.was_removed(timeout).await => 0,
                     voters => voters,
                 };
-                Ok((score, nodes, cluster))
+                Ok((score, (nodes, codes), cluster))
             }
         };
         let (_, nodes, cluster) = self.best(timeout, ask, |(score, ..)| *score).await?;

@@ -83,7 +83,7 @@ mod tests {
                 document: json!({ "catch_up": report }),
                 ..MemberStatus::default()
             };
-            Member { node, state: Ok(state) }
+            Member { node, error_codes: None, state: Ok(state) }
         };
         format!(
             "{:?}",

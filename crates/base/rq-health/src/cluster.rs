@@ -5,7 +5,7 @@ use rq_api::{
     nodes::{Contact, Node},
     status::{Archive, Release, Status},
 };
-use rq_text::peer::PeerErrorKind;
+use rq_text::peer::{PeerErrorKind, PeerFailure};
 
 use serde_json::{Value, json};
 
@@ -23,6 +23,8 @@ pub struct Cluster {
 pub struct Member {
     /// Its entry in the cluster's list of nodes.
     pub node: Node,
+    /// The codes of its contact error; `None` if the list comes from a release before 0.8.0.
+    pub error_codes: Option<Vec<String>>,
     /// The status it reports, or why that is unavailable.
     pub state: Result<MemberStatus, String>,
 }
@@ -258,7 +260,8 @@ impl Member {
 
     /// Whether the cluster cannot reach the member because of this kind of error.
     pub(crate) fn has_contact_error(&self, kind: PeerErrorKind) -> bool {
-        matches!(&self.node.contact, Contact::Failed { error } if kind.is_in(error))
+        let Contact::Failed { error } = &self.node.contact else { return false };
+        PeerFailure::received(error.clone(), self.error_codes.as_deref()).is(kind)
     }
 
     /// Its details as JSON.

@@ -294,7 +294,11 @@ mod tests {
             };
             let (id, address) = ((index + 1).to_string(), format!("db{}:4002", index + 1));
             let node = Node { id, address, is_voter: true, contact, warning: String::new() };
-            Member { node, state: Ok(MemberStatus { is_ready: true, ..MemberStatus::default() }) }
+            Member {
+                node,
+                error_codes: None,
+                state: Ok(MemberStatus { is_ready: true, ..MemberStatus::default() }),
+            }
         };
         Cluster { members: errors.into_iter().enumerate().map(member).collect() }
     }
@@ -318,6 +322,13 @@ mod tests {
                 "{first:?}"
             );
         }
+    }
+
+    #[test]
+    fn the_advice_follows_the_codes_instead_of_the_text() {
+        let mut cluster = cluster(true, ["", "", "certificate-db:4002: Connection refused"]);
+        cluster.members[2].error_codes = Some(vec!["connection_refused".to_owned()]);
+        assert!(problems(&cluster)[0].advice.starts_with("restart it"));
     }
 
     #[test]

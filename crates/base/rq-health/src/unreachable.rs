@@ -74,18 +74,18 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
     let remove = rq_text::command_line(&["rqctl", "node", "remove", id]);
     let advice = if member.is_in_other_cluster() {
         // Without a quorum, `second_cluster` reports the member.
-        (has_quorum || cluster.leader().is_some()).then(|| other_cluster_advice(cluster, error))?
-    } else if has_quorum && PeerErrorKind::OtherNode.is_in(error) {
+        (has_quorum || cluster.leader().is_some()).then(|| other_cluster_advice(cluster, member))?
+    } else if has_quorum && member.has_contact_error(PeerErrorKind::OtherNode) {
         format!(
             "another node has its address. If that node replaces it, run {remove}, and then start \
              the new node with -join. Otherwise start node {id} at a free address, which it announces to the others"
         )
     } else if let Some((_, advice)) =
-        CAUSES.iter().find(|(kinds, _)| kinds.iter().any(|kind| kind.is_in(error)))
+        CAUSES.iter().find(|(kinds, _)| kinds.iter().any(|kind| member.has_contact_error(*kind)))
     {
         (*advice).to_owned()
     } else {
-        let advice = if PeerErrorKind::ConnectionRefused.is_in(error) {
+        let advice = if member.has_contact_error(PeerErrorKind::ConnectionRefused) {
             "restart it"
         } else {
             "check its machine and the network (rqctl runbook split-network)"
@@ -97,9 +97,9 @@ pub(crate) fn problem(cluster: &Cluster, member: &Member) -> Option<Problem> {
 }
 
 /// The advice for a cluster with a quorum, one of whose members belongs to another cluster.
-fn other_cluster_advice(cluster: &Cluster, error: &str) -> String {
+fn other_cluster_advice(cluster: &Cluster, member: &Member) -> String {
     match cluster.leader() {
-        Some(leader) if PeerErrorKind::Predecessor.is_in(error) => format!(
+        Some(leader) if member.has_contact_error(PeerErrorKind::Predecessor) => format!(
             "stop it, move its data directory aside, and start it with -join {}; writes that only it has stay in that directory",
             leader.node.address
         ),

@@ -145,7 +145,7 @@ mod tests {
                 contact,
                 warning: String::new(),
             };
-            Member { node, state: Ok(MemberStatus::read(read(status))) }
+            Member { node, error_codes: None, state: Ok(MemberStatus::read(read(status))) }
         });
         let Verdict { state, detail, problems, .. } =
             Verdict::of(&Cluster { members: members.into() }, Vec::new());

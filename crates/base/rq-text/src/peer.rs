@@ -1,10 +1,79 @@
 //! Why a node cannot work with a peer.
 //!
-//! These errors reach other nodes and the tools only as text, often inside another message.
-//! [`PeerError`] writes that text, and [`PeerErrorKind::is_in`] recognizes it. Released versions
-//! send and expect the same phrases, so those must not change.
+//! A [`PeerFailure`] reaches other nodes and the tools as a text, with the codes of its kinds beside
+//! it. Releases before 0.8.0 send no codes, and recognize a kind by phrases in the text. Those
+//! phrases must therefore not change, and they are matched here only if the codes are missing.
 
-/// An error about a peer whose text is interpreted by its receiver.
+/// An error's text for people, and its kinds for programs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
+pub struct PeerFailure {
+    /// The message.
+    pub text: String,
+    /// The known causes. An error that quotes another has the kinds of both.
+    pub kinds: Vec<PeerErrorKind>,
+}
+
+impl PeerFailure {
+    /// Creates a failure of these kinds.
+    pub fn new(text: impl Into<String>, kinds: &[PeerErrorKind]) -> Self {
+        Self { text: text.into(), kinds: kinds.to_vec() }
+    }
+
+    /// Reads what a peer has sent. `codes` is `None` for a release before 0.8.0. Unknown codes,
+    /// which a later release may send, are ignored.
+    pub fn received(text: String, codes: Option<&[String]>) -> Self {
+        let kinds = CODES.iter().filter(|(kind, code)| match codes {
+            Some(codes) => codes.iter().any(|received| received == code),
+            None => kind.is_in(&text),
+        });
+        Self { kinds: kinds.map(|(kind, _)| *kind).collect(), text }
+    }
+
+    /// The codes to send beside the text.
+    pub fn codes(&self) -> Vec<String> {
+        let own = CODES.iter().filter(|(kind, _)| self.is(*kind));
+        own.map(|(_, code)| (*code).to_owned()).collect()
+    }
+
+    /// Whether the failure is of this kind.
+    pub fn is(&self, kind: PeerErrorKind) -> bool {
+        self.kinds.contains(&kind)
+    }
+
+    /// Puts the peer's address before the text.
+    #[must_use]
+    pub fn at(self, address: &str) -> Self {
+        Self { text: format!("{address}: {}", self.text), ..self }
+    }
+
+    /// Appends the reason why the leader's last contact with the peer failed.
+    pub fn add_earlier_refusal(&mut self, refusal: &Self) {
+        let combined = PeerError::EarlierRefusal { error: &self.text, refusal: &refusal.text };
+        self.kinds.extend(combined.kinds().iter().chain(&refusal.kinds));
+        self.text = combined.to_string();
+    }
+}
+
+impl From<PeerError<'_>> for PeerFailure {
+    fn from(error: PeerError<'_>) -> Self {
+        Self::new(error.to_string(), error.kinds())
+    }
+}
+
+impl From<String> for PeerFailure {
+    fn from(text: String) -> Self {
+        Self::new(text, &[])
+    }
+}
+
+impl From<&str> for PeerFailure {
+    fn from(text: &str) -> Self {
+        Self::new(text, &[])
+    }
+}
+
+/// An error about a peer whose cause matters to its receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants and their fields")]
 pub enum PeerError<'a> {
@@ -29,7 +98,7 @@ pub enum PeerError<'a> {
     #[error(
         "node {name} runs a version that is too old for this cluster (it supports apply rules up \
          to {supported}, and the cluster uses {required}): install the version of rqd that the \
-         other nodes run"
+         other nodes run, and start it without -stay-compatible"
     )]
     OldRules { name: &'a str, supported: u32, required: u32 },
     #[error("{address} answers as node {name}")]
@@ -74,6 +143,38 @@ pub enum PeerError<'a> {
     TooManyQueued,
     #[error("too many requests got no response")]
     TooManyUnanswered,
+}
+
+impl PeerError<'_> {
+    /// The kinds of this error, without those of a text that it quotes.
+    pub fn kinds(self) -> &'static [PeerErrorKind] {
+        use PeerErrorKind as Kind;
+
+        match self {
+            Self::LostEntries | Self::Diverged => &[Kind::OutdatedData],
+            Self::DiskFull => &[Kind::DiskFull],
+            Self::RaftStopped => &[Kind::RaftStopped],
+            Self::ForeignData { .. } => &[Kind::ForeignData],
+            Self::WrongRaftId { .. } => &[Kind::WrongRaftId],
+            Self::OldRules { .. } | Self::ProtocolVersion => &[Kind::Version],
+            Self::OtherNode { .. } => &[Kind::OtherNode],
+            Self::OtherCluster { .. } => &[Kind::OtherCluster],
+            Self::Successor { .. } => &[Kind::OtherCluster, Kind::Successor],
+            Self::Predecessor { .. } => &[Kind::OtherCluster, Kind::Predecessor],
+            Self::EarlierRefusal { .. } => &[Kind::EarlierRefusal],
+            Self::Starting => &[Kind::Starting],
+            Self::Rejected(_) => &[Kind::Rejected],
+            Self::ServesHttp | Self::ForeignProtocol => &[Kind::ForeignProtocol],
+            Self::SecretRequired
+            | Self::SecretUnexpected
+            | Self::SecretsDiffer
+            | Self::SecretUnproven => &[Kind::Secret],
+            Self::UnresolvedName | Self::NoAddress => &[Kind::Dns],
+            Self::TooManyConnections | Self::TooManyQueued | Self::TooManyUnanswered => {
+                &[Kind::Overloaded]
+            }
+        }
+    }
 }
 
 /// What a message says about a peer. A message that quotes another has several kinds.
@@ -123,8 +224,33 @@ pub enum PeerErrorKind {
     ConnectionRefused,
 }
 
+/// The code of each kind. These appear in `/nodes`, so they never change.
+const CODES: &[(PeerErrorKind, &str)] = &[
+    (PeerErrorKind::OutdatedData, "outdated_data"),
+    (PeerErrorKind::DiskFull, "disk_full"),
+    (PeerErrorKind::RaftStopped, "raft_stopped"),
+    (PeerErrorKind::ForeignData, "foreign_data"),
+    (PeerErrorKind::WrongRaftId, "wrong_raft_id"),
+    (PeerErrorKind::Version, "version"),
+    (PeerErrorKind::OtherNode, "other_node"),
+    (PeerErrorKind::OtherCluster, "other_cluster"),
+    (PeerErrorKind::Successor, "successor"),
+    (PeerErrorKind::Predecessor, "predecessor"),
+    (PeerErrorKind::EarlierRefusal, "earlier_refusal"),
+    (PeerErrorKind::Starting, "starting"),
+    (PeerErrorKind::NotOpen, "not_open"),
+    (PeerErrorKind::Rejected, "rejected"),
+    (PeerErrorKind::ForeignProtocol, "foreign_protocol"),
+    (PeerErrorKind::Secret, "secret"),
+    (PeerErrorKind::Dns, "dns"),
+    (PeerErrorKind::Overloaded, "overloaded"),
+    (PeerErrorKind::Clock, "clock"),
+    (PeerErrorKind::Tls, "tls"),
+    (PeerErrorKind::ConnectionRefused, "connection_refused"),
+];
+
 impl PeerErrorKind {
-    /// Whether `message` reports or quotes an error of this kind.
+    /// Whether the `message` of a release before 0.8.0 reports or quotes an error of this kind.
     pub fn is_in(self, message: &str) -> bool {
         let phrases: &[&str] = match self {
             Self::OutdatedData => &["lost entries", "diverged"],
@@ -155,7 +281,16 @@ impl PeerErrorKind {
 
 #[cfg(test)]
 mod tests {
-    use super::{PeerError, PeerErrorKind as Kind};
+    use super::{PeerError, PeerErrorKind as Kind, PeerFailure};
+
+    #[test]
+    fn phrases_count_only_without_codes() {
+        let text = "TLS-gateway:4002: too many open files";
+        let kinds = |codes: Option<&[String]>| PeerFailure::received(text.to_owned(), codes).kinds;
+        assert_eq!(kinds(None), [Kind::Overloaded, Kind::Tls]);
+        assert_eq!(kinds(Some(&[])), []);
+        assert_eq!(kinds(Some(&["dns".to_owned(), "future".to_owned()])), [Kind::Dns]);
+    }
 
     #[test]
     fn each_error_is_recognized_as_its_kinds_and_no_other() {
@@ -193,6 +328,9 @@ mod tests {
         ];
         for (error, expected) in cases {
             let message = error.to_string();
+            let sent = PeerFailure::from(*error);
+            assert_eq!(sent.kinds[0], expected[0], "{message}");
+            assert_eq!(PeerFailure::received(message.clone(), Some(&sent.codes())), sent);
             for kind in cases.iter().flat_map(|(_, kinds)| *kinds) {
                 assert_eq!(kind.is_in(&message), expected.contains(kind), "{kind:?}: {message}");
             }

@@ -24,6 +24,7 @@ use std::{collections::BTreeMap, fmt::Debug, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 pub use rq_resolver::guess;
+use rq_text::peer::PeerFailure;
 use thiserror::Error;
 
 #[cfg(feature = "testing")]
@@ -109,7 +110,7 @@ pub enum Lane {
 pub enum CallError {
     /// The peer has not executed the request, and will not.
     #[error("{0}")]
-    NotSent(String),
+    NotSent(PeerFailure),
     /// The request was sent, at least in part, but no response arrived.
     #[error("{0}")]
     NoResponse(String),
@@ -141,7 +142,7 @@ pub struct NoNetwork;
 
 impl Network for NoNetwork {
     fn call(&self, call: Call) -> BoxFuture<'static, Result<Bytes, CallError>> {
-        let refusal = CallError::NotSent(format!("{}: this node has no network", call.to));
+        let refusal = CallError::NotSent(format!("{}: this node has no network", call.to).into());
         Box::pin(std::future::ready(Err(refusal)))
     }
 

@@ -94,12 +94,14 @@ pub(crate) trait ClusterRequests: Sized {
 
 impl ClusterRequests for Cluster {
     async fn list(client: &Client) -> Result<Self, Failure> {
-        let mut nodes = client.nodes(MEMBER_TIMEOUT).await?;
+        let (mut nodes, mut codes) = client.nodes_with_error_codes(MEMBER_TIMEOUT).await?;
         nodes.sort_by(|a, b| a.id.cmp(&b.id));
-        let unasked = || Err("its status was not requested".to_owned());
-        Ok(Self {
-            members: nodes.into_iter().map(|node| Member { node, state: unasked() }).collect(),
-        })
+        let members = nodes.into_iter().map(|node| Member {
+            error_codes: codes.remove(&node.id),
+            node,
+            state: Err("its status was not requested".to_owned()),
+        });
+        Ok(Self { members: members.collect() })
     }
 
     fn require_members(self) -> Result<Self, Failure> {

@@ -17,6 +17,10 @@ pub(crate) async fn nodes(call: &HttpCall<'_>) -> Reply {
         Ok(contacts) => contacts,
         Err(error) => return error::text_reply(call, &error, "store nodes: "),
     };
+    let codes = contacts
+        .iter()
+        .filter_map(|contact| Some((contact.member.id.clone(), error_codes(contact)?)))
+        .collect();
     let nodes: Vec<_> = contacts
         .into_iter()
         .filter(|contact| contact.member.voter || call.params.nonvoters)
@@ -32,8 +36,9 @@ pub(crate) async fn nodes(call: &HttpCall<'_>) -> Reply {
     let latencies =
         call.service.node().map(crate::observe::latency::report).unwrap_or_default().members;
     let (version, pretty) = (call.params.nodes_version, call.params.pretty);
-    let mut reply =
-        Reply::json(rq_api::nodes::encode_with_latencies(&nodes, &latencies, version, pretty));
+    let mut reply = Reply::json(rq_api::nodes::encode_with_error_codes(
+        &nodes, &latencies, &codes, version, pretty,
+    ));
     // This header also tells a client that this node can relay requests to the members.
     let cluster = call.service.slot.get().and_then(|node| node.cluster_id()?.parse().ok());
     if let Some(cluster) = cluster {
@@ -49,6 +54,11 @@ pub(crate) async fn leader(call: &HttpCall<'_>) -> Result<Vec<u8>, Error> {
     Ok(rq_api::nodes::encode_leader(&describe(contact), call.params.pretty))
 }
 
+/// The codes of the error of an unreachable member.
+pub(crate) fn error_codes(contact: &rq_node::Contact) -> Option<Vec<String>> {
+    Some(contact.reached.as_ref().err()?.codes())
+}
+
 pub(crate) fn describe(contact: rq_node::Contact) -> Node {
     let rq_node::Contact { member, leads, reached, differing } = contact;
     let contact = match reached {
@@ -59,7 +69,7 @@ pub(crate) fn describe(contact: rq_node::Contact) -> Node {
             // Some clients insist on a time, and a time of zero would be left out.
             elapsed: elapsed.max(Duration::from_nanos(1)),
         },
-        Err(error) => Contact::Failed { error },
+        Err(error) => Contact::Failed { error: error.text },
     };
     let warning = differing.unwrap_or_default();
     Node { id: member.id, address: member.raft_addr, is_voter: member.voter, contact, warning }

@@ -38,7 +38,7 @@ async fn examine(call: &HttpCall<'_>) -> Readiness {
         match node.contact_leader(call.timeout(), call.retries()).await {
             Ok(contact) => {
                 if let Err(error) = contact.reached {
-                    return Readiness::LeaderNotContactable { error };
+                    return Readiness::LeaderNotContactable { error: error.text };
                 }
             }
             Err(Error::LeaderNotFound) => return Readiness::NoLeader,

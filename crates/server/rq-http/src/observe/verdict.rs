@@ -4,7 +4,7 @@ use rq_api::status::read;
 use rq_health::{Cluster, Impairment, Member, MemberStatus, Verdict};
 use serde_json::Value;
 
-use crate::handlers::nodes::describe;
+use crate::handlers::nodes::{describe, error_codes};
 
 /// Assesses the health of the cluster. `document` is this node's status, with that of all members under `members`.
 pub(super) fn verdict(node_id: &str, contacts: Vec<rq_node::Contact>, document: &Value) -> Verdict {
@@ -14,7 +14,7 @@ pub(super) fn verdict(node_id: &str, contacts: Vec<rq_node::Contact>, document: 
             Some(status) => Ok(MemberStatus::read(read(status.clone()))),
             None => Err(report["error"].as_str().unwrap_or("it has just joined").to_owned()),
         };
-        Member { node: describe(contact), state }
+        Member { error_codes: error_codes(&contact), node: describe(contact), state }
     });
     let mut cluster = Cluster { members: members.collect() };
     cluster.members.sort_by(|a, b| a.node.id.cmp(&b.node.id));

@@ -391,7 +391,7 @@ mod tests {
             Error::OutcomeUnknown("u".to_owned()),
             Error::Stopped("s".to_owned()),
             Error::Unauthorized("Execute".to_owned()),
-            Error::Unreachable("n".to_owned()),
+            Error::Unreachable("n".into()),
             Error::Membership("m".to_owned()),
         ]
     }

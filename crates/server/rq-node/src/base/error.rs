@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use rq_text::peer::PeerFailure;
 use thiserror::Error;
 
 use crate::Member;
@@ -124,7 +125,7 @@ pub enum Error {
     Unauthorized(String),
     /// The leader could not be reached, or a read lost its response.
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(PeerFailure),
     /// The membership cannot be changed in this way.
     #[error("{0}")]
     Membership(String),

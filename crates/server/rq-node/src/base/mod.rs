@@ -7,6 +7,7 @@ pub(crate) mod command;
 pub(crate) mod disk_state;
 pub(crate) mod environment;
 pub(crate) mod error;
+pub(crate) mod error_codes;
 pub(crate) mod identity;
 pub(crate) mod log_limit;
 pub(crate) mod memory;

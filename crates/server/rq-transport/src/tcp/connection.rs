@@ -143,10 +143,10 @@ impl Connection<'_> {
                 Kind::Response => self.calls.finish(frame.call, Ok(frame.payload)),
                 Kind::Refusal => {
                     let (refusal, reason) = frame.refused();
-                    let reason = format!("{}: {reason}", self.link.to);
+                    let reason = reason.at(&self.link.to);
                     let error = match refusal {
                         Refusal::NotStarted => CallError::NotSent(reason),
-                        Refusal::Started => CallError::NoResponse(reason),
+                        Refusal::Started => CallError::NoResponse(reason.text),
                     };
                     self.calls.finish(frame.call, Err(error));
                 }
@@ -265,7 +265,7 @@ impl Calls {
             let error = if call.begins_at < bytes_sent {
                 CallError::NoResponse(reason.to_owned())
             } else {
-                CallError::NotSent(reason.to_owned())
+                CallError::NotSent(reason.into())
             };
             drop(call.outcome.send(Err(error)));
         }

@@ -17,7 +17,7 @@ use futures_util::{
     FutureExt as _, StreamExt as _, TryFutureExt as _, future::BoxFuture, stream::FuturesUnordered,
 };
 use rq_resolver::guess::{self, Occupant};
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use thiserror::Error;
 use tokio::{
     net::TcpStream,
@@ -87,10 +87,30 @@ pub(crate) enum DialError {
     Greet(#[from] HandshakeError),
     /// The peer at a remembered address did not identify itself.
     #[error("at its last known address: {0}")]
-    Probe(String),
+    Probe(PeerFailure),
     /// The attempt timed out.
     #[error("connection timed out after {:?}", .0)]
     Slow(Duration),
+}
+
+impl DialError {
+    /// The causes that other nodes and the tools distinguish.
+    pub(crate) fn kinds(&self) -> &[PeerErrorKind] {
+        match self {
+            Self::Name(_) => &[PeerErrorKind::Dns],
+            Self::Refused(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                &[PeerErrorKind::ConnectionRefused]
+            }
+            Self::Refused(error) => {
+                let cause = error.get_ref().and_then(|cause| cause.downcast_ref().copied());
+                cause.map(PeerError::kinds).unwrap_or_default()
+            }
+            Self::Tls(error) => error.kinds(),
+            Self::Greet(error) => error.kinds(),
+            Self::Probe(failure) => &failure.kinds,
+            Self::Address | Self::Slow(_) => &[],
+        }
+    }
 }
 
 /// Connects to a node for one lane.
@@ -172,7 +192,7 @@ async fn call_once(
     shared: &Shared,
     mut stream: Box<dyn PeerSocket>,
     request: Bytes,
-) -> Result<Bytes, String> {
+) -> Result<Bytes, PeerFailure> {
     let meter = Meter::new(shared.counters.lane(Lane::Control).clone());
     let mut outgoing = Outgoing::default();
     outgoing.push(Frame { kind: Kind::Request, call: 1, payload: request });
@@ -259,7 +279,6 @@ pub(crate) fn prepare(socket: &TcpStream) {
 
 #[cfg(test)]
 mod tests {
-    use rq_text::peer::PeerErrorKind;
     use tokio_rustls::rustls::{AlertDescription, CertificateError};
 
     use super::*;
@@ -320,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_tls_and_the_system_are_recognized_by_their_text() {
+    fn errors_of_tls_and_the_system_have_a_kind_and_the_phrase_for_older_peers() {
         let refused = DialError::Refused(rustix::io::Errno::CONNREFUSED.into());
         for (error, kind) in [
             (refused, PeerErrorKind::ConnectionRefused),
@@ -334,6 +353,7 @@ mod tests {
             (TlsError::Alert(AlertDescription::BadCertificate).into(), PeerErrorKind::Rejected),
             (TlsError::Alert(AlertDescription::CertificateExpired).into(), PeerErrorKind::Clock),
         ] {
+            assert!(error.kinds().contains(&kind), "{kind:?}: {error}");
             assert!(kind.is_in(&error.to_string()), "{kind:?}: {error}");
         }
     }

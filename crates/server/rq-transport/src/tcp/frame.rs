@@ -10,7 +10,7 @@
 use std::{collections::VecDeque, io, io::IoSlice};
 
 use bytes::{Buf, BufMut as _, Bytes, BytesMut};
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerFailure};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -154,16 +154,16 @@ impl Frame {
     }
 
     /// Decodes a refusal. An unknown code counts as started, which is the safe assumption.
-    pub(crate) fn refused(&self) -> (Refusal, String) {
+    pub(crate) fn refused(&self) -> (Refusal, PeerFailure) {
         let refusal = match self.payload.first() {
             Some(1) => Refusal::NotStarted,
             _ => Refusal::Started,
         };
         let reason = String::from_utf8_lossy(self.payload.get(1..).unwrap_or_default());
         if reason == STARTING_REASON {
-            return (refusal, PeerError::Starting.to_string());
+            return (refusal, PeerError::Starting.into());
         }
-        (refusal, reason.chars().filter(|character| !character.is_control()).collect())
+        (refusal, reason.replace(char::is_control, "").into())
     }
 
     /// The encoded size of the frame.

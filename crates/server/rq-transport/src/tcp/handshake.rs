@@ -17,7 +17,7 @@
 use std::{fmt, io};
 
 use rq_security::{PROOF_BYTES, Proof, SecretKeys};
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerErrorKind};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio_rustls::rustls::AlertDescription;
@@ -71,8 +71,8 @@ pub(crate) enum HandshakeError {
     #[error("the connection broke during the handshake: {0}")]
     Broken(io::Error),
     /// The server rejected this node's certificate.
-    #[error("{0}")]
-    Certificate(String),
+    #[error("{}", certificate_refusal(*.0))]
+    Certificate(AlertDescription),
     /// The server responded with TLS.
     #[error("the peer uses TLS, but this node does not (-node-cert)")]
     Tls,
@@ -85,6 +85,28 @@ pub(crate) enum HandshakeError {
     /// The server's proof of the cluster secret is wrong.
     #[error("{}", PeerError::SecretUnproven)]
     WrongSecret,
+}
+
+impl HandshakeError {
+    /// The causes that other nodes and the tools distinguish.
+    pub(crate) fn kinds(&self) -> &'static [PeerErrorKind] {
+        use PeerErrorKind as Kind;
+
+        match self {
+            Self::Refused(Verdict::Welcome | Verdict::Lane) => &[Kind::Rejected],
+            Self::Refused(Verdict::Version) => &[Kind::Rejected, Kind::Version],
+            Self::Refused(Verdict::Busy) => &[Kind::Rejected, Kind::Overloaded],
+            Self::Refused(Verdict::TlsRequired) => &[Kind::Rejected, Kind::Tls],
+            Self::Refused(
+                Verdict::SecretRequired | Verdict::SecretUnexpected | Verdict::SecretWrong,
+            ) => &[Kind::Rejected, Kind::Secret],
+            Self::Certificate(alert) => tls::alert_kinds(*alert),
+            Self::Tls => &[Kind::Tls],
+            Self::Http | Self::ForeignProtocol => &[Kind::ForeignProtocol],
+            Self::WrongSecret => &[Kind::Secret],
+            Self::Closed | Self::Broken(_) => &[],
+        }
+    }
 }
 
 /// Why the handshake failed, as the server sees it.
@@ -333,12 +355,16 @@ where
     Ok(bytes)
 }
 
+fn certificate_refusal(alert: AlertDescription) -> String {
+    match alert {
+        AlertDescription::CertificateExpired => tls::refusal(alert),
+        _ => format!("the peer rejected this node's certificate, or requires one: {alert:?}"),
+    }
+}
+
 fn connection_error(error: io::Error) -> HandshakeError {
     if let Some(alert) = tls::alert(&error) {
-        return HandshakeError::Certificate(match alert {
-            AlertDescription::CertificateExpired => tls::refusal(alert),
-            _ => format!("the peer rejected this node's certificate, or requires one: {alert:?}"),
-        });
+        return HandshakeError::Certificate(alert);
     }
     match error.kind() {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => HandshakeError::Closed,

@@ -13,7 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use rq_sync::lock;
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerFailure};
 use tokio::{
     sync::{Notify, oneshot, watch},
     time::{Instant, sleep_until, timeout_at},
@@ -117,7 +117,7 @@ impl Link {
         let is_full = state.waiting.len() >= WAITING_CALLS_MAX
             || state.waiting_bytes.saturating_add(request.len()) > WAITING_BYTES_MAX;
         if is_full && !state.waiting.is_empty() {
-            let reason = format!("{}: {}", self.to, PeerError::TooManyQueued);
+            let reason = PeerFailure::from(PeerError::TooManyQueued).at(&self.to);
             return Err(CallError::NotSent(reason));
         }
         // ID zero is reserved for pings and pongs.
@@ -202,7 +202,9 @@ impl Link {
                 return;
             }
             match dial::dial(shared, &self.to, self.lane).await {
-                Err(error) => self.failed(&format!("{}: {error}", self.to)),
+                Err(error) => {
+                    self.failed(&PeerFailure::new(error.to_string(), error.kinds()).at(&self.to))
+                }
                 Ok((stream, address)) => {
                     self.connected(shared);
                     let outdated = Box::pin(dial::until_outdated(shared, &self.to, address));
@@ -238,7 +240,7 @@ impl Link {
     }
 
     /// Records a failed attempt and fails the waiting calls, unless another connection can take them.
-    fn failed(&self, reason: &str) {
+    fn failed(&self, reason: &PeerFailure) {
         let mut state = self.lock();
         state.back_off();
         if state.workers == 1 {
@@ -273,7 +275,7 @@ impl Link {
     }
 
     fn give_up(&self, reason: &str) {
-        let reason = format!("{}: {reason}", self.to);
+        let reason = PeerFailure::from(reason).at(&self.to);
         let mut state = self.lock();
         state.workers -= 1;
         state.fail_all(&reason);
@@ -301,11 +303,11 @@ impl PendingCalls {
         self.not_before = Some(Instant::now() + doubled.min(BACKOFF_MAX));
     }
 
-    fn fail_all(&mut self, reason: &str) {
+    fn fail_all(&mut self, reason: &PeerFailure) {
         self.waiting_bytes = 0;
         for (_, waiting) in std::mem::take(&mut self.waiting) {
             // The caller may have stopped waiting.
-            drop(waiting.outcome.send(Err(CallError::NotSent(reason.to_owned()))));
+            drop(waiting.outcome.send(Err(CallError::NotSent(reason.clone()))));
         }
     }
 }
@@ -323,9 +325,9 @@ impl Ticket {
                 let to = &self.link.to;
                 if self.link.withdraw(self.call) {
                     self.shared.counters.timeouts_unsent.add(1);
-                    return Err(CallError::NotSent(format!(
-                        "{to}: timed out before the request was sent"
-                    )));
+                    return Err(CallError::NotSent(
+                        format!("{to}: timed out before the request was sent").into(),
+                    ));
                 }
                 // The response may have arrived just now.
                 if let Ok(outcome) = self.outcome.try_recv() {

@@ -223,14 +223,14 @@ impl TcpNetwork {
     fn submit(&self, call: Call) -> Result<Ticket, CallError> {
         let Call { to, lane, request, timeout: _, revocable } = call;
         if *self.shared.stop.borrow() {
-            return Err(CallError::NotSent(format!("{to}: this node is stopping")));
+            return Err(CallError::NotSent(format!("{to}: this node is stopping").into()));
         }
         let max = lane.request_bytes_max();
         if request.len() > max {
             let length = request.len();
             let reason =
                 format!("{to}: the request is too large: {length} bytes, limit {max} bytes");
-            return Err(CallError::NotSent(reason));
+            return Err(CallError::NotSent(reason.into()));
         }
         self.shared.counters.lane(lane).calls.add(1);
         let mut links = lock(&self.shared.links);

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use rq_text::peer::PeerErrorKind;
 use thiserror::Error;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -46,6 +47,15 @@ pub(crate) enum TlsError {
     /// Anything else.
     #[error("TLS: {0}")]
     Failed(io::Error),
+}
+
+/// The causes of an alert with which the peer has rejected this node's certificate.
+pub(crate) fn alert_kinds(alert: AlertDescription) -> &'static [PeerErrorKind] {
+    if alert == AlertDescription::CertificateExpired {
+        &[PeerErrorKind::Rejected, PeerErrorKind::Clock, PeerErrorKind::Tls]
+    } else {
+        &[PeerErrorKind::Rejected, PeerErrorKind::Tls]
+    }
 }
 
 /// Explains an alert of the peer.
@@ -134,6 +144,25 @@ fn binding<Data>(session: &ConnectionCommon<Data>) -> io::Result<Vec<u8>> {
 }
 
 impl TlsError {
+    /// The causes that other nodes and the tools distinguish.
+    pub(crate) fn kinds(&self) -> &'static [PeerErrorKind] {
+        use rustls::CertificateError::{ExpiredContext, NotValidYet, NotValidYetContext};
+
+        match self {
+            Self::Certificate(ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. }) => {
+                &[PeerErrorKind::Clock, PeerErrorKind::Tls]
+            }
+            Self::Alert(
+                alert @ (AlertDescription::CertificateExpired
+                | AlertDescription::BadCertificate
+                | AlertDescription::UnsupportedCertificate
+                | AlertDescription::CertificateUnknown
+                | AlertDescription::AccessDenied),
+            ) => alert_kinds(*alert),
+            _ => &[PeerErrorKind::Tls],
+        }
+    }
+
     fn of(error: io::Error) -> Self {
         if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) {
             return Self::Closed;

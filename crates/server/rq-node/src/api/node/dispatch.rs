@@ -126,7 +126,12 @@ fn load_step(message: StepMessage) -> Result<ReplacementStep, Error> {
 }
 
 fn malformed_request(reason: &str) -> Error {
-    Error::Request(format!("malformed request: {reason}"))
+    let message = format!("malformed request: {reason}");
+    if reason == Envelope::UNKNOWN_OPERATION {
+        Error::UnknownCall(message)
+    } else {
+        Error::Request(message)
+    }
 }
 
 /// The permissions that an operation requires, and its name in the message "remote … not authorized".

@@ -87,7 +87,7 @@ impl Node {
                     doubt = (!request.dry_run).then(|| reason.clone());
                     // Without `confirm`, a gap that hides the first attempt stops the second.
                     request.confirm &= request.dry_run;
-                    Error::Unreachable(reason)
+                    Error::Unreachable(reason.into())
                 }
                 Err(error) => error,
             };

@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use rq_text::peer::{PeerError, PeerErrorKind};
+use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 
 use crate::{
     Error, Latency, LatencyWarning, Member, Node, Route,
@@ -23,7 +23,7 @@ pub struct Contact {
     /// Whether this node believes the member to be the leader.
     pub leads: bool,
     /// The member's response, or why there is none.
-    pub reached: Result<MemberReport, String>,
+    pub reached: Result<MemberReport, PeerFailure>,
     /// How the member's settings differ from the leader's, if the difference changes what SQL does.
     pub differing: Option<String>,
 }
@@ -152,11 +152,11 @@ impl Node {
             contact.differing =
                 both.and_then(|(own, leader)| difference(&own.into(), &leader.into()));
             if let (Err(error), Some(refusal)) =
-                (&mut contact.reached, leader.refusals.get(&contact.member.id))
-                && !PeerErrorKind::OtherNode.is_in(error)
-                && !PeerErrorKind::OtherCluster.is_in(error)
+                (&mut contact.reached, leader.refusal(&contact.member.id))
+                && !error.is(PeerErrorKind::OtherNode)
+                && !error.is(PeerErrorKind::OtherCluster)
             {
-                *error = PeerError::EarlierRefusal { error, refusal }.to_string();
+                error.add_earlier_refusal(&refusal);
             }
             contact
         });
@@ -183,7 +183,7 @@ impl Inner {
     }
 
     /// Why members were last refused, by node ID.
-    pub(super) fn refusals(&self) -> BTreeMap<String, String> {
+    pub(super) fn refusals(&self) -> BTreeMap<String, PeerFailure> {
         let consensus = &self.replication.consensus;
         let members = consensus.members().into_iter();
         members
@@ -241,14 +241,14 @@ impl Inner {
             };
             return (Contact { member, leads, reached: Ok(reached), differing: None }, Some(own));
         }
-        let (mut reached, mut response) = (Err(String::new()), None);
+        let (mut reached, mut response) = (Err(PeerFailure::default()), None);
         let prober = self.control.membership.prober();
         let address = &member.raft_addr;
         for _ in 0..=retries {
             let began = Instant::now();
             reached = match prober.probe(&member.id, address, timeout).await {
                 Ok(metadata) if metadata.name != member.id => {
-                    Err(PeerError::OtherNode { address, name: &metadata.name }.to_string())
+                    Err(PeerError::OtherNode { address, name: &metadata.name }.into())
                 }
                 // The peer has founded its own cluster, or was recovered without this node.
                 Ok(Metadata { cluster: Some(theirs), recovered_from, .. })
@@ -263,7 +263,7 @@ impl Inner {
                         } else {
                             PeerError::OtherCluster { address, cluster }
                         };
-                    Err(error.to_string())
+                    Err(error.into())
                 }
                 Ok(metadata) => {
                     response = Some(metadata.clone());
@@ -275,7 +275,11 @@ impl Inner {
                         elapsed: began.elapsed(),
                     })
                 }
-                Err(error) => Err(error.to_string()),
+                Err(Error::Unreachable(failure)) => Err(failure),
+                Err(error @ Error::NotOpen) => {
+                    Err(PeerFailure::new(error.to_string(), &[PeerErrorKind::NotOpen]))
+                }
+                Err(error) => Err(error.to_string().into()),
             };
             if reached.is_ok() {
                 break;

@@ -50,7 +50,7 @@ impl Node {
             Err(Error::UnknownCall(_)) => {
                 let reason =
                     "the node runs a version before 0.5.0; upgrade it, or connect to it directly";
-                Err(Error::Unreachable(reason.to_owned()))
+                Err(Error::Unreachable(reason.into()))
             }
             Err(error) => Err(error),
         }
@@ -61,7 +61,9 @@ impl Inner {
     pub(super) async fn serve_relay(&self, call: RelayCall) -> Result<RpcResponse, Error> {
         let name = &self.base.identity.name;
         if call.node != *name {
-            return Err(Error::Unreachable(format!("node {name} has taken over its address")));
+            return Err(Error::Unreachable(
+                format!("node {name} has taken over its address").into(),
+            ));
         }
         let step = call
             .step

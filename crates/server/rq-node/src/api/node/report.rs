@@ -12,6 +12,7 @@ use crate::{
     api::node::{Inner, Node},
     base::{
         disk_state::DiskState,
+        error_codes::ErrorCodes,
         observe::{clients::Client, histogram::Times, metrics::WriteTimes},
     },
     replication::{raft::consensus::View, rpc::message::Metadata},
@@ -302,6 +303,7 @@ impl Inner {
         let space = (self.state.space.directory_reserve() > 0).then(|| self.state.space.measure());
         let may_lead = may_lead && space.is_none_or(has_space_to_lead);
         let (membership_index, member_ids) = self.replication.consensus.committed_members();
+        let refusals = if view.leads { self.refusals() } else { [].into() };
         Metadata {
             membership_index,
             member_ids,
@@ -322,7 +324,11 @@ impl Inner {
             space,
             bootstraps: self.control.membership.candidates.is_candidate(),
             recovered_from: self.recovered_from(),
-            refusals: if view.leads { self.refusals() } else { [].into() },
+            refusal_codes: refusals
+                .iter()
+                .map(|(id, refusal)| (id.clone(), ErrorCodes::of(refusal)))
+                .collect(),
+            refusals: refusals.into_iter().map(|(id, refusal)| (id, refusal.text)).collect(),
             database_user: self.state.engine.other_user(),
             changes_delivered: self.state.changes.delivered(),
             checks: lock(&self.control.checks.checksums).clone(),

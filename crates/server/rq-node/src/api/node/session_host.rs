@@ -50,7 +50,8 @@ impl Node {
     ) -> Result<Bytes, Error> {
         let client = &self.open_inner()?.replication.client;
         let member = self.members().into_iter().find(|member| member.id == id);
-        let member = member.ok_or_else(|| Error::Unreachable(format!("{id} is not a member")))?;
+        let member =
+            member.ok_or_else(|| Error::Unreachable(format!("{id} is not a member").into()))?;
         let address = &member.raft_addr;
         // A statement may run for minutes, so the timeout alone would notice a dead machine too late.
         let unreachable = async {

@@ -73,7 +73,9 @@ impl Inner {
         let reason = match (sent, served_by) {
             (Err(Error::OutcomeUnknown(reason)), _) => reason,
             (Err(Error::ShuttingDown), Some(address)) => {
-                return Err(Error::Unreachable(format!("{address}: the leader is shutting down")));
+                return Err(Error::Unreachable(
+                    format!("{address}: the leader is shutting down").into(),
+                ));
             }
             // The leader was downgraded, and the membership does not show that yet.
             (Err(Error::UnknownCall(_)), Some(_)) => {

@@ -14,6 +14,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
+use rq_text::peer::{PeerError, PeerFailure};
 
 use crate::{
     control::cluster::Membership,
@@ -72,7 +73,8 @@ impl Membership {
             return None;
         }
         let reason = acknowledged::exclusion_reason(reach, acknowledged);
-        self.replication.consensus.refusals.record(newcomer.raft_id, &reason);
+        let refusal = PeerFailure::new(&reason, PeerError::LostEntries.kinds());
+        self.replication.consensus.refusals.record(newcomer.raft_id, &refusal);
         self.base
             .log_limit
             .warn("store", &format!("node {} was rejected: {reason}", newcomer.name));
@@ -80,11 +82,11 @@ impl Membership {
     }
 
     /// Remembers why a node with the node ID of a member was not allowed to join.
-    pub(super) fn record_refusal(&self, newcomer: &Newcomer, error: &crate::Error) {
+    pub(super) fn record_refusal(&self, newcomer: &Newcomer, refusal: &PeerFailure) {
         let consensus = &self.replication.consensus;
         for member in consensus.members().iter().filter(|member| member.peer.name == newcomer.name)
         {
-            consensus.refusals.record(member.raft_id, &error.to_string());
+            consensus.refusals.record(member.raft_id, refusal);
         }
     }
 

@@ -457,7 +457,7 @@ impl Membership {
                 Err(Error::NotLeader { leader: Some(leader) }) => {
                     if unreachable.contains(&leader.raft_addr) {
                         let message = format!("the leader at {} is unreachable", leader.raft_addr);
-                        return Err(Error::Unreachable(message));
+                        return Err(Error::Unreachable(message.into()));
                     }
                     at = leader.raft_addr;
                 }
@@ -620,7 +620,7 @@ mod tests {
             ("the leader, a:4002, does not answer", "the leader, a:4002, does not answer"),
         ] {
             assert_eq!(
-                error_without_address("a:4002", &Error::Unreachable(message.to_owned())),
+                error_without_address("a:4002", &Error::Unreachable(message.into())),
                 expected
             );
         }

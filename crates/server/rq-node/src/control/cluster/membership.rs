@@ -12,7 +12,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerErrorKind, PeerFailure};
 use tokio::time::Instant;
 
 use crate::{
@@ -56,7 +56,8 @@ impl Membership {
         }
         let cluster = self.base.identity.id().ok_or(Error::LeaderNotFound)?;
         check_newcomer(&newcomer, &cluster, self.replication.consensus.rules())
-            .inspect_err(|error| self.record_refusal(&newcomer, error))?;
+            .inspect_err(|refusal| self.record_refusal(&newcomer, refusal))
+            .map_err(|refusal| Error::Membership(refusal.text))?;
         let is_present = |member: &RaftMember| {
             member.raft_id == newcomer.raft_id && member.peer.raft_addr == newcomer.raft_addr
         };
@@ -442,15 +443,16 @@ pub(crate) enum JoinPermission {
 ///
 /// # Errors
 /// The reason for rejecting the node.
-fn check_newcomer(newcomer: &Newcomer, cluster: &str, rules: u32) -> Result<(), Error> {
-    validate_newcomer(newcomer)?;
+fn check_newcomer(newcomer: &Newcomer, cluster: &str, rules: u32) -> Result<(), PeerFailure> {
+    validate_newcomer(newcomer).map_err(|error| error.to_string())?;
     if let Some(theirs) = &newcomer.cluster
         && theirs != cluster
     {
         let error = PeerError::ForeignData { name: &newcomer.name, theirs, ours: cluster };
-        return Err(Error::Membership(error.to_string()));
+        return Err(error.into());
     }
     check_rules(newcomer, rules)
+        .map_err(|error| PeerFailure::new(error.to_string(), &[PeerErrorKind::Version]))
 }
 
 /// Checks that a node has a node ID, a Raft ID and an address, and that no field is too long.

@@ -133,7 +133,7 @@ fn responses() -> Vec<Bytes> {
         RaftResponse::Vote(VoteResponse::new(sample_vote(), Some(at(3, 7)), true)),
         RaftResponse::Transfer(Ok(())),
         RaftResponse::Transfer(Err("not now".to_owned())),
-        RaftResponse::Refused("it is meant for another".to_owned()),
+        RaftResponse::Refused("it is meant for another".into()),
     ]
     .map(RaftResponse::encode)
     .into()

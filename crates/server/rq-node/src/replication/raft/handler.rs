@@ -10,7 +10,10 @@
 //! - A node without a cluster durably adopts the first cluster that sends a request to its Raft ID, before it responds.
 //!   This is safe because the Raft ID is random, and known only to nodes that this node has contacted.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use openraft::{
@@ -20,7 +23,7 @@ use openraft::{
     rt::WatchReceiver as _,
     type_config::alias::EntryOf,
 };
-use rq_text::peer::PeerError;
+use rq_text::peer::{PeerError, PeerFailure};
 
 use rq_storage::{Log, RECORD_HEADER_BYTES};
 
@@ -46,6 +49,8 @@ pub(crate) struct RaftHandler {
     progress: Arc<Progress>,
     log: Log,
     log_limit: LogLimit,
+    /// The error that has made this handler stop the node.
+    stop_cause: OnceLock<PeerError<'static>>,
 }
 
 impl RaftHandler {
@@ -55,7 +60,14 @@ impl RaftHandler {
         progress: Arc<Progress>,
         log: Log,
     ) -> Self {
-        Self { raft, cluster, progress, log, log_limit: LogLimit::default() }
+        Self {
+            raft,
+            cluster,
+            progress,
+            log,
+            log_limit: LogLimit::default(),
+            stop_cause: OnceLock::new(),
+        }
     }
 
     /// Handles one request, and returns the encoded response.
@@ -80,15 +92,15 @@ impl RaftHandler {
 
     fn reject_malformed(&self, reason: &str) -> RaftResponse {
         self.log_limit.warn("raft", &format!("received a malformed request: {reason}"));
-        RaftResponse::Refused(format!("malformed request: {reason}"))
+        RaftResponse::Refused(format!("malformed request: {reason}").into())
     }
 
     async fn dispatch(&self, raw: RawRequest) -> RaftResponse {
         let Header { leads, acknowledged, .. } = raw.header;
         if let Some(reason) = self.progress.stop_reason() {
-            return RaftResponse::Refused(format!(
-                "the node no longer participates in the cluster: {reason}"
-            ));
+            let text = format!("the node no longer participates in the cluster: {reason}");
+            let kinds = self.stop_cause.get().map(|cause| cause.kinds()).unwrap_or_default();
+            return RaftResponse::Refused(PeerFailure::new(text, kinds));
         }
         let request = match raw.open() {
             Ok(request) => request,
@@ -96,16 +108,16 @@ impl RaftHandler {
         };
         match request {
             RaftRequest::Append(request) if self.is_diverged_from(&request) => {
-                RaftResponse::Refused(PeerError::Diverged.to_string())
+                RaftResponse::Refused(PeerError::Diverged.into())
             }
             RaftRequest::Append(request) if self.has_lost_entries(&request, acknowledged) => {
-                RaftResponse::Refused(PeerError::LostEntries.to_string())
+                RaftResponse::Refused(PeerError::LostEntries.into())
             }
             RaftRequest::Append(request)
                 if !has_capacity(&self.log, client_bytes(&request)).await =>
             {
                 self.progress.record_rejected_entries(request.leader_commit.map(|id| id.index()));
-                RaftResponse::Refused(PeerError::DiskFull.to_string())
+                RaftResponse::Refused(PeerError::DiskFull.into())
             }
             RaftRequest::Append(request) => {
                 let entries_last = request.entries.last().map(|entry| entry.log_id.index());
@@ -143,7 +155,7 @@ impl RaftHandler {
             RaftRequest::Transfer(request) => match self.raft.handle_transfer_leader(request).await
             {
                 Ok(result) => RaftResponse::Transfer(result.map_err(|error| error.to_string())),
-                Err(fatal) => RaftResponse::Refused(format!("{}: {fatal}", PeerError::RaftStopped)),
+                Err(fatal) => raft_stopped(&fatal),
             },
         }
     }
@@ -178,6 +190,7 @@ impl RaftHandler {
         if !divergence::contradicts(request, applied) || self.is_from_deposed_leader(request) {
             return false;
         }
+        self.stop_cause.get_or_init(|| PeerError::Diverged);
         self.progress.set_stopped(divergence::stop_reason(applied));
         self.stop_raft();
         true
@@ -233,6 +246,7 @@ impl RaftHandler {
         if reach >= acknowledged || self.is_from_deposed_leader(request) {
             return false;
         }
+        self.stop_cause.get_or_init(|| PeerError::LostEntries);
         self.progress.set_excluded(&exclusion_reason(reach, acknowledged));
         self.stop_raft();
         true
@@ -265,18 +279,18 @@ pub(crate) fn earlier_incarnation(name: &str, cluster: &str) -> String {
 ///
 /// # Errors
 /// The reason for rejecting the request.
-pub(crate) fn admit(own: &LocalIdentity, header: &Header) -> Result<(), String> {
+pub(crate) fn admit(own: &LocalIdentity, header: &Header) -> Result<(), PeerFailure> {
     let Header { cluster, to, .. } = header;
     if *to != own.raft_id {
         let error = PeerError::WrongRaftId { name: &own.name, requested: *to, actual: own.raft_id };
-        return Err(error.to_string());
+        return Err(error.into());
     }
     // Make the cluster ID final first, because from here on Raft may vote or store entries for that cluster.
     if own.settle_if_matches(cluster) {
         return Ok(());
     }
     if cluster.is_empty() {
-        return Err("the request has no valid cluster ID".to_owned());
+        return Err("the request has no valid cluster ID".into());
     }
     own.settle(cluster, false).map_err(|reason| {
         format!(
@@ -299,5 +313,10 @@ fn client_bytes(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
 
 #[expect(clippy::needless_pass_by_value, reason = "used as a function on errors")]
 fn refusal_response(error: RaftError<TypeConfig, Infallible>) -> RaftResponse {
-    RaftResponse::Refused(format!("{}: {error}", PeerError::RaftStopped))
+    raft_stopped(&error)
+}
+
+fn raft_stopped(cause: &dyn std::fmt::Display) -> RaftResponse {
+    let error = PeerError::RaftStopped;
+    RaftResponse::Refused(PeerFailure::new(format!("{error}: {cause}"), error.kinds()))
 }

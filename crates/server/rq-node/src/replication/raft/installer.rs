@@ -45,7 +45,7 @@ impl SnapshotInstaller {
 
 impl Installer for SnapshotInstaller {
     fn admit(&self, header: &[u8]) -> Result<(), String> {
-        admit(&self.cluster, &Header::decode(header)?)
+        admit(&self.cluster, &Header::decode(header)?).map_err(|refusal| refusal.text)
     }
 
     fn install(

@@ -244,8 +244,7 @@ impl Connection {
             });
             match &response {
                 // A member says this during every shutdown, also one that an earlier refusal has caused.
-                Ok(Ok(RaftResponse::Refused(reason)))
-                    if PeerErrorKind::RaftStopped.is_in(reason) => {}
+                Ok(Ok(RaftResponse::Refused(reason))) if reason.is(PeerErrorKind::RaftStopped) => {}
                 Ok(Ok(RaftResponse::Refused(reason))) => refusals.record(member, reason),
                 Ok(Ok(
                     RaftResponse::AppendedUnread | RaftResponse::Append(AppendResponse::Success),
@@ -273,11 +272,11 @@ fn convert_response(
     match response {
         Ok(Ok(RaftResponse::Refused(reason))) => {
             log_limit.warn("raft", &format!("{peer} rejected this node's request: {reason}"));
-            Err(unreachable(&reason))
+            Err(unreachable(&reason.text))
         }
         Ok(Ok(response)) => Ok(response),
         Ok(Err(error)) => Err(unreachable(&format!("malformed response: {error}"))),
-        Err(CallError::NotSent(reason)) => Err(unreachable(&reason)),
+        Err(CallError::NotSent(reason)) => Err(unreachable(&reason.text)),
         Err(CallError::NoResponse(reason)) => Err(RPCError::Network(NetworkError::new(
             &io::Error::other(format!("{}: {reason}", peer.name)),
         ))),

@@ -18,6 +18,7 @@ use openraft::{
 };
 use prost::Message as _;
 use rq_sqlite::EntryId;
+use rq_text::peer::PeerFailure;
 
 use super::{
     LogId, TypeConfig, entry_id,
@@ -26,6 +27,7 @@ use super::{
 };
 use crate::base::{
     call_kind::{RAFT, tagged},
+    error_codes::{self, ErrorCodes},
     protobuf::Fields,
 };
 
@@ -84,7 +86,7 @@ pub(crate) enum RaftResponse {
     Transfer(Result<(), String>),
     /// The request was rejected before it reached Raft, for example because it is meant for another node or Raft has
     /// stopped.
-    Refused(String),
+    Refused(PeerFailure),
 }
 
 /// The response to an append. Unlike openraft's result, it does not repeat the log IDs of the request.
@@ -200,6 +202,7 @@ impl RaftRequest {
 impl RaftResponse {
     /// Encodes the response.
     pub(crate) fn encode(self) -> Bytes {
+        let mut codes = None;
         let body = match self {
             Self::Append(response) => ResponseBody::Append(write_appended(&response)),
             Self::AppendedUnread => ResponseBody::Append(AppendResponseMessage {
@@ -213,9 +216,12 @@ impl RaftResponse {
             }),
             Self::Transfer(Ok(())) => ResponseBody::Transfer(String::new()),
             Self::Transfer(Err(reason)) => ResponseBody::Transfer(reason),
-            Self::Refused(reason) => ResponseBody::Refused(reason),
+            Self::Refused(reason) => {
+                codes = Some(ErrorCodes::of(&reason));
+                ResponseBody::Refused(reason.text)
+            }
         };
-        ResponseMessage { body: Some(body) }.encode_to_vec().into()
+        ResponseMessage { body: Some(body), codes }.encode_to_vec().into()
     }
 
     /// Decodes a response.
@@ -236,7 +242,9 @@ impl RaftResponse {
             )),
             ResponseBody::Transfer(reason) if reason.is_empty() => Self::Transfer(Ok(())),
             ResponseBody::Transfer(reason) => Self::Transfer(Err(reason)),
-            ResponseBody::Refused(reason) => Self::Refused(reason),
+            ResponseBody::Refused(reason) => {
+                Self::Refused(error_codes::received(reason, message.codes.as_ref()))
+            }
         })
     }
 }
@@ -456,6 +464,9 @@ struct TransferMessage {
 struct ResponseMessage {
     #[prost(oneof = "ResponseBody", tags = "1, 2, 3, 4")]
     body: Option<ResponseBody>,
+    /// The codes of a refusal.
+    #[prost(message, optional, tag = "5")]
+    codes: Option<ErrorCodes>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]

@@ -55,7 +55,11 @@ impl Client {
         }
         let call = Call { to: to.to_owned(), lane, request, timeout, revocable };
         let lost = |reason: String| {
-            if has_effect { Error::OutcomeUnknown(reason) } else { Error::Unreachable(reason) }
+            if has_effect {
+                Error::OutcomeUnknown(reason)
+            } else {
+                Error::Unreachable(reason.into())
+            }
         };
         match self.network.call(call).await {
             Ok(bytes) => match RpcResponse::decode(bytes) {
@@ -218,7 +222,7 @@ pub(crate) fn is_from_a_node(error: &Error) -> bool {
     match error {
         Error::NotOpen => true,
         Error::Unreachable(reason) => {
-            PeerErrorKind::Starting.is_in(reason) || PeerErrorKind::Rejected.is_in(reason)
+            reason.is(PeerErrorKind::Starting) || reason.is(PeerErrorKind::Rejected)
         }
         _ => false,
     }

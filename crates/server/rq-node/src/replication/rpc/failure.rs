@@ -3,7 +3,16 @@
 //! Error numbers are never reused. An unknown number from a newer version becomes an unknown outcome, which is the safe
 //! assumption.
 
-use crate::{Error, Member};
+use crate::{
+    Error, Member,
+    base::error_codes::{self, ErrorCodes},
+};
+
+/// The values of `second` that tell apart the errors with number 15. Releases before 0.8.0 send 0.
+const UNKNOWN_CALL: u64 = 1;
+const DATABASE_CHANGED: u64 = 2;
+const READ_TRANSACTION_EXPIRED: u64 = 3;
+const OTHER_REQUEST_ERROR: u64 = 4;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct ErrorMessage {
@@ -17,6 +26,8 @@ pub(crate) struct ErrorMessage {
     second: u64,
     #[prost(message, optional, tag = "5")]
     leader: Option<MemberMessage>,
+    #[prost(message, optional, tag = "6")]
+    codes: Option<ErrorCodes>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -33,9 +44,10 @@ struct MemberMessage {
 
 impl From<Error> for ErrorMessage {
     fn from(error: Error) -> Self {
-        let empty = Self { kind: 0, text: String::new(), first: 0, second: 0, leader: None };
+        let empty = Self::default();
         let plain = |kind| Self { kind, ..empty.clone() };
         let with_text = |kind, text: String| Self { kind, text, ..empty.clone() };
+        let of_request = |second, text| Self { second, ..with_text(15, text) };
         match error {
             Error::Refused(reason) => with_text(1, reason),
             // Only a join request can reach a read-only node.
@@ -69,14 +81,18 @@ impl From<Error> for ErrorMessage {
             // Older versions decode this as `Overloaded`, which also means that nothing was done.
             Error::Loading => Self { first: 1, ..plain(13) },
             Error::ShuttingDown => plain(14),
-            Error::Request(reason) | Error::UnknownCall(reason) => with_text(15, reason),
-            Error::DatabaseChanged | Error::ReadTransactionExpired => {
-                with_text(15, error.to_string())
+            Error::Request(reason) => of_request(OTHER_REQUEST_ERROR, reason),
+            Error::UnknownCall(reason) => of_request(UNKNOWN_CALL, reason),
+            Error::DatabaseChanged => of_request(DATABASE_CHANGED, error.to_string()),
+            Error::ReadTransactionExpired => {
+                of_request(READ_TRANSACTION_EXPIRED, error.to_string())
             }
             Error::OutcomeUnknown(reason) => with_text(16, reason),
             Error::Stopped(reason) => with_text(17, reason),
             Error::Unauthorized(what) => with_text(18, what.to_owned()),
-            Error::Unreachable(reason) => with_text(19, reason),
+            Error::Unreachable(reason) => {
+                Self { codes: Some(ErrorCodes::of(&reason)), ..with_text(19, reason.text) }
+            }
             Error::Membership(reason) => with_text(20, reason),
         }
     }
@@ -84,7 +100,7 @@ impl From<Error> for ErrorMessage {
 
 impl From<ErrorMessage> for Error {
     fn from(message: ErrorMessage) -> Self {
-        let ErrorMessage { kind, text, first, second, leader } = message;
+        let ErrorMessage { kind, text, first, second, leader, codes } = message;
         match kind {
             1 => Self::Refused(text),
             2 => Self::NotOpen,
@@ -112,10 +128,16 @@ impl From<ErrorMessage> for Error {
             13 => Self::Overloaded,
             14 => Self::ShuttingDown,
             15 if first == 1 => Self::Cancelled,
-            15 => request_error(text),
+            15 => match second {
+                0 => request_error_of_older_peer(text),
+                UNKNOWN_CALL => Self::UnknownCall(text),
+                DATABASE_CHANGED => Self::DatabaseChanged,
+                READ_TRANSACTION_EXPIRED => Self::ReadTransactionExpired,
+                _ => Self::Request(text),
+            },
             17 => Self::Stopped(text),
             18 => Self::Unauthorized(text),
-            19 => Self::Unreachable(text),
+            19 => Self::Unreachable(error_codes::received(text, codes.as_ref())),
             20 => Self::Membership(text),
             // Number 16, and any number that a newer version has added.
             _ => Self::OutcomeUnknown(text),
@@ -123,8 +145,8 @@ impl From<ErrorMessage> for Error {
     }
 }
 
-/// Tells apart the errors that share a number. Released versions send and expect only their text.
-fn request_error(text: String) -> Error {
+/// Tells apart the errors that share a number. Releases before 0.8.0 know only their text.
+fn request_error_of_older_peer(text: String) -> Error {
     if text.ends_with("a request without content") || text.ends_with("empty request") {
         return Error::UnknownCall(text);
     }
@@ -151,8 +173,12 @@ mod tests {
             unknown("malformed request: empty request"),
             unknown("a request without content"),
         ] {
-            let released = ErrorMessage::from(Error::Request(text.to_owned()));
-            assert_eq!(ErrorMessage::from(error.clone()), released);
+            let released =
+                ErrorMessage { kind: 15, text: text.to_owned(), ..ErrorMessage::default() };
+            assert_eq!(ErrorMessage { second: 0, ..error.clone().into() }, released);
+            for sent in [error.clone(), Error::Request(text.to_owned())] {
+                assert_eq!(Error::from(ErrorMessage::from(sent.clone())), sent);
+            }
             assert_eq!(Error::from(released), error);
         }
     }

@@ -236,7 +236,7 @@ impl Router {
             let found = match tokio::time::timeout(limit, pending_call).await {
                 Ok(found) => found,
                 Err(_) => Err(Error::Unreachable(
-                    "timed out waiting for a read index from the leader".to_owned(),
+                    "timed out waiting for a read index from the leader".into(),
                 )),
             };
             match found {
@@ -272,7 +272,7 @@ impl Router {
         tokio::select! {
             biased;
             response = pending_call => response,
-            () = replaced => Err(Error::Unreachable("the leader has changed".to_owned())),
+            () = replaced => Err(Error::Unreachable("the leader has changed".into())),
         }
     }
 

@@ -226,6 +226,7 @@ fn responses() -> Vec<Bytes> {
         bootstraps: true,
         recovered_from: Vec::new(),
         refusals: [].into(),
+        refusal_codes: [].into(),
         database_user: Some(12),
         changes_delivered: Some(13),
         checks: [(14, 15)].into(),

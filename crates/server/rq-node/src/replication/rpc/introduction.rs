@@ -5,9 +5,14 @@
 use std::collections::BTreeMap;
 
 use rq_sqlite::{Budget, SESSIONS, Settings};
+use rq_text::peer::PeerFailure;
 
 use crate::{
-    base::{disk_state::DiskState, sqlite_version::SqliteVersion},
+    base::{
+        disk_state::DiskState,
+        error_codes::{self, ErrorCodes},
+        sqlite_version::SqliteVersion,
+    },
     replication::raft::Peer,
     state_machine::{parking::ParkingReport, space::SpaceReport},
 };
@@ -149,9 +154,18 @@ pub(crate) struct Metadata {
     /// The node's SQLite version, encoded; see [`SqliteVersion::decode`].
     #[prost(uint32, tag = "42")]
     pub(crate) sqlite: u32,
+    /// The codes of each of the `refusals`.
+    #[prost(btree_map = "string, message", tag = "43")]
+    pub(crate) refusal_codes: BTreeMap<String, ErrorCodes>,
 }
 
 impl Metadata {
+    /// From a leader: why the member with this node ID was last refused.
+    pub(crate) fn refusal(&self, node_id: &str) -> Option<PeerFailure> {
+        let text = self.refusals.get(node_id)?.clone();
+        Some(error_codes::received(text, self.refusal_codes.get(node_id)))
+    }
+
     /// The term and index of the last log entry, in the order in which elections compare them.
     pub(crate) fn last_log(&self) -> (u64, u64) {
         (self.last_term, self.last_index)

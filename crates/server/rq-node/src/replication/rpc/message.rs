@@ -360,6 +360,9 @@ struct ResponseMessage {
 }
 
 impl Envelope {
+    /// The error of [`Self::decode`] for an operation that this version does not know.
+    pub(crate) const UNKNOWN_OPERATION: &str = "empty request";
+
     /// Encodes the request, including its protocol byte.
     pub(crate) fn encode(self) -> Bytes {
         let Self { cluster, credentials, origin, time_left, operation } = self;
@@ -384,7 +387,7 @@ impl Envelope {
             origin: message.origin,
             credentials: Credentials::new(message.username, message.password),
             time_left: message.time_left_ns.map(Duration::from_nanos),
-            operation: message.operation.ok_or("empty request")?,
+            operation: message.operation.ok_or(Self::UNKNOWN_OPERATION)?,
         })
     }
 }

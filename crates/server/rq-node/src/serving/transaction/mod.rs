@@ -128,10 +128,10 @@ impl Transactions {
             let Err(SessionError::Node(error)) = response else { return response };
             let error = match error {
                 Error::OutcomeUnknown(_) if is_commit => return Err(error.into()),
-                Error::OutcomeUnknown(reason) => Error::Unreachable(reason),
+                Error::OutcomeUnknown(reason) => Error::Unreachable(reason.into()),
                 // The old leader is being stopped, and another one will follow.
                 Error::ShuttingDown if matches!(leader, Leader::Remote(_)) => {
-                    Error::Unreachable("the leader is shutting down".to_owned())
+                    Error::Unreachable("the leader is shutting down".into())
                 }
                 error => error,
             };

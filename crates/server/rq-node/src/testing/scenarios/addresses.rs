@@ -108,7 +108,10 @@ async fn check_contact(story: &Story) -> Result<(), String> {
     seconds(RECOVERY_SECONDS).await;
     for position in 0..3 {
         let contacts = story.life(position).node.contact_members(Duration::from_secs(2), 1).await;
-        contacts.unwrap().into_iter().try_for_each(|contact| contact.reached.map(drop))?;
+        contacts
+            .unwrap()
+            .into_iter()
+            .try_for_each(|contact| contact.reached.map(drop).map_err(|error| error.text))?;
     }
     for position in 0..3 {
         story.ask(position, "SELECT 1").await.map_err(|error| error.to_string())?;

@@ -120,7 +120,7 @@ impl Network for Line {
             let dead = lock(&board.0).dead.get(&to).copied();
             if let Some(after) = dead {
                 tokio::time::sleep(after.min(timeout)).await;
-                return Err(CallError::NotSent(format!("{to}: no handler is listening")));
+                return Err(CallError::NotSent(format!("{to}: no handler is listening").into()));
             }
             let holds = || lane == Lane::Append && lock(&board.0).held.contains(&to);
             let began = tokio::time::Instant::now();
@@ -145,7 +145,7 @@ impl Network for Line {
                     tokio::time::sleep(timeout.min(Duration::from_secs(60))).await;
                     Err(CallError::NoResponse(format!("{to}: no response in time")))
                 }
-                Some(None) => Err(CallError::NotSent(format!("{to}: connection refused"))),
+                Some(None) => Err(CallError::NotSent(format!("{to}: connection refused").into())),
                 Some(Some(handler)) => {
                     let exchange = match one_way {
                         Some(one_way) => delayed(handler, lane, request, one_way),

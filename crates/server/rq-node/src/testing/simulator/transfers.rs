@@ -342,7 +342,7 @@ impl Network for Wires {
                 drop(receiver.handle(request).await);
             }
             match fate {
-                Fate::Lost => Err(CallError::NotSent("the wire is cut".to_owned())),
+                Fate::Lost => Err(CallError::NotSent("the wire is cut".into())),
                 Fate::ResponseLost => {
                     drop(receiver.handle(request).await);
                     Err(CallError::NoResponse("the response is lost".to_owned()))

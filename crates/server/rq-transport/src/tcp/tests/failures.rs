@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::join_all};
+use rq_text::peer::PeerFailure;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{
@@ -58,7 +59,9 @@ async fn a_connect_timeout_ends_the_calls_that_wait_for_it() {
         TcpOptions { connect_timeout: Duration::from_millis(200), ..TcpOptions::default() };
     let client = network(options).await;
     let outcome = timeout(LONG, client.call(call(hole, Lane::Service, "x", LONG * 10))).await;
-    let Ok(Err(CallError::NotSent(text))) = outcome else { panic!("{outcome:?}") };
+    let Ok(Err(CallError::NotSent(PeerFailure { text, .. }))) = outcome else {
+        panic!("{outcome:?}")
+    };
     assert!(text.ends_with("connection timed out after 200ms"), "{text}");
 }
 
@@ -67,7 +70,9 @@ async fn a_forwarded_request_uses_the_short_connect_timeout() {
     let (hole, _queue, _listener) = black_hole().await;
     let client = network(TcpOptions::default()).await;
     let outcome = timeout(LONG, client.call(call(hole, Lane::Service, "x", LONG * 10))).await;
-    let Ok(Err(CallError::NotSent(text))) = outcome else { panic!("{outcome:?}") };
+    let Ok(Err(CallError::NotSent(PeerFailure { text, .. }))) = outcome else {
+        panic!("{outcome:?}")
+    };
     assert!(text.ends_with("connection timed out after 2s"), "{text}");
 }
 
@@ -78,7 +83,7 @@ async fn the_number_of_waiting_calls_is_bounded() {
     let mut calls: Vec<_> =
         (0..4096).map(|_| client.call(call(hole, Lane::Service, "x", LONG))).collect();
     let outcome = client.call(call(hole, Lane::Service, "x", LONG)).now_or_never().unwrap();
-    let Err(CallError::NotSent(text)) = outcome else { panic!("{outcome:?}") };
+    let Err(CallError::NotSent(PeerFailure { text, .. })) = outcome else { panic!("{outcome:?}") };
     assert!(text.contains("too many requests are queued"), "{text}");
     // An abandoned call frees its place in the queue.
     drop(calls.pop());
@@ -327,7 +332,7 @@ async fn a_flaky_network_never_delivers_a_call_twice_or_one_reported_unsent() {
                 unknown += 1;
                 assert!(count <= 1, "{count} times");
             }
-            Err(CallError::NotSent(reason)) => {
+            Err(CallError::NotSent(PeerFailure { text: reason, .. })) => {
                 unsent += 1;
                 assert_eq!(count, 0, "{reason}");
             }

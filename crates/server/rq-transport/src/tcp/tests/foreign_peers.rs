@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use rq_text::peer::PeerFailure;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -107,7 +108,7 @@ async fn the_connection_limit_applies_per_lane() {
     drop(connections.pop());
     // The slot is free as soon as the server notices the close.
     let client = network(TcpOptions::default()).await;
-    let mut outcome = Err(CallError::NotSent(String::new()));
+    let mut outcome = Err(CallError::NotSent("".into()));
     for _ in 0..100 {
         outcome = client.call(call(to, Lane::Control, "x", LONG)).await;
         if outcome.is_ok() {
@@ -198,7 +199,9 @@ async fn dialling_the_wrong_port_reports_the_protocol_found_there() {
         });
         let client = network(TcpOptions::default()).await;
         let outcome = client.call(call(to, Lane::Service, "x", LONG)).await;
-        let Err(CallError::NotSent(text)) = outcome else { panic!("{outcome:?}") };
+        let Err(CallError::NotSent(PeerFailure { text, .. })) = outcome else {
+            panic!("{outcome:?}")
+        };
         assert!(text.starts_with(&format!("{to}: {expected}")), "{text}");
         assert_eq!(logged(&client), [text]);
     }

@@ -7,6 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
+use rq_text::peer::PeerFailure;
 use tokio::io::{AsyncRead, ReadBuf};
 
 use super::*;
@@ -232,7 +233,7 @@ fn refusal_reasons_are_truncated() {
         for reason in ["", "why", &long] {
             let frame = Frame::refusal(1, refusal, reason);
             assert!(frame.payload.len() <= REASON_BYTES_MAX);
-            let (kind, text) = frame.refused();
+            let (kind, PeerFailure { text, .. }) = frame.refused();
             assert_eq!(kind, refusal);
             assert!(
                 reason.starts_with(&text) && text.len() >= reason.len().min(REASON_BYTES_MAX - 2)
@@ -240,7 +241,7 @@ fn refusal_reasons_are_truncated() {
         }
     }
     let odd = Frame { kind: Kind::Refusal, call: 1, payload: Bytes::from_static(b"\x09a\nb\xff") };
-    assert_eq!(odd.refused(), (Refusal::Started, "ab\u{fffd}".to_owned()));
+    assert_eq!(odd.refused(), (Refusal::Started, "ab\u{fffd}".into()));
     let empty = Frame { kind: Kind::Refusal, call: 1, payload: Bytes::new() };
-    assert_eq!(empty.refused(), (Refusal::Started, String::new()));
+    assert_eq!(empty.refused(), (Refusal::Started, "".into()));
 }

@@ -117,7 +117,7 @@ async fn try_call(to: &TcpNetwork, from: &TcpOptions) -> Result<(), String> {
             assert_eq!(response, Bytes::from("x"));
             Ok(())
         }
-        Err(CallError::NotSent(reason)) => Err(reason),
+        Err(CallError::NotSent(reason)) => Err(reason.text),
         Err(CallError::NoResponse(reason)) => panic!("{reason}"),
     }
 }

@@ -194,7 +194,7 @@ mod tests {
                 contact,
                 warning: String::new(),
             };
-            Member { node, state: Err(String::new()) }
+            Member { node, error_codes: None, state: Err(String::new()) }
         };
         let reached = || Contact::Reached {
             api_url: String::new(),

@@ -334,7 +334,7 @@ async fn a_node_of_another_cluster_with_the_same_id_is_not_the_member() {
         let (namesake, others): (Vec<_>, Vec<_>) =
             contacts.iter().partition(|contact| contact.member.id == gone.name);
         assert!(others.iter().all(|contact| contact.reached.is_ok()));
-        let reason = namesake[0].reached.as_ref().expect_err("a stranger is no member");
+        let reason = &namesake[0].reached.as_ref().expect_err("a stranger is no member").text;
         if reason.contains("answers as a node of cluster") {
             break;
         }

@@ -217,7 +217,7 @@ async fn an_error_names_the_address_once() {
     cluster.start("a", &Formation::Alone).await;
     let client = &cluster.members[0].node.inner().replication.client;
     let failed = client.metadata(NOWHERE, TEST_TIMEOUT).await.unwrap_err();
-    assert_eq!(failed, Error::Unreachable(format!("{NOWHERE}: connection refused")));
+    assert_eq!(failed, Error::Unreachable(format!("{NOWHERE}: connection refused").into()));
     cluster.close().await;
 }
 

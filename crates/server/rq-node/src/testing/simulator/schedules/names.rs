@@ -204,5 +204,5 @@ impl fmt::Debug for NamedLine {
 }
 
 fn not_sent(reason: &str) -> CallError {
-    CallError::NotSent(reason.to_owned())
+    CallError::NotSent(reason.into())
 }

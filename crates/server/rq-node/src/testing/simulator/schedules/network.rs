@@ -375,7 +375,7 @@ impl Network for Line {
         Box::pin(async move {
             if host.is_over() {
                 tokio::time::sleep(call.timeout.min(Duration::from_secs(1))).await;
-                return Err(CallError::NotSent("this process is dead".to_owned()));
+                return Err(CallError::NotSent("this process is dead".into()));
             }
             let plan = air.plan(&own, &call);
             if let Some(arrival) = plan.again.or(plan.arrives) {
@@ -411,7 +411,7 @@ impl Network for Line {
             let (told, result) = match way {
                 Some(Way::Responded(response)) => ("responded", Ok(response)),
                 Some(Way::Refused) => {
-                    ("refused", Err(CallError::NotSent("connection refused".to_owned())))
+                    ("refused", Err(CallError::NotSent("connection refused".into())))
                 }
                 None => {
                     tokio::time::sleep_until(noticed.min(deadline)).await;

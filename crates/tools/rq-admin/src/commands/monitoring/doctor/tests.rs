@@ -43,7 +43,11 @@ fn review(voters: usize, changed: usize, changes: &[(&str, Value)]) -> Vec<Strin
         let contact = Contact::Reached { api_url, version, is_leader: index == 0, elapsed };
         let (id, address, warning) = ((index + 1).to_string(), String::new(), String::new());
         let node = Node { id, address, is_voter: true, contact, warning };
-        Member { node, state: Ok(MemberStatus::read(rq_api::status::read(status))) }
+        Member {
+            node,
+            error_codes: None,
+            state: Ok(MemberStatus::read(rq_api::status::read(status))),
+        }
     };
     let cluster = Cluster { members: (0..voters).map(member).collect() };
     let max_age = Duration::from_secs(26 * 3600);
