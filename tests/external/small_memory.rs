@@ -24,6 +24,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "small_memory::large_requests", need, run: large_requests },
         Suite { name: "small_memory::expanding_requests", need, run: expanding_requests },
         Suite { name: "small_memory::a_cluster", need, run: a_cluster },
+        Suite { name: "small_memory::a_larger_leader", need, run: a_larger_leader },
         Suite { name: "small_memory::large_undos", need, run: large_undos },
         Suite { name: "small_memory::large_schemas", need, run: large_schemas },
         Suite { name: "small_memory::indirect_schema_changes", need, run: indirect_schema_changes },
@@ -348,6 +349,38 @@ fn a_cluster() {
     replica.restart();
     wait_until("the replica has caught up", || {
         replica.get("/db/query?level=none&q=SELECT+*+FROM+last").text().contains("columns")
+    });
+}
+
+/// A leader with more memory admits only what its follower can hold.
+fn a_larger_leader() {
+    let container = Container::create().unwrap();
+    let leader = Node::builder().errors_expected().start();
+    let follower = container.node().flags(["-join", leader.raft_addr()]).errors_expected().start();
+    wait_until("the nodes agree on the limits", || {
+        let nodes = leader.get("/nodes").text();
+        nodes.matches(r#""reachable":true"#).count() == 2 && !nodes.contains("-limit-write-memory")
+    });
+    leader.execute(r#"["CREATE TABLE t(a)"]"#);
+    let response = leader.request(&insert(70 << 20));
+    assert_eq!(response.status, 413);
+    assert!(response.text().contains("the memory of the smallest voter: split the request"));
+    let mut statement = vec![json!(1); 1000];
+    statement[0] = json!(format!("INSERT INTO t VALUES {}", vec!["(?)"; 999].join(",")));
+    let short_values = json!(vec![statement; 1100]).to_string();
+    for target in ["/db/execute", "/db/execute?queue"] {
+        assert_eq!(leader.post(target, &short_values).status, 413, "{target}");
+    }
+    let values = ["hex(zeroblob(5e7 + random() % 2))"; 6].join(", ");
+    let write = json!([format!("INSERT INTO t VALUES (length(max({values})))")]);
+    let response = leader.post("/db/execute", write.to_string()).text();
+    assert!(response.contains("memory"), "{response}");
+
+    for _ in 0..2 {
+        assert_eq!(leader.request(&insert(35 << 20)).status, 200);
+    }
+    wait_until("the follower has applied both halves", || {
+        follower.get("/db/query?level=none&q=SELECT+count(*)+FROM+t").text().contains("[[2]]")
     });
 }
 

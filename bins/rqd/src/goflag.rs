@@ -52,10 +52,16 @@ pub(crate) fn parse_with_text(
 ) -> Result<(Cli, ArgMatches), ParseStop> {
     let command = command();
     let plain = translate(&command, args)?;
-    command
+    let (mut cli, matches) = command
         .try_get_matches_from(plain)
         .and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)))
-        .map_err(|error| ParseStop::Invalid(error.to_string()))
+        .map_err(|error| ParseStop::Invalid(error.to_string()))?;
+    for id in matches.ids().map(clap::Id::as_str) {
+        if matches.value_source(id) == Some(clap::parser::ValueSource::CommandLine) {
+            cli.own.explicit.insert(id.replace('_', "-"));
+        }
+    }
+    Ok((cli, matches))
 }
 
 /// Rewrites the arguments as `--name=value` …, `--`, and the positional arguments.

@@ -3,6 +3,8 @@
 //! The help text of each limit says what happens when it is exceeded. 0 disables a limit unless
 //! the help text gives a minimum.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, ValueEnum};
 use rq_archive::Tiers;
 
@@ -11,6 +13,9 @@ use crate::goflag::{GoDuration, Switch, parse_size, parse_uint};
 /// Flags rqlited does not have.
 #[derive(Args, Clone, Debug)]
 pub struct OwnFlags {
+    /// The names of all flags that the command line or the configuration file sets.
+    #[arg(skip)]
+    pub explicit: BTreeSet<String>,
     /// Print the state of a stopped node's data directory as JSON, then exit. Changes nothing; used by
     /// rqctl recover
     #[arg(long, value_name = "bool", default_value = "false")]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rq_node::TransactionLimits;
+use rq_node::{ExplicitLimits, TransactionLimits};
 
 use crate::{
     cli::OwnFlags,
@@ -27,6 +27,8 @@ const VALUES_MIN: u64 = 64 << 20;
 pub struct Limits {
     /// The memory of the machine or container.
     pub memory: Option<u64>,
+    /// Which limits on writes are independent of the memory of the voters.
+    pub explicit: ExplicitLimits,
     /// The maximum number of parameters of one request.
     pub parameters: usize,
     /// The maximum size of a request's line and headers; at least 8192.
@@ -86,21 +88,22 @@ pub struct Limits {
 impl Limits {
     /// Converts the limit flags. Fails for negative durations and for sizes below their minimum.
     ///
-    /// `memory` is the memory available to this process. The defaults assume 8 GiB; with less, memory limits that have
-    /// their default value are scaled down.
+    /// `memory` is the memory available to this process. The defaults assume 8 GiB; with less, memory limits that are
+    /// not set explicitly are scaled down.
     pub(crate) fn check(flags: &OwnFlags, memory: Option<u64>) -> Result<Self, ConfigError> {
-        let share = |flag: u64, default: u64| match memory {
-            Some(memory) if flag == default => {
-                flag.min(memory / (ASSUMED_MEMORY / default)).max(SHARE_MIN)
+        let is_explicit = |name: &str| flags.explicit.contains(name);
+        let share = |name: &str, flag: u64| match memory {
+            Some(memory) if !is_explicit(name) => {
+                flag.min(memory / (ASSUMED_MEMORY / flag)).max(SHARE_MIN)
             }
             _ => flag,
         };
         // One value alone may be as large as a body, and is held more than once.
-        let values = |name: &str, flag: u64, default: u64, divisor: u64| match memory {
+        let values = |name: &str, flag: u64, divisor: u64| match memory {
             _ if flag < VALUES_MIN => {
                 Err(ConfigError::fatal(format!("-{name} must be at least {}MiB", VALUES_MIN >> 20)))
             }
-            Some(memory) if flag == default => Ok(flag.min(memory / divisor).max(VALUES_MIN)),
+            Some(memory) if !is_explicit(name) => Ok(flag.min(memory / divisor).max(VALUES_MIN)),
             _ => Ok(flag),
         };
         let header_bytes = match number(flags.limit_header_bytes) {
@@ -114,9 +117,13 @@ impl Limits {
         };
         Ok(Self {
             memory,
+            explicit: ExplicitLimits {
+                request_size: is_explicit("limit-body-bytes"),
+                write_memory: is_explicit("limit-write-memory"),
+            },
             parameters: parameters(memory),
             header_bytes,
-            body_bytes: amount(share(flags.limit_body_bytes, 1 << 30)),
+            body_bytes: amount(share("limit-body-bytes", flags.limit_body_bytes)),
             all_bodies_bytes: amount(all_bodies_bytes(flags, memory)),
             statements: number(flags.limit_statements),
             concurrent_requests: number(flags.limit_concurrent_requests),
@@ -126,14 +133,20 @@ impl Limits {
             idle_time: duration_or_never("limit-idle-time", flags.limit_idle_time)?,
             request_time: duration_or_never("limit-request-time", flags.limit_request_time)?,
             result_rows: amount(flags.limit_result_rows),
-            result_bytes: amount(share(flags.limit_result_bytes, 256 << 20)),
-            all_results_bytes: amount(share(flags.limit_all_results_bytes, 1 << 30)),
+            result_bytes: amount(share("limit-result-bytes", flags.limit_result_bytes)),
+            all_results_bytes: amount(share(
+                "limit-all-results-bytes",
+                flags.limit_all_results_bytes,
+            )),
             query_time: duration_or_never("limit-query-time", flags.limit_query_time)?,
-            query_memory: values("limit-query-memory", flags.limit_query_memory, 2 << 30, 4)?,
+            query_memory: values("limit-query-memory", flags.limit_query_memory, 4)?,
             write_steps: amount(flags.limit_write_steps),
             write_pages: amount(flags.limit_write_pages),
-            write_memory: values("limit-write-memory", flags.limit_write_memory, 1 << 30, 2)?,
-            write_backlog_bytes: amount(share(flags.limit_write_backlog_bytes, 64 << 20)),
+            write_memory: values("limit-write-memory", flags.limit_write_memory, 2)?,
+            write_backlog_bytes: amount(share(
+                "limit-write-backlog-bytes",
+                flags.limit_write_backlog_bytes,
+            )),
             transfer_rate: flags.limit_transfer_rate,
             history_bytes: amount(flags.limit_history_bytes).unwrap_or(u64::MAX),
             changes_bytes: amount(flags.limit_changes_bytes).unwrap_or(u64::MAX),
@@ -149,9 +162,12 @@ impl Limits {
 fn all_bodies_bytes(flags: &OwnFlags, memory: Option<u64>) -> u64 {
     let flag = flags.limit_all_bodies_bytes;
     match memory {
-        Some(memory) if flag == 2 << 30 => {
-            let chosen_body =
-                if flags.limit_body_bytes == 1 << 30 { 0 } else { flags.limit_body_bytes };
+        Some(memory) if !flags.explicit.contains("limit-all-bodies-bytes") => {
+            let chosen_body = if flags.explicit.contains("limit-body-bytes") {
+                amount(flags.limit_body_bytes).unwrap_or(u64::MAX)
+            } else {
+                0
+            };
             flag.min(chosen_body.clamp(memory / 32 * 5, memory / 4)).max(SHARE_MIN)
         }
         _ => flag,

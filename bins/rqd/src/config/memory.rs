@@ -30,19 +30,26 @@ fn total(text: &str) -> Option<u64> {
 fn least(line: &str, read: &impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let mut fields = line.splitn(3, ':');
     let (_, controllers, path) = (fields.next()?, fields.next()?, fields.next()?);
-    let (root, file) = match controllers {
-        "" => ("/sys/fs/cgroup", "memory.max"),
+    let (root, files): (_, &[&str]) = match controllers {
+        // Above `memory.high`, the kernel throttles the process until it is unusable.
+        "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"]),
         names if names.split(',').any(|name| name == "memory") => {
-            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes", "memory.stat"])
         }
         _ => return None,
     };
     let group = Path::new(path.trim_start_matches('/'));
-    let limits = group.ancestors().filter_map(|group| {
-        let text = read(&Path::new(root).join(group).join(file))?;
-        text.trim().parse().ok().filter(|limit| *limit < UNLIMITED)
-    });
-    limits.min()
+    let paths = group
+        .ancestors()
+        .flat_map(|group| files.iter().map(move |file| Path::new(root).join(group).join(file)));
+    paths.filter_map(|path| parse_limit(&read(&path)?)).min()
+}
+
+/// Parses a file with one limit, or `memory.stat`, which has the limit that cgroups v1 inherit even
+/// from groups that a container cannot see.
+fn parse_limit(text: &str) -> Option<u64> {
+    let inherited = text.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
+    inherited.unwrap_or(text).trim().parse().ok().filter(|limit| *limit < UNLIMITED)
 }
 
 #[cfg(test)]
@@ -52,6 +59,8 @@ mod tests {
     #[test]
     fn the_tightest_limit_counts() {
         let files = [
+            ("/sys/fs/cgroup/a/soft/memory.high", "134217728\n"),
+            ("/sys/fs/cgroup/memory/task/memory.stat", "cache 0\nhierarchical_memory_limit 4096\n"),
             ("/sys/fs/cgroup/a/memory.max", "max\n"),
             ("/sys/fs/cgroup/a/b/memory.max", "536870912\n"),
             ("/sys/fs/cgroup/a/b/c/memory.max", "1073741824\n"),
@@ -65,6 +74,8 @@ mod tests {
         for (line, expected) in [
             ("0::/a/b/c", Some(512 << 20)),
             ("0::/a", None),
+            ("0::/a/soft", Some(128 << 20)),
+            ("4:memory:/task", Some(4096)),
             ("0::/", None),
             ("4:memory:/x", Some(256 << 20)),
             ("4:cpu,memory:/of/the/host", Some(256 << 20)),

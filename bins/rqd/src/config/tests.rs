@@ -296,6 +296,22 @@ fn default_limits_scale_with_the_available_memory() {
     // An explicit value is not scaled down.
     let asked = limits(&["-limit-body-bytes=1GB"], Some(512 << 20));
     assert_eq!(asked.body_bytes, Some(1_000_000_000));
+    // Neither is one that equals the default.
+    let defaults = [
+        "-limit-body-bytes=1GiB",
+        "-limit-all-bodies-bytes=2GiB",
+        "-limit-result-bytes=256MiB",
+        "-limit-all-results-bytes=1GiB",
+        "-limit-query-memory=2GiB",
+        "-limit-write-memory=1GiB",
+        "-limit-write-backlog-bytes=64MiB",
+    ];
+    let explicit = rq_node::ExplicitLimits { request_size: true, write_memory: true };
+    let Limits { memory, parameters, .. } = small;
+    assert_eq!(
+        limits(&defaults, memory),
+        Limits { memory, explicit, parameters, ..limits(&[], None) }
+    );
 }
 
 #[test]

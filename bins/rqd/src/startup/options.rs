@@ -128,6 +128,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
         limits: rq_node::Limits {
             statements_max: limits.statements.unwrap_or(usize::MAX),
             parameters_max: limits.parameters,
+            explicit: limits.explicit,
             memory_bytes: limits.memory.unwrap_or(u64::MAX),
             request_bytes_max: match saturated(limits.body_bytes) {
                 0 => WRITE_BYTES_MAX,

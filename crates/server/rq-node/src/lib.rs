@@ -87,7 +87,7 @@ pub use base::observe::status::{
     TransferStatus,
 };
 pub use base::options::{
-    Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
+    ExplicitLimits, Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
 pub use control::cancelling::CancelError;

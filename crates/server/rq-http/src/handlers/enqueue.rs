@@ -25,7 +25,10 @@ pub(crate) async fn enqueue(call: &mut HttpCall<'_>) -> Reply {
         Err(refusal) => return refusal,
     };
     // A queued write is acknowledged early, so it must be able to reach any later leader.
-    if service.slot.get().is_some_and(|node| received.bytes > node.forwarded_bytes_max()) {
+    if service.slot.get().is_some_and(|node| {
+        received.bytes > node.forwarded_bytes_max()
+            || node.check_write_size(&received.statements).is_err()
+    }) {
         return error::too_large(
             "the request is too large for the queue; split it, or send it without queue",
         );

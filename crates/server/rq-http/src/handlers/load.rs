@@ -92,6 +92,7 @@ fn is_one_write(node: &Node, bytes: u64, bytes_max: u64) -> bool {
     let reaches_leader = node.is_leader() || bytes + 1024 <= node.forwarded_bytes_max() as u64;
     reaches_leader
         && bytes <= bytes_max
+        && bytes + 1024 <= node.write_bytes_max() as u64
         && (bytes <= FIRST_SCRIPT_BYTES || !node.is_untouched().unwrap_or(false))
 }
 

@@ -87,7 +87,10 @@ pub enum Error {
         reason: String,
     },
     /// The request is larger than a log entry may be.
-    #[error("the request has about {bytes} bytes; a log entry holds at most {max}")]
+    #[error(
+        "the request has about {bytes} bytes; a log entry holds at most {max}, because of \
+         -limit-body-bytes or the memory of the smallest voter: split the request"
+    )]
     TooLarge {
         /// The request's size in bytes.
         bytes: u64,

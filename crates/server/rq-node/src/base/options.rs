@@ -132,6 +132,8 @@ pub struct Limits {
     pub query_memory_max: u64,
     /// The memory of the machine or container in bytes, of which requests and results get shares.
     pub memory_bytes: u64,
+    /// Which limits on writes are independent of the memory of the voters.
+    pub explicit: ExplicitLimits,
     /// Maximum bytes of queued proposals. Further writes wait for `enqueue_timeout`, then fail.
     pub backlog_bytes_max: u64,
     /// How long a write may wait for capacity in the proposal queue (`-raft-apply-timeout`).
@@ -143,6 +145,15 @@ pub struct Limits {
     /// Bytes of the WAL's file beyond which the oldest reads are cancelled; at least 256 MiB are
     /// always kept of a file that is not in use. Writes wait once they have added this much during a checkpoint.
     pub wal_bytes_max: u64,
+}
+
+/// The limits that the operator has set. The others shrink to fit the smallest voter.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ExplicitLimits {
+    /// Whether `-limit-body-bytes` is set.
+    pub request_size: bool,
+    /// Whether `-limit-write-memory` is set.
+    pub write_memory: bool,
 }
 
 /// Limits on sessions and their interactive transactions.

@@ -33,6 +33,7 @@ pub(crate) async fn open(directory: &Path, adjust: impl FnOnce(&mut Options)) ->
             query_time_max: Duration::from_secs(60),
             query_memory_max: 2 << 30,
             memory_bytes: u64::MAX,
+            explicit: rq_node::ExplicitLimits::default(),
             backlog_bytes_max: 64 << 20,
             write_wait_max: None,
             enqueue_timeout: Duration::from_secs(10),

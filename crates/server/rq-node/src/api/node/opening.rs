@@ -31,6 +31,7 @@ use crate::{
         identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
+        write_limits::WriteLimits,
     },
     control::{
         cluster::{
@@ -216,6 +217,7 @@ impl LowerLayers {
             identity: cluster,
             metrics,
             memory: crate::base::memory::NodeMemory::new(options.limits.memory_bytes),
+            write_limits: Arc::new(WriteLimits::new(options)),
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });

@@ -389,6 +389,19 @@ impl Node {
         self.inner().base.memory.forwarded_bytes_max()
     }
 
+    /// Checks that every voter has the memory for a write of these statements.
+    ///
+    /// # Errors
+    /// [`Error::TooLarge`], which the leader would return for the write.
+    pub fn check_write_size(&self, statements: &[rq_sql::Statement]) -> Result<(), Error> {
+        self.inner().base.write_limits.check(statements, crate::base::command::estimate(statements))
+    }
+
+    /// The size of the largest write for which every voter has the memory.
+    pub fn write_bytes_max(&self) -> usize {
+        self.inner().base.write_limits.request_bytes_max()
+    }
+
     /// Reserves the memory to decompress an upload with zstd; `None` while other uploads hold it.
     pub fn admit_zstd_upload(&self) -> Option<tokio::sync::OwnedSemaphorePermit> {
         std::sync::Arc::clone(&self.inner().base.memory.zstd_permits).try_acquire_owned().ok()

@@ -145,7 +145,7 @@ impl LowerLayers {
         let Self { base, state, .. } = self;
         Stamper::new(
             base.environment.clone(),
-            base.options.settings(),
+            Arc::clone(&base.write_limits),
             state.engine.disk_limit(),
             Arc::clone(state.engine.readers.id_reservations()),
         )

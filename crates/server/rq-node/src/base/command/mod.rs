@@ -53,6 +53,7 @@ use crate::base::{
     command::{message::CommandMessage, step::ReplacementStep, tag::Tag},
     environment::Environment,
     sqlite_version::SqliteVersion,
+    write_limits::WriteLimits,
 };
 
 /// Commands beyond this many encoded bytes are compressed.
@@ -181,7 +182,7 @@ pub(crate) enum CommandError {
 #[derive(Clone, Debug)]
 pub(crate) struct Stamper {
     environment: Environment,
-    settings: Settings,
+    pub(crate) limits: Arc<WriteLimits>,
     disk_limit: DiskLimit,
     reservations: Arc<IdReservations>,
 }
@@ -221,11 +222,11 @@ fn affordable_pages(free: u64, page_bytes: u64) -> u64 {
 impl Stamper {
     pub(crate) fn new(
         environment: Environment,
-        settings: Settings,
+        limits: Arc<WriteLimits>,
         disk_limit: DiskLimit,
         reservations: Arc<IdReservations>,
     ) -> Self {
-        Self { environment, settings, disk_limit, reservations }
+        Self { environment, limits, disk_limit, reservations }
     }
 
     /// The free bytes of the disk now, for [`Self::stamp`].
@@ -239,8 +240,9 @@ impl Stamper {
 
     /// The settings of the next entry, given the free bytes of the disk.
     pub(crate) fn settings(&self, free_bytes: Option<u64>) -> Settings {
-        let pages = self.disk_limit.limit(self.settings.budget.pages, free_bytes);
-        Settings { budget: Budget { pages, ..self.settings.budget }, ..self.settings }
+        let settings = self.limits.settings();
+        let pages = self.disk_limit.limit(settings.budget.pages, free_bytes);
+        Settings { budget: Budget { pages, ..settings.budget }, ..settings }
     }
 
     /// Gives a statement of an interactive transaction its clock and its seed.
@@ -335,8 +337,8 @@ impl Payload {
 }
 
 /// Estimates a request's encoded size in bytes, before compression.
-pub(crate) fn estimate(request: &EntryRequest) -> usize {
-    request.statements.iter().map(size).sum::<usize>() + 8
+pub(crate) fn estimate(statements: &[Statement]) -> usize {
+    statements.iter().map(size).sum::<usize>() + 8
 }
 
 /// Estimates a statement's encoded size in bytes.

@@ -104,7 +104,7 @@ impl Membership {
             }
         }
         if leader.id == self.base.identity.name {
-            self.compare_settings(&self.base.options.settings());
+            self.compare_settings(&self.base.write_limits.settings());
             return self.refresh_addresses().await;
         }
         // The first release reports no settings.

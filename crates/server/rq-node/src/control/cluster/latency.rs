@@ -149,6 +149,7 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
             .latencies
             .set_voter_round_trip(farthest.min(node.replication.consensus.timeouts().lease));
         log_changes(&mut logged, &node.latency_warnings());
+        node.track_memory(&reports);
         node.track_lag(&reports, applied);
         node.follow_priority(&mut preference, &reports, committed).await;
         drop(node);

@@ -5,7 +5,7 @@
 
 use rq_sqlite::Settings;
 
-use crate::control::cluster::Membership;
+use crate::{control::cluster::Membership, replication::rpc::message::Metadata};
 
 /// Describes how a node's settings differ from the leader's; `None` if they do not.
 pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
@@ -35,9 +35,23 @@ pub(crate) fn difference(own: &Settings, leader: &Settings) -> Option<String> {
 }
 
 impl Membership {
+    /// Adapts the limits on writes to the memory of the voters, and of the members that will vote
+    /// once they have caught up.
+    pub(super) fn track_memory(&self, reports: &[Metadata]) {
+        let limits = &self.base.write_limits;
+        let mut members = self.replication.consensus.members();
+        members.retain(|member| member.voter || !member.peer.replica);
+        let voters: Vec<_> = members.iter().map(|member| member.raft_id).collect();
+        let sizes = reports.iter().filter_map(|report| {
+            let estimate = report.settings.map(|settings| limits.estimate_memory(settings.into()));
+            Some((report.raft_id, report.memory_bytes.or(estimate)?))
+        });
+        limits.update(sizes, &voters);
+    }
+
     /// Compares this node's settings with the leader's, and logs once if they differ.
     pub(crate) fn compare_settings(&self, leaders: &Settings) {
-        let differing = difference(&self.base.options.settings(), leaders);
+        let differing = difference(&self.base.write_limits.settings(), leaders);
         if let Some(warning) = self.state.progress.record_settings_mismatch(differing) {
             tracing::warn!(component = "store", "{warning}");
         }

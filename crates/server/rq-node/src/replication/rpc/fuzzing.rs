@@ -227,6 +227,7 @@ fn responses() -> Vec<Bytes> {
         recovered_from: Vec::new(),
         refusals: [].into(),
         refusal_codes: [].into(),
+        memory_bytes: None,
         database_user: Some(12),
         changes_delivered: Some(13),
         checks: [(14, 15)].into(),

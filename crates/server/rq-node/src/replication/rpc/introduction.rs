@@ -157,6 +157,9 @@ pub(crate) struct Metadata {
     /// The codes of each of the `refusals`.
     #[prost(btree_map = "string, message", tag = "43")]
     pub(crate) refusal_codes: BTreeMap<String, ErrorCodes>,
+    /// The memory of the node's machine or container, in bytes.
+    #[prost(uint64, optional, tag = "44")]
+    pub(crate) memory_bytes: Option<u64>,
 }
 
 impl Metadata {

@@ -115,8 +115,8 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn undo_limits(&self) -> UndoLimits {
-        let limits = &self.reads.base.options.limits;
-        UndoLimits::new(limits.memory_bytes, limits.request_bytes_max)
+        let base = &self.reads.base;
+        UndoLimits::new(base.options.limits.memory_bytes, base.write_limits.request_bytes_max())
     }
 
     /// The entries to search for some writes, and for the later ones that affect them.

@@ -303,7 +303,7 @@ impl Loads {
 
     async fn adopt(&self, file: ScratchFile) -> Result<AdoptedFile, ReplacementError> {
         let copier = self.state.copier.clone();
-        let write_memory = self.base.options.budget.memory;
+        let write_memory = self.base.write_limits.settings().budget.memory;
         blocking(move || {
             rq_sqlite::check_schema_memory(file.path(), write_memory)?;
             let adopted = copier.new_file();

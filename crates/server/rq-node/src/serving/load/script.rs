@@ -64,7 +64,7 @@ impl Loads {
             copy: path.clone(),
         };
         let foreign_keys = self.base.options.foreign_keys;
-        let memory = self.base.options.budget.memory;
+        let memory = self.base.write_limits.settings().budget.memory;
         let run = spawn_blocking(move || {
             rq_sqlite::run_script_within(&path, foreign_keys, &mut text, memory)
         });

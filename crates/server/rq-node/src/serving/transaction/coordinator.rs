@@ -313,13 +313,14 @@ impl Coordinator {
     /// Checks the transaction against the size limits of one request, because it becomes one log entry.
     fn check_size(&self, statement: &Statement) -> Result<(), SessionError> {
         let limits = &self.transactions.base.options.limits;
+        let write_limits = &self.transactions.base.write_limits;
         let (bytes, parameters) = self.size_with(statement);
         let limit = if self.transcript.steps().len() >= limits.statements_max {
             format!("{} statements (-limit-statements)", limits.statements_max)
-        } else if bytes > limits.request_bytes_max {
-            format!("{} bytes of SQL and parameters", limits.request_bytes_max)
-        } else if parameters > limits.parameters_max {
-            format!("{} parameters", limits.parameters_max)
+        } else if bytes > write_limits.request_bytes_max() {
+            format!("{} bytes of SQL and parameters", write_limits.request_bytes_max())
+        } else if parameters > write_limits.parameters_max() {
+            format!("{} parameters", write_limits.parameters_max())
         } else {
             return Ok(());
         };

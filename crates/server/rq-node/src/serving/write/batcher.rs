@@ -58,6 +58,7 @@ use crate::{
         },
         observe::metrics::Metrics,
         options::{Limits, Options},
+        write_limits::WriteLimits,
     },
     replication::raft::{consensus::Consensus, log_capacity::has_capacity},
     serving::write::{
@@ -89,7 +90,7 @@ pub(crate) struct Batcher {
     backlog: Arc<Semaphore>,
     backlog_units: u32,
     enqueue_timeout: Duration,
-    request_bytes_max: usize,
+    limits: Arc<WriteLimits>,
     write_count: WriteCount,
     revoked: Arc<tokio::sync::Mutex<RevokedAttempts>>,
     pub(crate) holds: Holds,
@@ -191,7 +192,8 @@ impl Batcher {
         gate: Arc<dyn WriteGate>,
         options: &Options,
     ) -> Self {
-        let Limits { backlog_bytes_max, enqueue_timeout, request_bytes_max, .. } = options.limits;
+        let Limits { backlog_bytes_max, enqueue_timeout, .. } = options.limits;
+        let limits = Arc::clone(&stamper.limits);
         let (queue, waiting) = mpsc::unbounded_channel();
         let units = usize::try_from(backlog_bytes_max).unwrap_or(usize::MAX) / BACKLOG_UNIT_BYTES;
         let backlog_units = u32::try_from(units.clamp(1, 1 << 28)).unwrap_or(1 << 28);
@@ -228,7 +230,7 @@ impl Batcher {
             backlog,
             backlog_units,
             enqueue_timeout,
-            request_bytes_max,
+            limits,
             write_count,
             revoked,
             holds: Holds::default(),
@@ -246,7 +248,7 @@ impl Batcher {
         tag: Option<Tag>,
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
-        let bytes = estimate(&request);
+        let bytes = estimate(&request.statements);
         self.submit(WriteItem::Request(request, tag), bytes, timeout).await
     }
 
@@ -260,7 +262,7 @@ impl Batcher {
         tag: Option<Tag>,
         mark: u64,
     ) -> Result<ProposalOutcome, Error> {
-        let bytes = estimate(&request);
+        let bytes = estimate(&request.statements);
         self.submit(WriteItem::Conditional(request, tag, mark), bytes, None).await
     }
 
@@ -358,10 +360,13 @@ impl Batcher {
         bytes: usize,
         timeout: Option<Duration>,
     ) -> Result<ProposalOutcome, Error> {
-        if bytes > self.request_bytes_max {
-            let (bytes, max) = (bytes as u64, self.request_bytes_max as u64);
-            return Err(Error::TooLarge { bytes, max });
-        }
+        let statements = match &item {
+            WriteItem::Request(request, _) | WriteItem::Conditional(request, ..) => {
+                request.statements.as_slice()
+            }
+            _ => &[],
+        };
+        self.limits.check(statements, bytes)?;
         let since = Instant::now();
         if !matches!(item, WriteItem::Step(..) | WriteItem::Conditional(..)) {
             self.wait_for_holds(timeout).await?;

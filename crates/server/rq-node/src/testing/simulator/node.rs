@@ -35,6 +35,7 @@ pub(crate) fn limits() -> Limits {
         query_time_max: Duration::ZERO,
         query_memory_max: 2 << 30,
         memory_bytes: u64::MAX,
+        explicit: crate::ExplicitLimits::default(),
         backlog_bytes_max: 64 << 20,
         write_wait_max: None,
         enqueue_timeout: Duration::from_secs(10),

@@ -1,0 +1,174 @@
+//! Lowers the limits on writes to the defaults of the voter with the least memory.
+//!
+//! Every voter must hold and run what the leader admits. Followers track the limits too, so that
+//! they apply from the first write after a failover. The shares are those that `rqd` gives to the
+//! node's own memory.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use rq_sql::Statement;
+use rq_sqlite::Settings;
+use rq_sync::lock;
+
+use crate::{
+    Error,
+    base::options::{Limits, Options},
+};
+
+/// A voter counts as having at least this much memory, which gives the lowest valid limits.
+const MEMORY_MIN: u64 = 128 << 20;
+/// The default of `-limit-write-memory` on a large machine.
+const WRITE_MEMORY_DEFAULT: u64 = 1 << 30;
+/// The memory that a voter needs for each byte of `-limit-write-memory`.
+const MEMORY_PER_VALUE_BYTE: u64 = 2;
+/// The memory that a voter needs for each byte of a request.
+const MEMORY_PER_REQUEST_BYTE: usize = 8;
+/// The memory that a voter needs for each parameter of a request.
+const MEMORY_PER_PARAMETER: usize = 512;
+
+/// The limits on writes that apply while this node is the leader.
+#[derive(Debug)]
+pub(crate) struct WriteLimits {
+    own_settings: Settings,
+    own_limits: Limits,
+    /// The memory that each other voter has last reported, by Raft ID.
+    reported: Mutex<BTreeMap<u64, u64>>,
+    /// The minimum of `reported`. Cached because every write reads it.
+    smallest: AtomicU64,
+}
+
+impl WriteLimits {
+    pub(crate) fn new(options: &Options) -> Self {
+        Self {
+            own_settings: options.settings(),
+            own_limits: options.limits,
+            reported: Mutex::default(),
+            smallest: AtomicU64::new(u64::MAX),
+        }
+    }
+
+    /// Records the memory of members, and forgets all but the `voters`. An unreachable voter keeps
+    /// its last value, because it must apply the same writes when it returns.
+    pub(crate) fn update(&self, reports: impl Iterator<Item = (u64, u64)>, voters: &[u64]) {
+        let mut reported = lock(&self.reported);
+        reported.extend(reports);
+        reported.retain(|raft_id, _| voters.contains(raft_id));
+        self.smallest
+            .store(reported.values().copied().min().unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Derives the memory of a release before 0.8.0 from its settings. If this node has an explicit
+    /// `-limit-write-memory`, that member probably has one too, which says nothing about its memory.
+    pub(crate) fn estimate_memory(&self, settings: Settings) -> u64 {
+        let limit = settings.budget.memory;
+        if (1..WRITE_MEMORY_DEFAULT).contains(&limit) && !self.own_limits.explicit.write_memory {
+            limit * MEMORY_PER_VALUE_BYTE
+        } else {
+            u64::MAX
+        }
+    }
+
+    /// The memory of the smallest voter, if that is less than this node's.
+    fn smaller_memory(&self) -> Option<u64> {
+        let smallest = self.smallest.load(Ordering::Relaxed).max(MEMORY_MIN);
+        (smallest < self.own_limits.memory_bytes).then_some(smallest)
+    }
+
+    /// The settings for log entries.
+    pub(crate) fn settings(&self) -> Settings {
+        let mut settings = self.own_settings;
+        if let Some(memory) = self.smaller_memory()
+            && !self.own_limits.explicit.write_memory
+        {
+            settings.budget.memory = settings.budget.memory.min(memory / MEMORY_PER_VALUE_BYTE);
+        }
+        settings
+    }
+
+    /// The memory that limits the size of requests, or `usize::MAX`.
+    fn memory_for_requests(&self) -> usize {
+        match self.smaller_memory() {
+            Some(memory) if !self.own_limits.explicit.request_size => {
+                usize::try_from(memory).unwrap_or(usize::MAX)
+            }
+            _ => usize::MAX,
+        }
+    }
+
+    /// The maximum size of a request, a transaction or an undo.
+    pub(crate) fn request_bytes_max(&self) -> usize {
+        self.own_limits.request_bytes_max.min(self.memory_for_requests() / MEMORY_PER_REQUEST_BYTE)
+    }
+
+    /// The maximum number of parameters in a transaction.
+    pub(crate) fn parameters_max(&self) -> usize {
+        self.own_limits.parameters_max.min(self.memory_for_requests() / MEMORY_PER_PARAMETER)
+    }
+
+    /// Checks that every voter can hold a request, given its encoded size.
+    ///
+    /// # Errors
+    /// The request is too large, encoded or decoded.
+    pub(crate) fn check(&self, statements: &[Statement], bytes: usize) -> Result<(), Error> {
+        let too_large =
+            |bytes: usize, max: usize| Error::TooLarge { bytes: bytes as u64, max: max as u64 };
+        let max = self.request_bytes_max();
+        if bytes > max {
+            return Err(too_large(bytes, max));
+        }
+        let memory = self.memory_for_requests();
+        let parameters: usize = statements.iter().map(|statement| statement.parameters.len()).sum();
+        if parameters > memory / MEMORY_PER_PARAMETER {
+            let decoded_bytes = parameters * (MEMORY_PER_PARAMETER / MEMORY_PER_REQUEST_BYTE);
+            return Err(too_large(decoded_bytes, memory / MEMORY_PER_REQUEST_BYTE));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ExplicitLimits, testing::simulator::node::options};
+
+    /// The limits of a node with 8 GiB, beside voters 1 and 2, and the read replica 3.
+    fn beside_small_members(explicit: ExplicitLimits) -> WriteLimits {
+        let mut options = options("data".as_ref());
+        options.limits = Limits { explicit, memory_bytes: 8 << 30, ..options.limits };
+        options.budget.memory = 1 << 30;
+        let limits = WriteLimits::new(&options);
+        limits.update([(1, 256 << 20), (2, 512 << 20), (3, 128 << 20)].into_iter(), &[1, 2]);
+        limits
+    }
+
+    fn mebibytes(limits: &WriteLimits) -> (usize, u64) {
+        (limits.request_bytes_max() >> 20, limits.settings().budget.memory >> 20)
+    }
+
+    #[test]
+    fn the_smallest_voter_counts_until_it_grows_or_leaves() {
+        let limits = beside_small_members(ExplicitLimits::default());
+        assert_eq!(mebibytes(&limits), (32, 128));
+        assert_eq!(limits.estimate_memory(limits.settings()), 256 << 20);
+        limits.update([].into_iter(), &[1, 2]);
+        assert_eq!(mebibytes(&limits), (32, 128));
+        limits.update([(1, 8 << 30)].into_iter(), &[1, 2]);
+        assert_eq!(mebibytes(&limits), (64, 256));
+        limits.update([].into_iter(), &[1]);
+        assert_eq!(mebibytes(&limits), (512, 1024));
+    }
+
+    #[test]
+    fn an_explicit_limit_is_kept() {
+        for (request_size, expected) in [(true, (512, 128)), (false, (32, 1024))] {
+            let explicit = ExplicitLimits { request_size, write_memory: !request_size };
+            assert_eq!(mebibytes(&beside_small_members(explicit)), expected);
+        }
+    }
+}
