@@ -16,7 +16,7 @@ use rq_tests::{
     cluster::{Caller, Cluster, NaiveLoad, Stream, StreamError},
     wait_until,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     Suite,
@@ -68,6 +68,8 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_8", FORMAT_8, recorded_writes_are_undone, need_tools),
         suite!("format_8", FORMAT_8, recorded_migrations_are_undone, need_tools),
         suite!("format_8", FORMAT_8, watched_databases_restore, need_tools),
+        suite!("format_8", FORMAT_8, a_compatible_node_is_downgraded, need_rqd_8),
+        suite!("format_8", FORMAT_8, a_compatible_cluster_is_downgraded, need_rqd_8),
         suite!("format_8", FORMAT_8, mixed_versions_interoperate, need_rqd_8),
         suite!("format_8", FORMAT_8, one_command_upgrades_the_cluster, need_rqd_8),
         suite!("format_8", FORMAT_8, rolling_upgrade_under_load, need_rqd_8),
@@ -474,6 +476,86 @@ fn mixed_versions_interoperate(release: &Release) {
     cluster.assert_equal_images();
 }
 
+const STAY_COMPATIBLE: &str = "-stay-compatible=0.7";
+
+/// Whether a statement succeeds that needs newer apply rules than those of 0.7.
+fn alters_columns(node: &Node) -> bool {
+    let response = node.post("/db/execute", r#"["ALTER TABLE trial ALTER COLUMN x TO x INT"]"#);
+    response.status == 200 && !response.text().contains("error")
+}
+
+/// Writes with the new version, while `-stay-compatible` is set on the nodes with these IDs.
+fn try_new_version(node: &Node, ids: &str) {
+    let rqctl = |arguments: &[&str]| {
+        let mut command = Command::new(binaries::rqctl());
+        let output =
+            command.args(["--yes", "--host", node.http_addr()]).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    node.execute(r#"["CREATE TABLE trial (x)", "INSERT INTO trial VALUES (1)"]"#);
+    // Without the flag, the members would announce the new rules within this time.
+    thread::sleep(Duration::from_secs(7));
+    assert!(!alters_columns(node));
+    let deletion = node.post("/db/execute", r#"["DELETE FROM trial"]"#);
+    rqctl(&["undo", deletion.header("x-rq-write").unwrap()]);
+    let requests = ["BEGIN CONCURRENT", "INSERT INTO trial VALUES (2)", "COMMIT"]
+        .map(|sql| json!({ "type": "execute", "stmt": { "sql": sql } }));
+    node.post("/v3/pipeline", json!({ "requests": requests }).to_string());
+    node.post("/db/execute?archived=1m", r#"["INSERT INTO trial VALUES (4)"]"#);
+    let status = rqctl(&["status"]);
+    assert!(
+        status.contains(&format!("0.7 remains possible (-stay-compatible on {ids})")),
+        "{status}"
+    );
+}
+
+fn a_compatible_node_is_downgraded(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("single");
+    let flags = ["-node-id=1", &archive_flag(&data).unwrap(), STAY_COMPATIBLE];
+    let mut node = Node::builder()
+        .addresses(&address(release.port), &address(release.port + 1))
+        .flags(flags)
+        .directory(&data.join("node-1"))
+        .errors_expected()
+        .start();
+    try_new_version(&node, "1");
+    node.kill();
+    node.use_program(&release.rqd().unwrap());
+    node.restart_with(&flags[..2]);
+    assert_eq!(node.value("SELECT sum(x) FROM trial"), 7);
+    assert!(node.get("/db/history").text().contains("DELETE FROM trial"));
+    assert_archive_continues(release, &node, &data);
+
+    // Without the flag, the node switches, and then refuses the flag.
+    node.kill();
+    node.use_program(binaries::rqd());
+    node.restart();
+    wait_until("the node has switched", || alters_columns(&node));
+    node.kill();
+    node.reconfigure(None, &flags.map(str::to_owned));
+    node.launch_again();
+    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+    assert!(node.log().contains("Start this node without that flag"), "{}", node.log());
+    node.restart_with(&flags[..2]);
+    assert_eq!(node.value("SELECT sum(x) FROM trial"), 7);
+}
+
+fn a_compatible_cluster_is_downgraded(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("three");
+    let mut cluster =
+        start_with_flags(release.port + 10, &data, binaries::rqd(), &[STAY_COMPATIBLE]);
+    try_new_version(cluster.node(cluster.wait_leader()), "1, 2, 3");
+    for member in 0..3 {
+        restart(&mut cluster, member, &release.rqd().unwrap(), &[]);
+        assert_eq!(cluster.node(member).value("SELECT sum(x) FROM trial"), 7);
+    }
+    assert_archive_continues(release, cluster.node(cluster.wait_leader()), &data);
+    cluster.assert_equal_images();
+}
+
 /// `node roll` works without holds, which become available with the last upgraded member.
 fn one_command_upgrades_the_cluster(release: &Release) {
     let directory = release.data();
@@ -730,7 +812,7 @@ fn upgrade_all_and_downgrade_the_second(cluster: &mut Cluster, old: &Path) {
 fn relaunch(cluster: &mut Cluster, member: usize, program: &Path, more: &[&str]) {
     cluster.stop(member);
     let mut flags = cluster.node(member).flags().to_vec();
-    let replaced = ["-join", "-bootstrap-expect", "-check-interval"];
+    let replaced = ["-join", "-bootstrap-expect", "-check-interval", STAY_COMPATIBLE];
     flags.retain(|flag| !replaced.iter().any(|name| flag.starts_with(name)));
     flags.extend(more.iter().map(|flag| (*flag).to_owned()));
     cluster.node_mut(member).reconfigure(None, &flags);

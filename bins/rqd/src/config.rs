@@ -21,6 +21,7 @@ use std::{
     time::Duration,
 };
 
+use rq_node::CompatibleRelease;
 use rq_security::{ClientCertificates, ServerTlsOptions};
 
 pub use crate::cli::{LogFormat, LogLevel};
@@ -82,6 +83,8 @@ pub struct Config {
     pub archive: ArchiveConfig,
     /// The interval between consistency checks against the voters; zero disables them.
     pub check_interval: Duration,
+    /// The release to which a downgrade must remain possible.
+    pub compatible_with: Option<CompatibleRelease>,
     /// How long the history of writes is kept.
     pub history_keep: Duration,
     /// Resource limits.
@@ -218,6 +221,7 @@ impl Config {
             archive: ArchiveConfig::check(cli, &data_directory)?,
             history_keep: non_negative("history-keep", cli.own.history_keep)?,
             check_interval: non_negative("check-interval", cli.own.check_interval)?,
+            compatible_with: compatible_release(&cli.own.stay_compatible)?,
             only_check: cli.file.check.0,
             data_directory,
             node_id: given(&cli.general.node_id),
@@ -263,6 +267,12 @@ impl Config {
         let scheme = if self.http.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}", self.http.advertised)
     }
+}
+
+fn compatible_release(text: &str) -> Result<Option<CompatibleRelease>, ConfigError> {
+    given(text).map(|text| text.parse()).transpose().map_err(|reason| {
+        ConfigError::fatal(format!("invalid value {text:?} for -stay-compatible: {reason}"))
+    })
 }
 
 /// Warns about a retention such as `6m`, which may be meant as months.

@@ -88,6 +88,7 @@ pub const TOPICS: &[(&str, &[&str])] = &[
             "auto-vacuum-int",
             "auto-optimize-int",
             "check-interval",
+            "stay-compatible",
         ],
     ),
     (

@@ -125,30 +125,7 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
             pages: limits.write_pages.unwrap_or_default(),
             memory: limits.write_memory,
         },
-        limits: rq_node::Limits {
-            statements_max: limits.statements.unwrap_or(usize::MAX),
-            parameters_max: limits.parameters,
-            explicit: limits.explicit,
-            memory_bytes: limits.memory.unwrap_or(u64::MAX),
-            request_bytes_max: match saturated(limits.body_bytes) {
-                0 => WRITE_BYTES_MAX,
-                // Short values take more space decoded than in the body.
-                bytes => bytes.saturating_mul(2).clamp(WRITE_BYTES_MIN, WRITE_BYTES_MAX),
-            },
-            result_rows_max: limits.result_rows.unwrap_or(u64::MAX),
-            result_bytes_max: limits.result_bytes.unwrap_or(u64::MAX),
-            query_time_max: limits.query_time.unwrap_or_default(),
-            query_memory_max: limits.query_memory,
-            backlog_bytes_max: limits.write_backlog_bytes.unwrap_or(u64::MAX),
-            enqueue_timeout: config.raft.apply_timeout.unwrap_or(crate::config::FOREVER),
-            // The node must report *not done* before the HTTP server abandons the request. For
-            // libSQL's clients, that happens up to 5 s before the limit, or after half of it.
-            write_wait_max: limits
-                .request_time
-                .map(|limit| limit.saturating_sub(Duration::from_secs(6)).max(limit / 3)),
-            free_bytes_min: limits.free_space_bytes,
-            wal_bytes_max: limits.wal_bytes.unwrap_or(u64::MAX),
-        },
+        limits: node_limits(config),
         transactions: limits.transactions,
         snapshots: rq_node::Snapshots {
             entries: config.raft.snapshot_entries,
@@ -167,6 +144,35 @@ pub(crate) fn node_options(config: &Config, users: &Arc<Users>) -> rq_node::Opti
         auto_vacuum_interval: config.sqlite.vacuum_interval.unwrap_or_default(),
         auto_optimize_interval: config.sqlite.optimize_interval.unwrap_or_default(),
         check_interval: config.check_interval,
+        compatible_with: config.compatible_with,
         serves_archive: config.archive.follow.is_some(),
+    }
+}
+
+fn node_limits(config: &Config) -> rq_node::Limits {
+    let limits = &config.limits;
+    rq_node::Limits {
+        statements_max: limits.statements.unwrap_or(usize::MAX),
+        parameters_max: limits.parameters,
+        explicit: limits.explicit,
+        memory_bytes: limits.memory.unwrap_or(u64::MAX),
+        request_bytes_max: match saturated(limits.body_bytes) {
+            0 => WRITE_BYTES_MAX,
+            // Short values take more space decoded than in the body.
+            bytes => bytes.saturating_mul(2).clamp(WRITE_BYTES_MIN, WRITE_BYTES_MAX),
+        },
+        result_rows_max: limits.result_rows.unwrap_or(u64::MAX),
+        result_bytes_max: limits.result_bytes.unwrap_or(u64::MAX),
+        query_time_max: limits.query_time.unwrap_or_default(),
+        query_memory_max: limits.query_memory,
+        backlog_bytes_max: limits.write_backlog_bytes.unwrap_or(u64::MAX),
+        enqueue_timeout: config.raft.apply_timeout.unwrap_or(crate::config::FOREVER),
+        // The node must report *not done* before the HTTP server abandons the request. For
+        // libSQL's clients, that happens up to 5 s before the limit, or after half of it.
+        write_wait_max: limits
+            .request_time
+            .map(|limit| limit.saturating_sub(Duration::from_secs(6)).max(limit / 3)),
+        free_bytes_min: limits.free_space_bytes,
+        wal_bytes_max: limits.wal_bytes.unwrap_or(u64::MAX),
     }
 }

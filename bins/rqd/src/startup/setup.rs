@@ -34,6 +34,7 @@ pub(super) fn describe(config: &Config, node: &Node) -> Value {
             "encrypt-to": !archive.recipients.is_empty(),
             "identity": !archive.identities.is_empty(),
             "restore-from": archive.restore.is_some(),
+            "stay-compatible": config.compatible_with.map(|release| release.to_string()),
             "limits": migration_limits(&config.limits),
         },
         "recovered_from": rq_node::recovery_bases(&config.data_directory, &node.cluster_id().unwrap_or_default()),

@@ -258,6 +258,9 @@ pub enum OpenError {
     /// The database file cannot be opened.
     #[error(transparent)]
     Database(#[from] rq_sqlite::OpenError),
+    /// The cluster has switched to apply rules that the release of `-stay-compatible` lacks.
+    #[error("{0}")]
+    Switched(String),
     /// The directory was opened for inspection, but no node has used it.
     #[error("{} holds no node", .0.display())]
     Vacant(std::path::PathBuf),

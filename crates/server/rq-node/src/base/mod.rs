@@ -4,6 +4,7 @@ pub(crate) mod archiving;
 pub(crate) mod call_kind;
 pub(crate) mod client_scope;
 pub(crate) mod command;
+pub(crate) mod compatibility;
 pub(crate) mod disk_state;
 pub(crate) mod environment;
 pub(crate) mod error;

@@ -61,6 +61,8 @@ pub struct Options {
     pub check_interval: Duration,
     /// Whether the node serves reads from an archive, and nothing else (`-follow-archive`).
     pub serves_archive: bool,
+    /// The release to which a downgrade must remain possible (`-stay-compatible`).
+    pub compatible_with: Option<crate::CompatibleRelease>,
 }
 
 /// When unreachable members are removed; zero is never.

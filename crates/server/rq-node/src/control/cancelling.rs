@@ -109,6 +109,7 @@ impl Cancel<'_> {
                 Ok(report) if report.applied_index >= self.index => {
                     return Err(CancelError::TooLate(name.clone()));
                 }
+                Ok(report) if report.stays_compatible => "runs with -stay-compatible",
                 Ok(report) if report.has_promised => return Ok(()),
                 Ok(report) if !report.is_before(self.index) => {
                     "is committing it, or may have applied it before a reboot"

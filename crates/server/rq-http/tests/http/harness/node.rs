@@ -58,6 +58,7 @@ pub(crate) async fn open(directory: &Path, adjust: impl FnOnce(&mut Options)) ->
         auto_optimize_interval: Duration::ZERO,
         check_interval: Duration::ZERO,
         serves_archive: false,
+        compatible_with: None,
     };
     adjust(&mut options);
     let node = Node::open(options, Environment::real()).await.expect("the node opens");

@@ -74,7 +74,10 @@ impl Node {
     ///
     /// # Errors
     /// Each error says what is wrong and what to do; nothing was changed.
-    pub async fn open(options: Options, environment: Environment) -> Result<Self, OpenError> {
+    pub async fn open(options: Options, mut environment: Environment) -> Result<Self, OpenError> {
+        if let Some(release) = options.compatible_with {
+            environment.rules = environment.rules.min(release.rules);
+        }
         let (layers, repair) = LowerLayers::start(&Arc::new(options), &environment).await?;
         let ReplicationLayer { consensus, log, receiver, .. } = &*layers.replication;
         let raft_handler = consensus.handler(Arc::clone(&layers.base.identity), log.clone());
@@ -159,6 +162,7 @@ impl LowerLayers {
         environment: &Environment,
     ) -> Result<(Self, RepairInbox), OpenError> {
         let stores = Stores::open(options, environment)?;
+        check_compatibility(options, &stores)?;
         let parking = parking(environment, &stores)?;
         let Stores { cluster, paths, log, database, metrics, changes, history } = stores;
         let StoredState { applied, membership, .. } = database.opened.state.clone();
@@ -227,6 +231,16 @@ impl LowerLayers {
         let replication = ReplicationLayer { consensus, log, client, router, transfers, receiver };
         Ok((Self { base, state, replication: Arc::new(replication) }, repair))
     }
+}
+
+/// Refuses `-stay-compatible` if the database, or a membership in the log, has newer apply rules.
+fn check_compatibility(options: &Options, stores: &Stores) -> Result<(), OpenError> {
+    let Some(release) = options.compatible_with else { return Ok(()) };
+    let state = &stores.database.opened.state;
+    let members =
+        recovery::last_members(&stores.log, state.membership.as_ref()).map_err(OpenError::Log)?;
+    let announced = members.iter().flatten().map(|member| member.peer.rules).min();
+    release.check_rules(state.rules.max(announced.unwrap_or_default())).map_err(OpenError::Switched)
 }
 
 fn router(base: &Arc<BaseLayer>, consensus: &Consensus) -> Arc<Router> {

@@ -52,6 +52,13 @@ pub(crate) async fn watch(membership: Weak<Membership>) {
         if node.state.progress.is_stopping() || node.state.progress.stop_reason().is_some() {
             return;
         }
+        // The cluster may have switched while this node was down.
+        if let Some(release) = node.base.options.compatible_with
+            && let Err(reason) = release.check_rules(node.replication.consensus.rules())
+        {
+            node.state.progress.set_stopped(reason);
+            return;
+        }
         node.check_own_entry().await;
     }
 }

@@ -88,6 +88,7 @@ pub(crate) fn options(directory: &Path) -> Options {
         auto_optimize_interval: Duration::ZERO,
         check_interval: Duration::ZERO,
         serves_archive: false,
+        compatible_with: None,
     }
 }
 

@@ -146,6 +146,7 @@ fn report(cluster: &Cluster, Verdict { state, detail, problems, .. }: &Verdict) 
         let (id, path) = (&member.node.id, terminal::printable(replaced_database(member)?));
         Some(format!("\nNode {id} was repaired. Its former database is {path}; delete that file once you have examined it\n"))
     }));
+    text.extend(compatibility_line(cluster));
     for Problem { what, advice, .. } in problems {
         write!(text, "\n! {what}\n  → {advice}\n").expect("writing to a String cannot fail");
     }
@@ -209,10 +210,29 @@ fn member_data(cluster: &Cluster, member: &Member) -> Value {
     if let Some(priority) = priority(member).filter(|_| has_priorities(cluster)) {
         data["leader_priority"] = json!(priority);
     }
+    if let Some(release) = compatible_release(member) {
+        data["stay_compatible"] = json!(release);
+    }
     if let Some(path) = replaced_database(member) {
         data["replaced_database"] = json!(path);
     }
     data
+}
+
+/// The value of a member's `-stay-compatible`.
+fn compatible_release(member: &Member) -> Option<&str> {
+    member.state.as_ref().ok()?.document["setup"]["stay-compatible"].as_str()
+}
+
+fn compatibility_line(cluster: &Cluster) -> Option<String> {
+    let release = terminal::printable(cluster.members.iter().find_map(compatible_release)?);
+    let members = cluster.members.iter().filter(|member| compatible_release(member).is_some());
+    let ids: Vec<_> = members.map(|member| member.node.id.as_str()).collect();
+    Some(format!(
+        "\nA downgrade to {release} remains possible (-stay-compatible on {}). To complete the \
+         upgrade, restart without that flag\n",
+        ids.join(", ")
+    ))
 }
 
 /// The path of the database that a member's last repair replaced.
