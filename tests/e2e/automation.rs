@@ -167,6 +167,7 @@ fn restricted_users_change_members_through_a_follower() {
         ("roller", "node wait 2 --for voter,caught-up", 0, ""),
         ("roller", "node wait 3 --for voter,caught-up", 0, ""),
         ("drainer", "node roll --yes -- /bin/false {id}", 4, "status, ready and leader-ops"),
+        ("remover", "node roll --yes -- /bin/false {id}", 4, "Nothing was restarted"),
         ("roller", "node roll --yes -- /bin/false {id}", 1, "running /bin/false"),
         ("remover", "node drain 3 --hold 1h --yes", 4, "permission leader-ops"),
         ("drainer", "node remove 3 --confirm 3", 4, "permission remove"),
@@ -213,7 +214,7 @@ fn a_roll_stops_at_a_failure_and_continues_without_failed_writes() {
     // A command that succeeds is not yet a restart.
     let report = expect(
         &nodes,
-        "node roll --yes --within 1s -o json -- /bin/echo restart {id}",
+        "node roll --yes --within 1s --settle 0 -o json -- /bin/echo restart {id}",
         124,
         "node 2",
     );

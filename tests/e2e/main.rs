@@ -78,6 +78,9 @@ mod members;
 /// Scripts that change or restart a cluster, several at once.
 mod automation;
 
+/// The checks with which a rolling restart protects the cluster.
+mod roll_checks;
+
 /// Requests that one node relays to another.
 mod relay;
 

@@ -103,6 +103,8 @@ struct BackupHistory {
     failure: Option<(Timestamp, String)>,
     /// When and why the check of the store's settings failed, until it or a backup succeeds.
     inaccessible: Option<(Timestamp, String)>,
+    /// Whether that check has ended with a success.
+    is_access_verified: bool,
 }
 
 /// The last backup.
@@ -136,6 +138,11 @@ pub struct Status {
     /// Why the last attempt failed, with the remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
+    /// Whether the store has accepted this process since it started.
+    pub access_verified: bool,
+    /// Why the check of the store fails, until it has succeeded once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_error: Option<String>,
     /// The last backup of another cluster at the destination, unless the database was restored automatically.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub foreign: Option<ForeignBackup>,
@@ -198,6 +205,7 @@ impl<D: Database> Backups<D> {
             tokio::time::sleep(ACCESS_CHECK_INTERVAL).await;
         }
         self.state().inaccessible = None;
+        self.state().is_access_verified = true;
         std::future::pending().await
     }
 
@@ -462,6 +470,8 @@ impl<D: Database> Backups<D> {
         let state = self.state();
         let LastBackup { index, made, took, verified } = state.last;
         let failure = state.failure.clone().or_else(|| state.inaccessible.clone());
+        let access_verified = state.is_access_verified;
+        let access_error = state.inaccessible.clone().map(|(_, reason)| reason);
         drop(state);
         // After a change of leader, this node's last error is no longer relevant.
         let (failed, reason) = failure.filter(|_| self.database.is_leader()).unzip();
@@ -475,6 +485,8 @@ impl<D: Database> Backups<D> {
             last_verified_time: verified.map(time),
             last_error_time: failed.map(time),
             last_error: reason,
+            access_verified,
+            access_error,
             foreign: self.foreign.current().filter(|_| !self.database.was_restored()),
         }
     }

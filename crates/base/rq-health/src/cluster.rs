@@ -379,6 +379,10 @@ fn is_foreign(archive: &Archive) -> bool {
     archive.other.get("foreign").is_some_and(Value::is_object)
 }
 
+fn access_error(store: &serde_json::Map<String, Value>) -> Option<String> {
+    store.get("access_error")?.as_str().map(str::to_owned)
+}
+
 /// The failures of a node's backups and archives.
 fn service_errors(status: &Status) -> Vec<Impairment> {
     use ImpairmentKind::{ArchiveDamaged, RolledBack, StoreFailing};
@@ -388,7 +392,13 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
     let is_recent = |at: &Timestamp| Timestamp::now().duration_since(*at).as_hours() < 24;
     let [emptied, went_back] = [archive.emptied, archive.went_back]
         .map(|at| at.filter(is_recent).map(|at| at.to_string()));
+    let backups = status.auto_backups.clone().unwrap_or_default();
+    // A leader reports the same cause as the failure of its work.
+    let archive_access = access_error(&archive.other).filter(|_| archive.error.is_none());
+    let backup_access = access_error(&backups.other).filter(|_| backups.last_error.is_none());
     let errors = [
+        (StoreFailing, "the archive is inaccessible", archive_access),
+        (StoreFailing, "the store of the automatic backups is inaccessible", backup_access),
         (
             ArchiveDamaged,
             "the archive was emptied, and its earlier restore points are lost",
@@ -399,11 +409,7 @@ fn service_errors(status: &Status) -> Vec<Impairment> {
             "the cluster was rolled back, and earlier restore points contain writes that it lacks",
             went_back,
         ),
-        (
-            StoreFailing,
-            "the last automatic backup failed",
-            status.auto_backups.as_ref().and_then(|it| it.last_error.clone()),
-        ),
+        (StoreFailing, "the last automatic backup failed", backups.last_error),
         // An archive of another cluster is reported with a comparison instead.
         (StoreFailing, "archiving is failing", archive.error.filter(|_| !is_foreign)),
         (StoreFailing, "archive snapshots are failing", archive.snapshot_error),

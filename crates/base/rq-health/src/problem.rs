@@ -73,7 +73,12 @@ pub enum Check {
 }
 
 impl Check {
-    /// The names of all checks.
+    /// The name of this check.
+    pub fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    /// The names of all checks, in the order of the variants.
     pub const NAMES: &[&str] = &[
         "health",
         "voters",

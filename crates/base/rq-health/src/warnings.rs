@@ -77,7 +77,7 @@ impl WarningKind {
 }
 
 /// The check that reports a warning.
-pub(crate) fn check(warning: &str) -> Check {
+pub fn check(warning: &str) -> Check {
     match WarningKind::of(warning) {
         Some(WarningKind::Certificate) => Check::Certificates,
         Some(WarningKind::OpenAddress | WarningKind::NoPassword) | None => Check::Auth,

@@ -5,10 +5,12 @@
 //! | `record` | on the leader | checks the store, takes the archive over (`claim`), then writes changed pages to disk (`spool`) |
 //! | `upload` | on the leader | uploads these files in order, and advances the head |
 //! | `maintenance` | on the leader | finds losses, prunes |
+//! | `access` | on followers | checks the store once, so that a wrong key shows before a failover |
 //! | `proof` | on all nodes | runs the restore test when it is this node's turn |
 //!
 //! `watcher` runs the same steps for many plain files, as tasks on shared threads.
 
+mod access;
 mod claim;
 mod maintenance;
 pub(crate) mod plain;
@@ -155,6 +157,8 @@ impl Service {
     /// Starts the threads. Failures are logged and shown in the status, and the failed step is retried.
     pub fn start(archive: Archive, database: Arc<dyn Database>, settings: Settings) -> Self {
         let shared = ServiceState::new(archive, database, settings);
+        lock(&shared.status).access_verified = Some(false);
+        shared.spawn("rq-arch-access", |shared| access::run(shared));
         shared.spawn("rq-arch-maint", |shared| maintenance::run(shared));
         shared.spawn("rq-arch-proof", |shared| proof::run(shared));
         Self { recorder: shared.spawn("rq-arch-record", record::run), shared }

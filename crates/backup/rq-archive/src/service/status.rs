@@ -15,6 +15,12 @@ pub struct Status {
     pub encrypted: bool,
     /// Whether this process writes it.
     pub writing: bool,
+    /// On a node: whether the store has accepted this process since it started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_verified: Option<bool>,
+    /// Why the check of the store fails, until it has succeeded once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_error: Option<String>,
     /// The txid of the newest point, while this process writes.
     pub txid: u64,
     /// The time of that point.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand, ValueEnum, builder::PossibleValuesParser};
+use rq_api::duration::GoDuration;
+use rq_health::Check;
 use rq_terminal::settings::duration;
 
 /// The arguments of `rqctl health`.
@@ -87,7 +89,7 @@ pub enum Node {
     /// Restart or upgrade all members, one at a time (rolling restart)
     ///
     /// For each member, the leader last: drains the node, runs the command, and waits until the node has restarted and
-    /// caught up. Stops at the first failure, and prints how to continue.
+    /// caught up, and the cluster is no worse than before. Stops at the first failure, and prints how to continue.
     Roll(Roll),
     /// Permanently remove (decommission) a member
     ///
@@ -130,9 +132,42 @@ pub struct Roll {
     /// How long to wait for each drain, and for each restart [default: --timeout, or 5m]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub within: Option<Duration>,
+    /// How long the cluster must stay healthy after each restart, in addition to --within
+    #[arg(long, value_name = "TIME", value_parser = duration_or_zero, default_value = "15s")]
+    pub settle: Duration,
+    /// Continue despite intended changes of these kinds; a roll that stops names the kind
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = Self::kinds())]
+    pub accept: Vec<String>,
+    /// Compare with the state before an earlier roll, as printed in the command that continues it
+    #[arg(long, value_name = "STATE")]
+    pub baseline: Option<String>,
     /// Command that restarts one node, run without a shell; {id} is the node ID, {host} the host of its Raft address
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub command: Vec<String>,
+}
+
+impl Roll {
+    /// The kind of change in which a node no longer responds at an earlier address.
+    pub(crate) const ADDRESS: &str = "address";
+    /// The kind of change in which a node does not respond at the address that it advertises.
+    pub(crate) const REACHABILITY: &str = "reachability";
+    /// The kind of change in which a node cannot use the store of its archive or its backups.
+    pub(crate) const STORES: &str = "stores";
+
+    fn kinds() -> PossibleValuesParser {
+        // Mixed versions never stop a roll, and only `doctor` checks the schema.
+        let checks = Check::NAMES.iter().filter(|name| !["versions", "schema"].contains(name));
+        PossibleValuesParser::new(
+            [Self::ADDRESS, Self::REACHABILITY, Self::STORES].iter().chain(checks),
+        )
+    }
+}
+
+fn duration_or_zero(text: &str) -> Result<Duration, String> {
+    if text.parse::<GoDuration>().is_ok_and(|time| time == GoDuration::default()) {
+        return Ok(Duration::ZERO);
+    }
+    duration(text)
 }
 
 fn hold(text: &str) -> Result<Duration, String> {

@@ -9,5 +9,7 @@ mod rating;
 mod remove;
 pub mod repair;
 mod roll;
+mod roll_baseline;
 mod roll_command;
+mod roll_findings;
 mod vote;

@@ -1,6 +1,6 @@
-//! `node roll`: restarts the members one at a time.
+//! `node roll`: restarts the members one at a time, for as long as the cluster gets no worse.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use rq_api::{duration::GoDuration, membership::MemberAction, params::Params};
 use rq_client::Client;
@@ -18,7 +18,9 @@ use super::{
     drain::{self, DrainRequest, Drained, Hold},
     membership::{POLL_INTERVAL, lack},
     rating::{Attempt, RatedCluster, until_current},
+    roll_baseline::Baseline,
     roll_command,
+    roll_findings::{self, Finding},
 };
 use crate::{
     Context,
@@ -45,6 +47,7 @@ struct Rollout<'a> {
     client: &'a Client,
     args: &'a Roll,
     within: Duration,
+    baseline: Baseline,
     /// The nodes that have not restarted yet, beginning with the current one.
     pending: Vec<RollStep>,
     /// The report on each node that has restarted.
@@ -58,10 +61,11 @@ pub(super) async fn run(
     args: &Roll,
     within: Duration,
 ) -> Result<(), Failure> {
+    let baseline = args.baseline.as_deref().map(Baseline::parse).transpose()?;
     let rated = RatedCluster::survey(client).await?;
     rated.require_leader()?;
     let pending = plan(&rated.cluster, args)?;
-    require_ready_permission(client).await?;
+    require_permissions(client).await?;
     if pending.windows(2).any(|pair| pair[0].command == pair[1].command) {
         terminal::warn("several nodes get the same command; use {id} or {host} to tell them apart");
     }
@@ -71,7 +75,12 @@ pub(super) async fn run(
     if !context.agree(&change, Some(&Danger::Moderate), &commands)? {
         return Ok(());
     }
-    let mut rollout = Rollout { context, client, args, within, pending, restarted: Vec::new() };
+    let baseline = match baseline {
+        Some(baseline) => baseline,
+        None => Baseline::of(&Box::pin(roll_findings::collect(client, &rated.cluster)).await),
+    };
+    let mut rollout =
+        Rollout { context, client, args, within, baseline, pending, restarted: Vec::new() };
     let result =
         unless_stopped(Box::pin(rollout.restart_all()), "the current node may still restart").await;
     let names = rollout
@@ -97,15 +106,15 @@ pub(super) async fn run(
     result.map(|()| context.say(&format!("{nodes} restarted")))
 }
 
-/// Checks, before the first restart, that the user may ask whether a node has caught up.
-async fn require_ready_permission(client: &Client) -> Result<(), Failure> {
-    if let Err(mut failure) = client.ready(&Params::default()).await.map_err(Failure::from)
-        && failure.exit == Exit::Unauthorized
-    {
-        failure.message.push_str(
-            "\nNothing was restarted. A roll needs the permissions status, ready and leader-ops",
-        );
-        return Err(failure);
+/// Checks, before the first restart, that the user may wait for a node and transfer leadership.
+async fn require_permissions(client: &Client) -> Result<(), Failure> {
+    // In every release, reading `/leader` needs the same permission as a transfer.
+    let errors = [client.ready(&Params::default()).await.err(), client.leader().await.err()];
+    for mut failure in errors.into_iter().flatten().map(Failure::from) {
+        if failure.exit == Exit::Unauthorized {
+            failure.message.push_str("\nNothing was restarted. A roll needs the permissions status, ready and leader-ops");
+            return Err(failure);
+        }
     }
     Ok(())
 }
@@ -155,6 +164,18 @@ fn start_time(member: &Member) -> Option<&str> {
     member.state.as_ref().ok()?.document["node"]["start_time"].as_str()
 }
 
+/// The failure of a roll whose last restart has made the cluster worse.
+fn worsened(id: &str, findings: &[Finding]) -> Failure {
+    let messages: Vec<_> = findings.iter().map(|finding| finding.message.as_str()).collect();
+    let kinds: BTreeSet<_> = findings.iter().map(|finding| finding.kind).collect();
+    let message = format!(
+        "the cluster is worse since node {id} has restarted: {}. If that is intended, add --accept={}",
+        messages.join("; "),
+        Vec::from_iter(kinds).join(",")
+    );
+    Failure::new(Exit::Refused, message)
+}
+
 impl Rollout<'_> {
     async fn restart_all(&mut self) -> Result<(), Failure> {
         let total = self.pending.len();
@@ -200,9 +221,19 @@ impl Rollout<'_> {
             Ok(Ok(status)) if status.success() => {
                 return self.await_restart(id, &drained, deadline).await;
             }
-            Ok(Ok(status)) => {
-                (status.to_string(), status.code().is_some_and(|code| code != SSH_FAILURE))
+            // A reboot closes the connection, so only the node can tell whether the command worked.
+            Ok(Ok(status)) if status.code() == Some(SSH_FAILURE) => {
+                self.context.say(&format!(
+                    "{prefix}: the connection was lost or failed; waiting for the node to restart"
+                ));
+                match self.await_restart(id, &drained, deadline).await {
+                    Err(Failure { exit: Exit::TimedOut, message }) => {
+                        (format!("{status}; {message}"), false)
+                    }
+                    result => return result,
+                }
             }
+            Ok(Ok(status)) => (status.to_string(), status.code().is_some()),
             Ok(Err(error)) => (error.to_string(), true),
             Err(_) => {
                 return Err(self.timed_out(id, &format!("{line} did not exit, and was killed")));
@@ -234,6 +265,8 @@ impl Rollout<'_> {
         }
     }
 
+    /// Waits until all checks have passed without interruption for `--settle`. That period must
+    /// begin by the `deadline`.
     async fn await_restart(
         &self,
         id: &str,
@@ -241,17 +274,55 @@ impl Rollout<'_> {
         deadline: Instant,
     ) -> Result<Cluster, Failure> {
         let mut waiting = WaitIndicator::begin(self.context.progress());
-        let mut missing = "it did not respond in time".to_owned();
+        let mut obstacle = Failure::new(Exit::NotReady, "it did not respond in time");
+        let (mut healthy_since, mut first_start) = (None, None);
         loop {
-            match timeout_at(deadline, self.check_restart(id, drained)).await {
-                Ok(Ok(cluster)) => return Ok(cluster),
+            let limit =
+                if healthy_since.is_some() { Instant::now() + self.within } else { deadline };
+            match timeout_at(limit, Box::pin(self.check_cluster(id, drained))).await {
+                Ok(Ok(cluster)) => {
+                    let start = start_time(cluster.member(id)?).unwrap_or_default();
+                    if first_start.get_or_insert_with(|| start.to_owned()) != start {
+                        let message = format!(
+                            "node {id} has restarted again, so it may be crashing; see its log"
+                        );
+                        return Err(Failure::new(Exit::Refused, message));
+                    }
+                    if healthy_since.get_or_insert_with(Instant::now).elapsed() >= self.args.settle
+                    {
+                        return Ok(cluster);
+                    }
+                    let settle = GoDuration::from(self.args.settle);
+                    waiting
+                        .show(&format!("checking that node {id} stays healthy for {settle}"), "");
+                }
                 Ok(Err(failure)) if failure.exit == Exit::Unauthorized => return Err(failure),
-                Ok(Err(failure)) => missing = failure.message,
-                Err(_) => return Err(self.timed_out(id, &missing)),
+                Ok(Err(failure)) => {
+                    waiting.show("", &format!("waiting for node {id}: {}", failure.message));
+                    healthy_since = None;
+                    obstacle = failure;
+                }
+                Err(_) if obstacle.exit == Exit::Refused => return Err(obstacle),
+                Err(_) => return Err(self.timed_out(id, &obstacle.message)),
             }
-            waiting.show("", &format!("waiting for node {id}: {missing}"));
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Checks that the node has restarted, and that the cluster is no worse than before the roll.
+    async fn check_cluster(&self, id: &str, drained: &Drained) -> Result<Cluster, Failure> {
+        let is_accepted = |kind: &str| self.args.accept.iter().any(|accepted| accepted == kind);
+        let cluster = self.check_restart(id, drained).await?;
+        let member = cluster.member(id)?;
+        if is_accepted(Roll::ADDRESS) {
+            // By the end of the roll, none of the configured hosts may respond.
+            self.client.note_members(member.api_url().parse().ok());
+        }
+        let mut findings = roll_findings::collect(self.client, &cluster).await;
+        findings.retain(|finding| self.baseline.is_worsened_by(finding));
+        findings.extend(roll_findings::unverified_stores(member));
+        findings.retain(|finding| !is_accepted(finding.kind));
+        if findings.is_empty() { Ok(cluster) } else { Err(worsened(id, &findings)) }
     }
 
     /// Checks that a new process serves the node's role and has caught up, and that its drain has ended.
@@ -263,7 +334,7 @@ impl Rollout<'_> {
             return pending(reason);
         }
         if start_time(now) == start_time(before) {
-            return pending("the command succeeded, but the node has not restarted");
+            return pending("the command has ended, but the node has not restarted");
         }
         let mut states = vec![NodeState::CaughtUp];
         states.extend(before.node.is_voter.then_some(NodeState::Voter));
@@ -288,7 +359,14 @@ impl Rollout<'_> {
     fn continuation(&self) -> String {
         let only = format!("--only={}", ids(&self.pending).join(","));
         let within = format!("--within={}", GoDuration::from(self.within));
-        let roll = self.context.command(&["node", "roll", &only, &within, "--yes"]);
+        let settle = format!("--settle={}", GoDuration::from(self.args.settle));
+        let baseline = format!("--baseline={}", self.baseline);
+        let accept = format!("--accept={}", self.args.accept.join(","));
+        let mut words = vec!["node", "roll", &only, &within, &settle, &baseline, "--yes"];
+        if !self.args.accept.is_empty() {
+            words.push(&accept);
+        }
+        let roll = self.context.command(&words);
         format!("{roll} -- {}", command_line(&self.args.command))
     }
 }

@@ -97,7 +97,7 @@ fn internode_expiry_warning(
 }
 
 /// Reports expiring certificates that the members' status does not show: those of rqlite, or of a proxy.
-pub(super) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem> {
+pub(crate) async fn problems(client: &Client, cluster: &Cluster) -> Vec<Problem> {
     let members = cluster.members.iter().filter(|member| member.api_url().starts_with("https:"));
     let hosts_certificates =
         members.map(|member| timeout(MEMBER_TIMEOUT, inspect_member(client, member)));
