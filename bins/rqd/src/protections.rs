@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, ffi::OsString};
 
-/// The flags for which an empty value means no authentication, no encryption or no backups.
-pub(crate) const FLAGS: [&str; 21] = [
+/// The flags for which an empty value means no authentication, no encryption, no backups or no downgrade.
+pub(crate) const FLAGS: [&str; 22] = [
     "auth",
     "cluster-secret-file",
     "http-cert",
@@ -25,6 +25,7 @@ pub(crate) const FLAGS: [&str; 21] = [
     "cdc-config",
     ENCRYPT_TO,
     "identity",
+    "stay-compatible",
 ];
 
 const ENCRYPT_TO: &str = "encrypt-to";

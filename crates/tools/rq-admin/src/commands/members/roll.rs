@@ -293,12 +293,18 @@ impl Rollout<'_> {
                         return Ok(cluster);
                     }
                     let settle = GoDuration::from(self.args.settle);
-                    waiting
-                        .show(&format!("checking that node {id} stays healthy for {settle}"), "");
+                    let phase = format!("checking that node {id} stays healthy for {settle}");
+                    waiting.show(&phase, "");
                 }
                 Ok(Err(failure)) if failure.exit == Exit::Unauthorized => return Err(failure),
                 Ok(Err(failure)) => {
-                    waiting.show("", &format!("waiting for node {id}: {}", failure.message));
+                    let reason = format!("waiting for node {id}: {}", failure.message);
+                    // Waiting for a restart is normal, so logs get the reason only of a relapse.
+                    if healthy_since.is_some() {
+                        waiting = WaitIndicator::begin(self.context.progress());
+                        self.context.say(&reason);
+                    }
+                    waiting.show("", &reason);
                     healthy_since = None;
                     obstacle = failure;
                 }

@@ -8,7 +8,11 @@ use crate::{
     CancelError, Error, Level, Session,
     control::cancelling,
     testing::simulator::{
-        schedules::{appends, script::seconds, story::Story},
+        schedules::{
+            appends,
+            script::{of_three_with, seconds},
+            story::Story,
+        },
         world::Fate,
     },
 };
@@ -102,6 +106,20 @@ fn a_cancel_that_cannot_succeed_interrupts_nobody() {
         story.finish_long_write([2]).await;
         assert_eq!(story.cancel(1, index).await, Err(CancelError::TooLate("c".to_owned())));
         assert_eq!(story.parked(), [0; 0]);
+        story.finish_long_write(0..3).await;
+        assert_eq!(write.await.unwrap(), Ok(()));
+    });
+}
+
+#[test]
+fn no_write_is_cancelled_while_the_members_stay_compatible() {
+    let adjust = |options: &mut crate::Options| {
+        options.compatible_with = "0.7".parse().ok();
+    };
+    of_three_with(adjust, &async |story| {
+        let (index, write) = story.begin_long_write(0).await;
+        let refusal = story.cancel(1, index).await.unwrap_err().to_string();
+        assert!(refusal.contains("runs with -stay-compatible"), "{refusal}");
         story.finish_long_write(0..3).await;
         assert_eq!(write.await.unwrap(), Ok(()));
     });
