@@ -88,9 +88,10 @@ pub use base::observe::status::{
     TransferStatus,
 };
 pub use base::options::{
-    ExplicitLimits, Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
+    Limits, Options, Reap, Recording, Sending, Snapshots, Timing, TransactionLimits,
 };
 pub use base::request::{Level, Request, RequestKind, ServiceReport};
+pub use base::write_limits::ExplicitLimits;
 pub use control::cancelling::CancelError;
 pub use control::cluster::conditional::{MemberChange, VersionedMembers};
 pub use control::cluster::formation::{Directory, Formation, Lookup};

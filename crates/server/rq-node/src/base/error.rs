@@ -9,7 +9,7 @@ use std::time::Duration;
 use rq_text::peer::PeerFailure;
 use thiserror::Error;
 
-use crate::Member;
+use crate::{Member, base::write_limits::Oversized};
 
 /// The failure of a request as a whole.
 #[derive(Clone, Debug, Error, PartialEq)]
@@ -246,6 +246,12 @@ impl Error {
     /// Whether the node is not (or no longer) the leader. The request was not done, and can be sent to another node.
     pub(crate) fn leader_is_elsewhere(&self) -> bool {
         matches!(self, Self::NotLeader { .. } | Self::LeaderNotFound)
+    }
+}
+
+impl From<Oversized> for Error {
+    fn from(Oversized { bytes, max }: Oversized) -> Self {
+        Self::TooLarge { bytes: bytes as u64, max: max as u64 }
     }
 }
 

@@ -5,7 +5,10 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use rq_security::Users;
 use rq_sqlite::{Budget, Settings};
 
-use crate::Error;
+use crate::{
+    Error,
+    base::write_limits::{ExplicitLimits, OwnLimits, WriteLimits},
+};
 
 /// A node's options.
 #[derive(Clone)]
@@ -149,15 +152,6 @@ pub struct Limits {
     pub wal_bytes_max: u64,
 }
 
-/// The limits that the operator has set. The others shrink to fit the smallest voter.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ExplicitLimits {
-    /// Whether `-limit-body-bytes` is set.
-    pub request_size: bool,
-    /// Whether `-limit-write-memory` is set.
-    pub write_memory: bool,
-}
-
 /// Limits on sessions and their interactive transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionLimits {
@@ -230,6 +224,15 @@ impl Options {
     /// The settings this node stamps its entries with while it is the leader.
     pub(crate) fn settings(&self) -> Settings {
         Settings { foreign_keys: self.foreign_keys, budget: self.budget }
+    }
+
+    /// The limits on writes, which are this node's own until a smaller voter is known.
+    pub(crate) fn write_limits(&self) -> WriteLimits {
+        let Limits { memory_bytes, request_bytes_max, parameters_max, explicit, .. } = self.limits;
+        WriteLimits::new(
+            self.settings(),
+            OwnLimits { memory_bytes, request_bytes_max, parameters_max, explicit },
+        )
     }
 
     /// How long a leader may take to respond. A leader that takes longer may have been replaced.

@@ -16,11 +16,6 @@ use rq_sql::Statement;
 use rq_sqlite::Settings;
 use rq_sync::lock;
 
-use crate::{
-    Error,
-    base::options::{Limits, Options},
-};
-
 /// A voter counts as having at least this much memory, which gives the lowest valid limits.
 const MEMORY_MIN: u64 = 128 << 20;
 /// The default of `-limit-write-memory` on a large machine.
@@ -32,11 +27,36 @@ const MEMORY_PER_REQUEST_BYTE: usize = 8;
 /// The memory that a voter needs for each parameter of a request.
 const MEMORY_PER_PARAMETER: usize = 512;
 
+/// The limits that the operator has set. The others shrink to fit the smallest voter.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ExplicitLimits {
+    /// Whether `-limit-body-bytes` is set.
+    pub request_size: bool,
+    /// Whether `-limit-write-memory` is set.
+    pub write_memory: bool,
+}
+
+/// The limits that follow from this node's flags and memory.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnLimits {
+    pub(crate) memory_bytes: u64,
+    pub(crate) request_bytes_max: usize,
+    pub(crate) parameters_max: usize,
+    pub(crate) explicit: ExplicitLimits,
+}
+
+/// A request of `bytes` that exceeds the limit `max`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Oversized {
+    pub(crate) bytes: usize,
+    pub(crate) max: usize,
+}
+
 /// The limits on writes that apply while this node is the leader.
 #[derive(Debug)]
 pub(crate) struct WriteLimits {
     own_settings: Settings,
-    own_limits: Limits,
+    own_limits: OwnLimits,
     /// The memory that each other voter has last reported, by Raft ID.
     reported: Mutex<BTreeMap<u64, u64>>,
     /// The minimum of `reported`. Cached because every write reads it.
@@ -44,10 +64,10 @@ pub(crate) struct WriteLimits {
 }
 
 impl WriteLimits {
-    pub(crate) fn new(options: &Options) -> Self {
+    pub(crate) fn new(own_settings: Settings, own_limits: OwnLimits) -> Self {
         Self {
-            own_settings: options.settings(),
-            own_limits: options.limits,
+            own_settings,
+            own_limits,
             reported: Mutex::default(),
             smallest: AtomicU64::new(u64::MAX),
         }
@@ -115,18 +135,16 @@ impl WriteLimits {
     ///
     /// # Errors
     /// The request is too large, encoded or decoded.
-    pub(crate) fn check(&self, statements: &[Statement], bytes: usize) -> Result<(), Error> {
-        let too_large =
-            |bytes: usize, max: usize| Error::TooLarge { bytes: bytes as u64, max: max as u64 };
+    pub(crate) fn check(&self, statements: &[Statement], bytes: usize) -> Result<(), Oversized> {
         let max = self.request_bytes_max();
         if bytes > max {
-            return Err(too_large(bytes, max));
+            return Err(Oversized { bytes, max });
         }
         let memory = self.memory_for_requests();
         let parameters: usize = statements.iter().map(|statement| statement.parameters.len()).sum();
         if parameters > memory / MEMORY_PER_PARAMETER {
             let decoded_bytes = parameters * (MEMORY_PER_PARAMETER / MEMORY_PER_REQUEST_BYTE);
-            return Err(too_large(decoded_bytes, memory / MEMORY_PER_REQUEST_BYTE));
+            return Err(Oversized { bytes: decoded_bytes, max: memory / MEMORY_PER_REQUEST_BYTE });
         }
         Ok(())
     }
@@ -135,14 +153,17 @@ impl WriteLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ExplicitLimits, testing::simulator::node::options};
 
     /// The limits of a node with 8 GiB, beside voters 1 and 2, and the read replica 3.
     fn beside_small_members(explicit: ExplicitLimits) -> WriteLimits {
-        let mut options = options("data".as_ref());
-        options.limits = Limits { explicit, memory_bytes: 8 << 30, ..options.limits };
-        options.budget.memory = 1 << 30;
-        let limits = WriteLimits::new(&options);
+        let budget = rq_sqlite::Budget { steps: 0, pages: 0, memory: 1 << 30 };
+        let own = OwnLimits {
+            memory_bytes: 8 << 30,
+            request_bytes_max: 512 << 20,
+            parameters_max: 4_000_000,
+            explicit,
+        };
+        let limits = WriteLimits::new(Settings { foreign_keys: false, budget }, own);
         limits.update([(1, 256 << 20), (2, 512 << 20), (3, 128 << 20)].into_iter(), &[1, 2]);
         limits
     }

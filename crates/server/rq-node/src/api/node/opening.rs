@@ -31,7 +31,6 @@ use crate::{
         identity::{LocalIdentity, Paths},
         observe::metrics::Metrics,
         options::Options,
-        write_limits::WriteLimits,
     },
     control::{
         cluster::{
@@ -221,7 +220,7 @@ impl LowerLayers {
             identity: cluster,
             metrics,
             memory: crate::base::memory::NodeMemory::new(options.limits.memory_bytes),
-            write_limits: Arc::new(WriteLimits::new(options)),
+            write_limits: Arc::new(options.write_limits()),
             log_limit: Arc::default(),
             archived: ArchivePosition::default(),
         });

@@ -394,7 +394,8 @@ impl Node {
     /// # Errors
     /// [`Error::TooLarge`], which the leader would return for the write.
     pub fn check_write_size(&self, statements: &[rq_sql::Statement]) -> Result<(), Error> {
-        self.inner().base.write_limits.check(statements, crate::base::command::estimate(statements))
+        let bytes = crate::base::command::estimate(statements);
+        Ok(self.inner().base.write_limits.check(statements, bytes)?)
     }
 
     /// The size of the largest write for which every voter has the memory.
