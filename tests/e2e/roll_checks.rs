@@ -108,7 +108,8 @@ fn a_follower_must_reach_its_stores() {
     let mut nodes = voters(&working);
     // Nothing listens at this address.
     let url = format!("webdav://{}/store", free_addresses().0);
-    let backups = json!({ "version": 1, "type": "webdav", "sub": { "url": url, "name": "db" } });
+    let store = json!({ "url": url, "name": "db" });
+    let backups = json!({ "version": 1, "type": "webdav", "interval": "1h", "sub": store });
     let mut roll = Roll::start(&nodes, &format!("{BRIEF} --accept backups"));
     roll.restart(&mut nodes, 2, &["-archive", &url, "-auto-backup", &backups.to_string()]);
     let output = roll.expect(11, "node 2 has not reached the store of -archive");

@@ -570,7 +570,8 @@ fn one_command_upgrades_the_cluster(release: &Release) {
     if release.format < 8 {
         assert_eq!(hold(), Some(12));
     }
-    let mut roll = Process::start_command(rqctl("node roll --settle 0 -- echo {id}"));
+    let mut roll =
+        Process::start_command(rqctl("node roll --settle 0 --accept settings -- echo {id}"));
     for turn in 0..3 {
         let id: usize = cluster.wait("the next command", || {
             roll.stderr().iter().filter_map(|line| line.parse().ok()).nth(turn)
