@@ -1858,6 +1858,10 @@ module completions {
     node: string@"nu-complete rqctl node"              # Node ID
   ]
 
+  def "nu-complete rqctl node roll accept" [] {
+    [ "address" "reachability" "stores" "health" "voters" "auth" "tls" "certificates" "backups" "disk" "latency" "clocks" "settings" ]
+  }
+
   def "nu-complete rqctl node roll tls" [] {
     [ "off" "require" "verify-full" ]
   }
@@ -1878,6 +1882,9 @@ module completions {
   export extern "rqctl node roll" [
     --only: string            # Restart only these nodes, to continue a roll; the first one may be down or drained
     --within: string          # How long to wait for each drain, and for each restart [default: --timeout, or 5m]
+    --settle: string          # How long the cluster must stay healthy after each restart, in addition to --within
+    --accept: string@"nu-complete rqctl node roll accept" # Continue despite intended changes of these kinds; a roll that stops names the kind
+    --baseline: string        # Compare with the state before an earlier roll, as printed in the command that continues it
     --host: string            # Hosts to try in turn, separated by commas: host:port, or an http://, https:// or rq:// URL
     --user(-u): string        # User to authenticate as. Prompts for the password unless a file, a command or the keyring provides it
     --password-file: path     # File whose first line is the password; - for standard input
