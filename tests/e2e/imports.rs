@@ -63,6 +63,35 @@ impl Place {
 }
 
 #[test]
+fn ragged_rows_lose_no_value() {
+    let (place, text) = (Place::new(), "k,v\na\nb,1,x,2\nc,3,,\n");
+    #[rustfmt::skip]
+    place.expect(None, &[
+        ["a.csv", text, "", "", "a.csv:2: the row has 1 value instead of 2; use --ragged"],
+        ["a.csv", text, "--ragged", "'a',NULL,NULL,NULL 'b',1,'x',2 'c',3,NULL,NULL",
+         "1 row with extra values, first in line 3: stored in extra_1, extra_2"],
+        ["a.tsv", "k\tv\na\nb\t1\nc\n", "--ragged", "'a',NULL 'b',1 'c',NULL", "2 rows with too few values, first in line 2"],
+        ["a.csv", "k;extra_1\r\na;b;c\r\nd;e;f;g\r\n", "--ragged", "'a','b','c',NULL 'd','e','f','g'", "stored in extra_2, extra_3"],
+        ["a.csv", "k,v\na,1,2\n", "--ragged --type extra_1=TEXT", "'a',1,'2'", "stored in extra_1"],
+        ["a.csv", "Statement\nk,v\na\n", "--ragged", "", "if these are the column names: --header 2"],
+        ["a.csv", "Statement\nk,v\na\n", "--ragged --header 2", "'a',NULL", "first in line 3"],
+        ["a.csv", "k;v;w\na;1,5\nb;2,5;x;y\n", "--ragged", "'a',1.5,NULL,NULL 'b',2.5,'x','y'", "decimal comma"],
+        ["a.csv", "k,v\na,1\n", "--ragged", "'a',1", ""],
+        ["a.csv", &format!("k,v\na{}\n", ",x".repeat(2000)), "--ragged", "", "at most 2000 columns"],
+    ]);
+    #[rustfmt::skip]
+    place.expect(Some("k TEXT, v INT DEFAULT 9, note TEXT"), &[
+        ["a.csv", text, "--ragged", "", "a.csv:3: column 3: the row has 4 values instead of 2; add a column extra_1"],
+        ["a.csv", text, "--ragged --columns k,v,note", "", "4 values instead of 3"],
+        ["a.csv", text, "--ragged --columns k,v,note,-", "'a',9,NULL 'b',1,'x' 'c',3,NULL", "too few values"],
+    ]);
+    #[rustfmt::skip]
+    place.expect(Some("k TEXT, v INT, extra_1 TEXT"), &[
+        ["a.csv", "k,v\na,1,x\n", "--ragged", "'a',1,'x'", "stored in extra_1"],
+    ]);
+}
+
+#[test]
 fn numbers_are_stored_exactly_or_the_decision_is_reported() {
     #[rustfmt::skip]
     Place::new().expect(None, &[

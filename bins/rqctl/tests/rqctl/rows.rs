@@ -136,7 +136,7 @@ fn invalid_or_ambiguous_input_is_located_and_changes_nothing() {
             "id,name\n1,a\n2\n",
             &[],
             8,
-            "a.csv:3: the row has 1 value instead of 2. Nothing was changed",
+            "a.csv:3: the row has 1 value instead of 2; use --ragged if the rows differ in length. Nothing was changed",
         ),
         ("id,name\n1,a,b\n", &[], 8, "a.csv:2: column 3: the row has 3 values instead of 2"),
         (
@@ -212,7 +212,7 @@ fn rejected_rows_are_saved_with_the_reason_and_can_be_reloaded() {
         (
             "a.csv",
             "\u{feff}id;name;price\r\n1;\"a\r\nb\";1,5\r\n2;bad;2,5\r\n3\r\n4;d;\r\n",
-            "\u{feff}_rejected;id;name;price\n\"CHECK constraint failed: b\";2;bad;2,5\n\"the row has 1 value instead of 3\";3\n",
+            "\u{feff}_rejected;id;name;price\n\"CHECK constraint failed: b\";2;bad;2,5\n\"the row has 1 value instead of 3; use --ragged if the rows differ in length\";3\n",
             "(id,name,price) \"2\" \"good\" \"2.5\"",
         ),
         (

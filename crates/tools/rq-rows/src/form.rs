@@ -43,6 +43,8 @@ pub struct FormatOptions {
     pub json_key: Option<String>,
     /// Whether [`exact`] CSV is read like any other.
     pub ignores_exact: bool,
+    /// Whether the rows may differ in length.
+    pub is_ragged: bool,
     /// The columns of the target table, if it exists.
     pub columns: Vec<String>,
 }
@@ -238,8 +240,10 @@ impl FileFormat {
         if told.format.is_none() && named.is_none() && text.trim_start().starts_with('[') {
             return Err("this may be a JSON array: choose --format json or --format csv".to_owned());
         }
-        self.separator =
-            told.separator.or(declared).map_or_else(|| separator(text, self.line_end), Ok)?;
+        self.separator = told
+            .separator
+            .or(declared)
+            .map_or_else(|| separator(text, self.line_end, told.is_ragged), Ok)?;
         if self.separator == b'\t' && told.format.is_none() && named.is_none() {
             self.format = Format::Tsv;
         }
@@ -263,16 +267,20 @@ fn line_end(text: &str) -> u8 {
 
 /// Returns the separator of a `.tsv` file whose header has no tab, if it splits all sampled rows alike.
 fn other_than_tab(text: &str, line_end: u8) -> Option<u8> {
-    let found = separator(text, line_end).ok()?;
+    let found = separator(text, line_end, false).ok()?;
     let found_widths = widths(text, found, line_end);
     let is_regular = found_widths.iter().all(|width| *width > 1 && *width == found_widths[0]);
     (is_regular && widths(text, b'\t', line_end)[0] == 1).then_some(found)
 }
 
 /// Detects the separator: the one that splits the most rows into the same number of values, at least two.
-fn separator(text: &str, line_end: u8) -> Result<u8, String> {
+/// In a ragged file, it is the one that splits the most rows at all.
+fn separator(text: &str, line_end: u8, is_ragged: bool) -> Result<u8, String> {
     let scores = SEPARATORS.map(|separator| {
         let mut widths = widths(text, separator, line_end);
+        if is_ragged {
+            return (separator, widths.iter().filter(|width| **width > 1).count());
+        }
         widths.sort_unstable();
         let usual = widths[widths.len() / 2];
         let like_it = widths.iter().filter(|width| **width == usual).count();

@@ -87,6 +87,12 @@ pub struct Rows {
     /// Trim whitespace around values
     #[arg(long, requires = "table")]
     pub trim: bool,
+    /// Accept rows with fewer or more values than the header
+    ///
+    /// A short row leaves its last columns unset. Extra values go into the columns `extra_1`, `extra_2` and so on, which
+    /// --create adds to a new table, or into further columns that --columns names. A value without a column is an error.
+    #[arg(long, requires = "table")]
+    pub ragged: bool,
     /// Allow text in numeric columns
     #[arg(long, requires = "table")]
     pub mixed: bool,

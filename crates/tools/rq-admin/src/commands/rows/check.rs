@@ -138,8 +138,8 @@ fn scan(
             break;
         }
     }
-    let Walk { table, blank, header, empty_lines, notes, .. } = walk;
-    let mut notes = [job.form.notes.clone(), notes].concat();
+    let Walk { table, blank, header, empty_lines, notes, ragged, .. } = walk;
+    let mut notes = [job.form.notes.clone(), notes, ragged.notes(&table)].concat();
     if empty_lines > 0 && !job.rows.keep_empty && !job.form.is_exact {
         let lines = counted(empty_lines, "empty line");
         notes.push(format!("the rows include {lines}, because the file has one column; use --skip-empty to skip them"));

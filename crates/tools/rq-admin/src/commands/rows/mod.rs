@@ -13,6 +13,7 @@ mod keys;
 mod lists;
 mod notes;
 mod preview;
+mod ragged;
 mod rejects;
 mod send;
 mod stats;
@@ -189,6 +190,7 @@ fn form(
         encoding: rows.encoding,
         null: rows.null.clone(),
         json_key: rows.json_key.clone(),
+        is_ragged: rows.ragged,
         ignores_exact: rows.no_exact || rows.no_header || rows.header.is_some_and(|line| line > 1),
         columns: table.columns.iter().map(|column| column.name.clone()).collect(),
     };

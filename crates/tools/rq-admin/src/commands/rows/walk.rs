@@ -9,6 +9,7 @@ use rq_terminal::progress::{Progress, WithProgress};
 use super::{
     header::{self, name},
     job::{Job, unreadable},
+    ragged::RaggedRows,
     table::{REASON, Table},
 };
 use crate::{cli, counted};
@@ -51,6 +52,8 @@ pub(super) struct Walk {
     pub(super) header: String,
     /// The decisions about the header.
     pub(super) notes: Vec<String>,
+    /// The rows that `--ragged` has accepted.
+    pub(super) ragged: RaggedRows,
 }
 
 impl Walk {
@@ -79,6 +82,7 @@ impl Walk {
             blank: 0,
             header: String::new(),
             notes: Vec::new(),
+            ragged: RaggedRows::default(),
         };
         if job.form.format == Format::Ndjson {
             return Ok(walk);
@@ -134,7 +138,8 @@ impl Walk {
         found.truncate(found.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1));
         let given = &self.options.columns;
         if !given.is_empty() {
-            if given.len() != found.len() {
+            let names_extra_values = self.options.ragged && given.len() > found.len();
+            if given.len() != found.len() && !names_extra_values {
                 let reason =
                     format!("--columns lists {}, but the header has {}", given.len(), found.len());
                 return Err(FileError::line(line, reason));
@@ -266,35 +271,30 @@ impl Walk {
             while values.len() > layout.len() && values.last() == Some(&Value::Null) {
                 values.pop();
             }
-            if values.len() > layout.len() {
-                // A single name above several columns is probably a title, not the header.
-                let advice = if self.table.is_new && layout.len() == 1 {
-                    format!(
-                        ". If these are the column names: --header {line}; if the file has one column, name a --delimiter that it does not use"
-                    )
-                } else {
-                    String::new()
-                };
-                let reason = format!(
-                    "the row has {} instead of {}{advice}",
-                    counted(values.len(), "value"),
-                    layout.len()
-                );
-                return Err(wrong(Some(layout.len() + 1), reason));
+            let (length, expected) = (values.len(), layout.len());
+            // A single name above several columns is probably a title, not the header.
+            let may_be_title = self.table.is_new && expected == 1;
+            let is_header_chosen =
+                self.options.header.is_some() || !self.options.columns.is_empty();
+            let accepted = if length == expected {
+                Ok(())
+            } else if self.options.ragged && (is_header_chosen || !may_be_title) {
+                self.ragged.accept(&mut self.table, layout, length, line)
+            } else if may_be_title {
+                Err(format!(
+                    "if these are the column names: --header {line}; if the file has one column, name a --delimiter that it does not use"
+                ))
+            } else {
+                Err("use --ragged if the rows differ in length".to_owned())
+            };
+            if let Err(advice) = accepted {
+                let found = counted(length, "value");
+                let reason = format!("the row has {found} instead of {expected}; {advice}");
+                return Err(wrong((length > expected).then_some(expected + 1), reason));
             }
-            if values.len() < layout.len() {
-                let reason = format!(
-                    "the row has {} instead of {}",
-                    counted(values.len(), "value"),
-                    layout.len()
-                );
-                return Err(wrong(None, reason));
-            }
-            layout
-                .iter()
-                .zip(values)
-                .filter_map(|(column, value)| Some(((*column)?, value)))
-                .collect()
+            let extra_columns = self.ragged.extra_columns.iter().copied().map(Some);
+            let columns = layout.iter().copied().chain(extra_columns);
+            columns.zip(values).filter_map(|(column, value)| Some((column?, value))).collect()
         };
         Ok(Record { line, text, cells })
     }
