@@ -40,7 +40,7 @@ pub(super) fn validate(document: &Value, schema: &Value, value: &Value) -> Resul
         let holds = match keyword.as_str() {
             "type" => listed.any(|name| has_type(value, name)),
             "enum" => listed.any(|allowed| allowed == value),
-            "anyOf" => listed.any(|choice| validate(document, choice, value).is_ok()),
+            "anyOf" | "x-any-of" => listed.any(|choice| validate(document, choice, value).is_ok()),
             "required" => {
                 !value.is_object() || listed.all(|key| value.get(key.as_str().unwrap()).is_some())
             }
@@ -51,7 +51,7 @@ pub(super) fn validate(document: &Value, schema: &Value, value: &Value) -> Resul
             return Err(format!("{value} violates {keyword} {argument}"));
         }
     }
-    if schema.get("anyOf").is_some() {
+    if schema.get("anyOf").is_some() || schema.get("x-any-of").is_some() {
         return Ok(());
     }
     for item in value.as_array().into_iter().flatten() {
