@@ -31,6 +31,7 @@ mod desk;
 mod advice;
 
 /// Creating, exporting, restoring and removing the directories of applications, without mounting them.
+mod alter_column;
 mod app_data;
 
 /// Restoring single tables.

@@ -70,6 +70,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_8", FORMAT_8, watched_databases_restore, need_tools),
         suite!("format_8", FORMAT_8, a_compatible_node_is_downgraded, need_rqd_8),
         suite!("format_8", FORMAT_8, a_compatible_cluster_is_downgraded, need_rqd_8),
+        suite!("format_8", FORMAT_8, alter_column_waits_for_the_last_member, need_rqd_8),
         suite!("format_8", FORMAT_8, mixed_versions_interoperate, need_rqd_8),
         suite!("format_8", FORMAT_8, one_command_upgrades_the_cluster, need_rqd_8),
         suite!("format_8", FORMAT_8, rolling_upgrade_under_load, need_rqd_8),
@@ -751,6 +752,25 @@ fn transactions_wait_for_the_last_member(release: &Release) {
     cluster.assert_equal_images();
 }
 
+/// An upgraded member must not alter a column while another member would report a syntax error.
+fn alter_column_waits_for_the_last_member(release: &Release) {
+    const ALTER: &str = "ALTER TABLE altered ALTER x TO x TEXT";
+    let directory = release.data();
+    let mut cluster = start(release, &directory.path().join("three"), &release.rqd().unwrap());
+    cluster.node(0).execute(r#"["CREATE TABLE altered AS SELECT 1 AS x"]"#);
+    upgrade(&mut cluster, 0);
+    upgrade(&mut cluster, 1);
+    let refusal = run_session(&cluster, 0, &[ALTER]);
+    assert!(format!("{refusal:?}").contains("finish the upgrade"), "{refusal:?}");
+    let response = cluster.node(0).post("/db/execute", &format!(r#"["{ALTER}"]"#)).text();
+    assert!(response.contains("syntax error"), "{response}");
+
+    upgrade(&mut cluster, 2);
+    cluster.wait("the old rules still apply", || run_session(&cluster, 0, &[ALTER]).ok());
+    assert_eq!(cluster.node(0).value("SELECT x FROM altered"), "1");
+    cluster.assert_equal_images();
+}
+
 /// The old release cannot apply the entries of sessions, so it must exit without touching the data.
 fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let (directory, old) = (release.data(), release.rqd().unwrap());
@@ -759,7 +779,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     commit_a_row(&cluster, 0);
     cluster.wait("the old rules still apply", || {
         let metadata = fs::read_to_string(cluster.directory(1).join("raft/database.json")).ok()?;
-        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":8"#)).then_some(())
+        (uses_new_sqlite(&cluster) && metadata.contains(r#""rules":9"#)).then_some(())
     });
     cluster.wait_settled();
     cluster.stop(1);
@@ -769,7 +789,7 @@ fn the_old_release_refuses_a_database_with_transactions(release: &Release) {
     let mut refusing = Process::start_command(command);
     let status = refusing.wait(Duration::from_secs(60));
     let log = refusing.stderr().join("\n");
-    assert!(!status.success() && log.contains("rules 8"), "{status}: {log}");
+    assert!(!status.success() && log.contains("rules 9"), "{status}: {log}");
 
     // The attempt has not damaged the member.
     cluster.launch_again(1);

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use rq_sql::{
     classify::{Kind, first_keyword, kind, mentions},
+    schema::AlterColumn,
     token::{Token, TokenKind, tokens},
 };
 
@@ -139,7 +140,7 @@ pub(crate) fn counter(sql: &str) -> Option<&'static str> {
 /// Whether the statement can be prefixed with EXPLAIN.
 pub(crate) fn has_plan(sql: &str) -> bool {
     let is_pragma = first_keyword(sql).is_some_and(|first| first.eq_ignore_ascii_case("pragma"));
-    !is_pragma && kind(sql) != Kind::Explain
+    !is_pragma && kind(sql) != Kind::Explain && AlterColumn::parse(sql).is_none()
 }
 
 /// Returns the statement that follows `EXPLAIN QUERY PLAN`.

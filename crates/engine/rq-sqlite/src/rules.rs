@@ -13,12 +13,16 @@
 //! | 6 | the entry names the SQLite version under which it was proposed; the work within steps is charged (`cost`); each request flushes its full-text rows, and fails alone; a PRAGMA with a syntax error has no effect; FTS5 cursors and the connecting of virtual tables are independent of earlier requests |
 //! | 7 | the undo of writes (`apply/undo`); only stamped on its entries |
 //! | 8 | FTS5 ranks, geopoly and dates are rounded alike on all machines (`build/arithmetic.rs`); the entry's memory limit also bounds the compiler, within a running statement too, and counts the statement's own text and parameters (`statement/complexity.rs`); a lowered limit also bounds the schema, with temporary objects and direct edits (`apply/execute/schema_limit.rs`); a trigger on a shadow table cannot edit the schema; an entry can make all members forget their history; the membership can hold drains; groups of transactions (`apply/group.rs`), recorded IDs and floors (`ids`); an undo can roll the schema back (`apply/undo/steps.rs`); stamped on every entry once all members know them |
+//! | 9 | libSQL's `ALTER COLUMN … TO` (`apply/alter_column.rs`); stamped on every entry once all members know them |
 
 /// The oldest rules.
 pub const OLDEST_RULES: u32 = 1;
 
 /// The newest rules this program knows.
-pub const NEWEST_RULES: u32 = 8;
+pub const NEWEST_RULES: u32 = 9;
+
+/// The rules of version 0.8.0.
+pub const RULES_9: u32 = 9;
 
 /// The rules of version 0.7.0.
 pub const RULES_8: u32 = 8;

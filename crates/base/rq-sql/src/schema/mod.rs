@@ -2,13 +2,18 @@
 //!
 //! The input is SQL that SQLite has accepted. Other text never causes a panic, but may not be
 //! rejected. Names are returned without their quotes.
+//!
+//! `ALTER COLUMN … TO` takes a table's columns and keys from [`TableDefinition`], so a change in
+//! which of those are recognized needs new apply rules.
 
+mod alter_column;
 mod comparison;
 pub(crate) mod cursor;
 mod index;
 mod spelling;
 mod table;
 
+pub use alter_column::AlterColumn;
 pub use comparison::{ObjectChange, compare_schemas};
 pub use index::IndexDefinition;
 pub use spelling::{same_definition, single_line};

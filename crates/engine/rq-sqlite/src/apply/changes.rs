@@ -136,8 +136,13 @@ impl ChangeRecorder {
 
     /// Sets whether the changes of the next entry are recorded.
     pub(crate) fn listen(&mut self, on: bool) {
-        self.hook.has_listener.store(on, Ordering::Relaxed);
+        self.set_listening(on);
         self.clear();
+    }
+
+    /// Pauses or resumes the recording for the listener, and keeps the changes so far.
+    pub(crate) fn set_listening(&mut self, on: bool) {
+        self.hook.has_listener.store(on, Ordering::Relaxed);
     }
 
     /// Whether changes are recorded for the listener.

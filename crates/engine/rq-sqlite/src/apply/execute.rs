@@ -8,6 +8,7 @@
 //! Everything done here must depend only on the entry and the database. Anything else (a full disk, a page guard that
 //! is lower than the exact limit) aborts the attempt with a [`Stop`] and never becomes a result.
 
+mod alter_column;
 mod failure;
 pub(crate) mod interactive;
 mod migration;
@@ -21,11 +22,11 @@ use rusqlite::ffi;
 
 use self::failure::{StatementFailure, not_authorized};
 use crate::{
-    apply::facts::{Pragma, Schema, StatementFacts},
+    apply::facts::{Control, Pragma, Schema, StatementFacts},
     apply::plan::{Plan, Stop},
     apply::rows::Collector,
     apply::session::WriterConnection,
-    apply::statements::{ClientStatement, is_blank},
+    apply::statements::{ClientStatement, CompileError, is_blank},
     apply::step_mode::{StepMode, collect},
     apply::transaction::{self, ClientTransaction, ControlOutcome},
     apply::{budget, column_names, compiling_1},
@@ -283,12 +284,20 @@ impl<'a> Execution<'a> {
             {
                 return Ok(Err(error));
             }
-            let compiled = self.session.compile_within(&mut text, self.settings.budget.memory);
-            self.compile_steps_left =
-                self.compile_steps_left.saturating_sub(self.session.compile_work());
-            let mut compiled = match compiled {
+            let mut compiled = match self.compile(&mut text) {
                 Ok(compiled) => compiled,
-                Err(refused) => return Ok(Err(self.compile_error(refused)?)),
+                Err(refused) => {
+                    let Some(alteration) = self.as_alter_column(rest, &refused) else {
+                        return Ok(Err(self.compile_error(refused)?));
+                    };
+                    text.advance(alteration.end);
+                    begins_with_read.get_or_insert(false);
+                    let ran = self.run_alter_column(&alteration)?;
+                    if ran.is_err() || is_blank(text.rest()) {
+                        return Ok(ran);
+                    }
+                    continue;
+                }
             };
             let tail = compiled.compiled.tail;
             text.advance(tail);
@@ -310,6 +319,14 @@ impl<'a> Execution<'a> {
         }
     }
 
+    /// Compiles the next statement of a text, and charges the work of the compiler.
+    fn compile(&mut self, text: &mut SqlText<'_>) -> Result<ClientStatement, CompileError> {
+        let compiled = self.session.compile_within(text, self.settings.budget.memory);
+        self.compile_steps_left =
+            self.compile_steps_left.saturating_sub(self.session.compile_work());
+        compiled
+    }
+
     /// Charges the cost of compiling. Compiling has its own budget, as large as the step budget, so that a COMMIT still
     /// runs after earlier statements have used up their steps. Cached statements are charged too, because the cache's
     /// contents differ between nodes.
@@ -326,12 +343,11 @@ impl<'a> Execution<'a> {
         Ok(())
     }
 
-    /// Runs one statement, as a unit of its own unless it belongs to a larger one.
-    fn run_statement(
+    /// Counts a statement. Returns its number in the request, or the reason why it must not run.
+    fn begin_statement(
         &mut self,
-        statement: &mut ClientStatement,
-        arguments: &mut Arguments<'_>,
-    ) -> Result<StatementResult, Stop> {
+        control: Option<&Control>,
+    ) -> Result<Result<usize, SqlError>, Stop> {
         // Short statements never reach the progress handler, however many there are.
         if self.session.steps.is_cancelled() {
             return Err(SqliteError::interrupted().into());
@@ -342,9 +358,22 @@ impl<'a> Execution<'a> {
         if let Some(error) = self.recorded_failure(ordinal)? {
             return Ok(Err(error));
         }
-        if let Some(error) = self.transaction.refusal(statement.facts.control.as_ref()) {
+        if let Some(error) = self.transaction.refusal(control) {
             return Ok(Err(error));
         }
+        Ok(Ok(ordinal))
+    }
+
+    /// Runs one statement, as a unit of its own unless it belongs to a larger one.
+    fn run_statement(
+        &mut self,
+        statement: &mut ClientStatement,
+        arguments: &mut Arguments<'_>,
+    ) -> Result<StatementResult, Stop> {
+        let ordinal = match self.begin_statement(statement.facts.control.as_ref())? {
+            Ok(ordinal) => ordinal,
+            Err(error) => return Ok(Err(error)),
+        };
         let Some(prepared) = &mut statement.compiled.statement else {
             return Ok(self.done_result());
         };

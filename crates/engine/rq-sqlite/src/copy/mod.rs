@@ -1,6 +1,7 @@
 //! Operations on database files that are not in use: copying, checking, dumping, and running scripts.
 
 pub(crate) mod adopt;
+mod alter_column;
 pub(crate) mod diff;
 pub(crate) mod dump;
 pub(crate) mod exclude;

@@ -8,6 +8,7 @@ use std::{io::Read, path::Path, sync::Mutex};
 use rq_sql::{
     classify::{Kind, kind},
     export::{RECOVER_PREAMBLE, StorageSetting, creates_internal_table, storage_setting},
+    schema::AlterColumn,
     split::{Segment, Splitter},
     token::{Token, tokens},
 };
@@ -21,7 +22,7 @@ use thiserror::Error;
 
 use crate::{
     connection::{Access, VfsConnection, open_copy},
-    copy::postponed_keys::PostponedKeys,
+    copy::{alter_column, postponed_keys::PostponedKeys},
     error::{LocalKind, OpenError, SqliteError},
     hooks,
     library::prepare_library,
@@ -283,7 +284,7 @@ fn run(
     }
     if !statement.is_empty
         && storage_setting(text) != Some(StorageSetting::Tuning)
-        && let Err(error) = position.keys.execute(connection, text, line).map_err(SqliteError::from)
+        && let Err(error) = execute(connection, text, line, &mut position.keys)
         // The name of an internal table is reserved, or SQLite has already created the table.
         && !(error.local_kind().is_none() && creates_internal_table(text))
     {
@@ -306,6 +307,18 @@ fn run(
     }
     position.lines += statement.text.bytes().filter(|byte| *byte == b'\n').count();
     Ok(())
+}
+
+fn execute(
+    connection: &Connection,
+    sql: &str,
+    line: usize,
+    keys: &mut PostponedKeys,
+) -> Result<(), SqliteError> {
+    match AlterColumn::parse(sql) {
+        Some(statement) => alter_column::run(connection, &statement),
+        None => Ok(keys.execute(connection, sql, line)?),
+    }
 }
 
 fn open(path: &Path, foreign_keys: bool) -> Result<VfsConnection, OpenError> {

@@ -263,3 +263,19 @@ fn remaining_rows_are_not_reported_as_deleted() {
         assert_eq!(told, ["Insert t(id,name,price) 0>1 [] [1,NULL,NULL]"], "{protected}");
     }
 }
+
+#[test]
+fn altering_a_column_reports_no_rows() {
+    let request = execute(&[
+        "DELETE FROM t WHERE id = 1",
+        "ALTER TABLE t ALTER price TO price TEXT",
+        "DELETE FROM t WHERE id = 2",
+    ]);
+    assert_eq!(
+        changes(&[TABLE, ROWS], vec![request]),
+        [
+            "Delete t(id,name,price) 1>0 [1,'a',1.0] []",
+            "Delete t(id,name,price) 2>0 [2,'b','2.5'] []"
+        ]
+    );
+}

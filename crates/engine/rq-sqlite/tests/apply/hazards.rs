@@ -308,3 +308,11 @@ fn older_rules_store_the_values_of_their_sqlite() {
         }
     }
 }
+
+#[test]
+fn older_rules_do_not_alter_columns() {
+    let statements =
+        ["CREATE TABLE t AS SELECT 1 AS a", "ALTER TABLE t ALTER a TO a TEXT", "SELECT a FROM t"];
+    assert_eq!(value_of(rq_sqlite::RULES_8, &statements), Value::Integer(1));
+    assert_eq!(value_of(rq_sqlite::RULES_9, &statements), Value::Text("1".into()));
+}

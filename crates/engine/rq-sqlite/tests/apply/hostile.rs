@@ -253,7 +253,7 @@ fn control(dice: &mut Rng) -> String {
 
 fn definition(dice: &mut Rng) -> String {
     let name = dice.pick(&["x1", "x2", "x3"]);
-    match dice.below(16) {
+    match dice.below(18) {
         0 | 1 => format!("CREATE TABLE {name} (a, b DEFAULT (hex(randomblob(3))))"),
         2 => format!("DROP TABLE {name}"),
         3 => format!("ALTER TABLE {name} ADD COLUMN c{} DEFAULT 5", dice.below(5)),
@@ -265,6 +265,11 @@ fn definition(dice: &mut Rng) -> String {
         9 => "CREATE INDEX t_a ON t (a)".to_owned(),
         10 => format!("INSERT INTO {name} (a) SELECT a FROM t LIMIT 5"),
         11 => format!("CREATE VIEW {name} AS SELECT 1"),
+        16 | 17 => format!(
+            "ALTER TABLE {} ALTER a TO a {}",
+            dice.pick(&["t", "x1", "x2"]),
+            dice.pick(&["TEXT", "INTEGER", "NOT NULL", "COLLATE NOCASE"])
+        ),
         12 => format!(
             "CREATE TABLE {name} AS SELECT * FROM p AS p1, p AS p2, p AS p3, p AS p4, p AS p5, p AS p6"
         ),

@@ -37,6 +37,7 @@ macro_rules! scripts {
 }
 
 scripts! {
+    alter_column
     authorizer
     begin_and_savepoint
     budgets

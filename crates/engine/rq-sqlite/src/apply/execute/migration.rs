@@ -51,11 +51,7 @@ impl Execution<'_> {
             return Ok(Some(error));
         }
         let copy = with_backticks(sql);
-        let result =
-            self.session.compile_within(&mut SqlText::new(&copy), self.settings.budget.memory);
-        self.compile_steps_left =
-            self.compile_steps_left.saturating_sub(self.session.compile_work());
-        match result {
+        match self.compile(&mut SqlText::new(&copy)) {
             Ok(statement) => {
                 self.session.return_to_cache(statement, &copy);
                 Ok(None)

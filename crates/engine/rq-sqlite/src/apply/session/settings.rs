@@ -161,6 +161,11 @@ impl WriterConnection {
             || (self.rules >= PLAIN_SQL && foreign_keys::has_negative_violations(&self.connection))
     }
 
+    /// Whether foreign keys are enforced.
+    pub(crate) fn enforces_foreign_keys(&self) -> bool {
+        self.foreign_keys.enforced
+    }
+
     /// Turns the enforcement of foreign keys on or off, also inside a transaction, where the PRAGMA
     /// of that name does nothing.
     pub(crate) fn set_foreign_keys(&mut self, on: bool) -> Result<(), SqliteError> {

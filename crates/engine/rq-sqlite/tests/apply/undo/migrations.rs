@@ -49,6 +49,7 @@ fn every_kind_of_change_is_undone_and_redone() {
         ("ALTER TABLE users ADD born INT CHECK (born > 0); UPDATE users SET born = id", false),
         ("ALTER TABLE posts ADD twice AS (id * 2)", false),
         ("ALTER TABLE posts DROP size", false),
+        ("ALTER TABLE users ALTER phone TO phone INTEGER DEFAULT 0", true),
         ("ALTER TABLE users RENAME TO \"a \"\"b' c\"", false),
         ("ALTER TABLE users RENAME id TO ID", false),
         (

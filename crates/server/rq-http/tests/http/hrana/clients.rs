@@ -59,10 +59,9 @@ fn an_unpaired_surrogate_becomes_the_replacement_character() {
 }
 
 #[test]
-fn alter_column_to_is_named_with_the_way_out() {
+fn alter_column_to_works_beside_the_forms_of_sqlite() {
     let fixture = with_table(|_| {});
     let mut stream = Stream::new(&fixture);
-    let error = stream.one(execute(r#"ALTER TABLE t ALTER COLUMN "v" TO "v" TEXT DEFAULT 'b'"#));
-    assert!(error.to_string().contains("drizzle-kit 1.0"), "{error}");
+    stream.all(&[r#"ALTER TABLE t ALTER COLUMN "v" TO "v" TEXT UNIQUE DEFAULT 'b'"#]);
     stream.all(&["ALTER TABLE t ALTER COLUMN v SET NOT NULL", "ALTER TABLE t RENAME v TO w"]);
 }

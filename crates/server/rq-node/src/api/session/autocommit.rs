@@ -37,6 +37,7 @@ impl Session {
         self.is_autocommit()
             && !statements.is_empty()
             && statements.iter().map(SessionStatement::intent).all(is_plain)
+            && !statements.iter().any(|item| self.needs_upgrade(&item.statement))
     }
 
     /// Runs statements as one transaction that shares group commit with other requests. Check

@@ -14,8 +14,6 @@ use crate::{Begin, SessionError};
 /// The maximum length of a setting's value, in characters. Real values are a word or a number.
 const VALUE_CHARACTERS: usize = 64;
 
-const NO_ALTER_COLUMN: &str = "libSQL's ALTER COLUMN ... TO is not supported: rebuild the table instead; with Drizzle, \
-                               use drizzle-kit 1.0, or generate the migration with the dialect sqlite";
 const NO_QUERY_ONLY: &str = "not authorized: PRAGMA query_only: use BEGIN READONLY, or a user without the permission execute";
 
 /// A statement with its [`Intent`].
@@ -147,21 +145,10 @@ impl Intent {
                 {
                     Self::MalformedControl
                 }
-                Access::Write if is_alter_column_to(sql) => {
-                    Self::Unsupported(ErrorKind::Sql, NO_ALTER_COLUMN)
-                }
                 access => Self::Run(access),
             },
         }
     }
-}
-
-/// Whether a statement is libSQL's `ALTER TABLE t ALTER [COLUMN] c TO definition`.
-fn is_alter_column_to(sql: &str) -> bool {
-    let mut words = words(sql);
-    words.next().is_some_and(|first| first.is_word("alter"))
-        && words.any(|word| word.is_word("alter"))
-        && words.take(3).any(|word| word.is_word("to"))
 }
 
 fn words(sql: &str) -> impl Iterator<Item = Token<'_>> {

@@ -274,7 +274,7 @@ impl Stamper {
         }
         let extensions =
             if rules < EXTENSIONS { Vec::new() } else { versioned_extensions().to_vec() };
-        // Except for rules 5, 6 and 8, a database stays readable by older programs until it uses what they lack.
+        // Except for rules 5, 6, 8 and 9, a database stays readable by older programs until it uses what they lack.
         let rules = match (work.needs_sessions(), extensions.is_empty()) {
             _ if matches!(work, Work::Undo(_)) => rules.max(UNDO),
             _ if work.needs_reservations() => rules.max(RULES_8),
