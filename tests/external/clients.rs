@@ -32,7 +32,6 @@ pub(crate) fn suites() -> Vec<Suite> {
         Suite { name: "clients::manual_javascript", need: need_rqlite_js, run: manual_javascript },
         Suite { name: "clients::manual_go", need: need_gorqlite, run: manual_go },
         Suite { name: "clients::sqlite_vec", need: || need_python("sqlite_vec"), run: sqlite_vec },
-        Suite { name: "clients::alembic", need: || need_python("alembic"), run: alembic },
         Suite {
             name: "clients::pyrqlite_starts_during_a_failover",
             need: need_pyrqlite,
@@ -156,10 +155,6 @@ fn run_example(language: &str, file_name: &str, interpreter: &mut Command) {
 fn golang_migrate() {
     let mut scenario = Command::new(place("golang_migrate").join("scenario"));
     run(scenario.arg(source("golang_migrate").join("migrations")));
-}
-
-fn alembic() {
-    run(&mut python_scenario("alembic"));
 }
 
 /// A third-party extension that writes to blobs incrementally. It is installed like a client library.

@@ -1,4 +1,6 @@
-//! Unmodified libSQL clients and ORMs at pinned versions, each with an application in `clients/libsql_*`.
+//! libSQL clients and ORMs at pinned versions, each with an application in `clients/libsql_*`.
+//!
+//! No application patches its driver. The files that adapt a driver to an ORM are recipes, which the manual shows whole.
 //!
 //! An application receives the URL of a follower and a token. It creates the table `accounts` with two balances of
 //! 100, and transfers 30 in one transaction. In the middle of that transaction it prints [`KILL_REQUEST`], and waits for
@@ -13,7 +15,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rq_tests::{Node, PortBlock, Process, Request, binaries, cluster::Cluster, manual::block_with};
+use rq_tests::{
+    Node, PortBlock, Process, Request, binaries,
+    cluster::Cluster,
+    manual::{self, block_with},
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -48,12 +54,22 @@ pub(crate) fn suites() -> Vec<Suite> {
         javascript("libsql::concurrent_prisma", || javascript_writers("prisma-writers.ts")),
         python("libsql::concurrent_sqlalchemy", python_writers),
         javascript("libsql::kysely", || javascript_application("kysely.ts", "Kysely")),
+        javascript("libsql::knex", || javascript_recipe("knex.ts", "knex-database.ts")),
+        javascript("libsql::typeorm", || javascript_recipe("typeorm.ts", "typeorm-database.ts")),
+        javascript("libsql::drizzle_push", drizzle_push),
         javascript("libsql::mikro_orm_migration", mikro_orm_migration),
         javascript("libsql::manual_retries", manual_retries),
         javascript("libsql::cluster_from_init", cluster_from_init),
         python("libsql::python", || python_application("driver.py", "import libsql")),
         python("libsql::rehearsal_of_alembic", rehearsal_of_alembic),
-        python("libsql::sqlalchemy", || python_application("orm.py", "create_engine")),
+        python("libsql::sqlalchemy", || python_application("orm.py", "sqlite+libsql")),
+        python("libsql::turso_sqlalchemy", || python_recipe("turso_orm.py", "database.py")),
+        python("libsql::turso_sqlalchemy_async", || {
+            python_recipe("turso_async_orm.py", "async_database.py")
+        }),
+        python("libsql::turso_example", || python_example("turso.py", "turso_serverless.connect")),
+        python("libsql::turso_alembic", alembic_recipe),
+        Suite { name: "libsql::gorm", need: || need_go("libsql_go"), run: gorm_recipe },
         Suite { name: "libsql::go_and_goose", need: || need_go("libsql_go"), run: go_application },
         Suite { name: "libsql::rust", need: need_rust, run: rust_application },
     ]
@@ -138,11 +154,7 @@ fn javascript_writers(file: &str) {
 }
 
 fn python_writers() {
-    concurrent_writers(|| {
-        let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
-        python.arg("-B").arg(source("libsql_python").join("writers.py"));
-        python
-    });
+    concurrent_writers(|| python_script("writers.py"));
 }
 
 /// Each of 16 writers creates an account, waits until all have done so, records the account's ID in
@@ -267,15 +279,74 @@ fn manual_retries() {
     assert_eq!(balances(&server), json!([[10], [90]]));
 }
 
+/// Checks that the manual has a file of an application as one of its examples.
+fn expect_in_manual(application: &str, file: &str) {
+    let recipe = fs::read_to_string(source(application).join(file)).unwrap();
+    let language = file.rsplit('.').next().unwrap().replace("py", "python");
+    let block = format!("```{language}\n{recipe}```");
+    assert!(manual::read("man/connecting.md").contains(&block), "the manual does not show {file}");
+}
+
+fn javascript_recipe(file: &str, recipe: &str) {
+    expect_in_manual("libsql_js", "remote-database.ts");
+    expect_in_manual("libsql_js", recipe);
+    let directory = javascript_directory(file);
+    run_across_a_failover(Command::new(node()).arg(file).current_dir(&directory));
+}
+
+fn python_recipe(file: &str, recipe: &str) {
+    expect_in_manual("libsql_python", recipe);
+    run_across_a_failover(&mut python_script(file));
+}
+
+fn alembic_recipe() {
+    expect_in_manual("libsql_python", "migrations/env.py");
+    run_on_one_node(&mut python_script("alembic_project.py"));
+}
+
+fn gorm_recipe() {
+    expect_in_manual("libsql_go", "gorm/database.go");
+    let program = place("libsql_go").join("gorm");
+    let mut build = Command::new("go");
+    build.args(["build", "-o"]).arg(&program).arg("./gorm").env("CGO_ENABLED", "0");
+    tool(build.current_dir(source("libsql_go"))).unwrap();
+    run_across_a_failover(&mut Command::new(program));
+}
+
+fn drizzle_push() {
+    let directory = javascript_directory("drizzle-push.ts");
+    run_on_one_node(Command::new(node()).arg("drizzle-push.ts").current_dir(&directory));
+}
+
+/// Runs an application that does not ask for a failover.
+fn run_on_one_node(application: &mut Command) {
+    let server = Node::start();
+    let output = connect(application, server.http_addr(), "").output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(server.value("PRAGMA integrity_check"), "ok");
+}
+
+/// Passes the URL and the token as arguments, and in the variables that the recipes read.
+fn connect<'a>(application: &'a mut Command, address: &str, token: &str) -> &'a mut Command {
+    let url = format!("http://{address}");
+    application.args([&url, token]).env("DATABASE_URL", url).env("DATABASE_AUTH_TOKEN", token)
+}
+
+/// A Python script, given by an absolute path or as a file of `libsql_python`.
+fn python_script(file: impl AsRef<Path>) -> Command {
+    let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
+    python.arg("-B").arg(source("libsql_python").join(file));
+    python
+}
+
 fn python_application(file: &str, example: &str) {
-    let script = |file: &Path| {
-        let mut python = Command::new(place("libsql_python").join("venv/bin/python"));
-        python.arg("-B").arg(file);
-        python
-    };
-    run_across_a_failover(&mut script(&source("libsql_python").join(file)));
+    run_across_a_failover(&mut python_script(file));
+    python_example(file, example);
+}
+
+fn python_example(file: &str, example: &str) {
     let file = place("libsql_python").join(format!("example_{file}"));
-    run_example("python", example, &file, &mut script(&file));
+    run_example("python", example, &file, &mut python_script(&file));
 }
 
 /// Alembic rebuilds a table to alter a column. With foreign keys on, that deletes the children.
@@ -329,7 +400,7 @@ fn run_across_a_failover(application: &mut Command) {
     let mut cluster = Cluster::builder(3).flags(flags).start();
     let follower = cluster.a_follower();
     let errors = directory.path().join("stderr");
-    application.arg(format!("http://{}", cluster.http_addr(follower))).arg(TOKEN);
+    connect(application, cluster.http_addr(follower), TOKEN);
     application.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = application.stderr(fs::File::create(&errors).unwrap()).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();

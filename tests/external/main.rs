@@ -13,6 +13,8 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 /// Unmodified client libraries of other languages, a scenario each: `clients/*`.
 mod clients;
 
+/// Clients that are generated from `/openapi.json`: `clients/openapi`.
+mod generated_clients;
 /// Unmodified libSQL clients and ORMs, with the leader killed in a transaction: `clients/libsql_*`.
 mod libsql;
 /// Migration tools, with a bad migration that is undone.
@@ -135,6 +137,7 @@ fn main() -> ExitCode {
     let suites = [
         clients::suites(),
         libsql::suites(),
+        generated_clients::suites(),
         migration_tools::suites(),
         console::suites(),
         local_reads::suites(),

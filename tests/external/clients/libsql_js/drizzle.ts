@@ -22,7 +22,7 @@ function kit(command: string, version: number, ...flags: string[]): string {
 }
 
 async function migrateTo(version: number): Promise<void> {
-  // The dialect `turso` would write libSQL's own ALTER COLUMN.
+  // The dialect `sqlite` rebuilds the table. `drizzle-push.ts` tests the ALTER COLUMN of the dialect `turso`.
   kit("generate", version, "--dialect=sqlite", `--out=${migrationsFolder}`);
   await migrate(db, { migrationsFolder });
 }

@@ -1,57 +1,8 @@
-"""An application that uses SQLAlchemy with sqlalchemy-libsql: reflection, sessions, savepoints and a failover."""
+"""Runs the SQLAlchemy application with sqlalchemy-libsql."""
 
-from datetime import datetime
+from sqlalchemy import create_engine
 
-from sqlalchemy import ForeignKey, create_engine, func, inspect, select
-from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
+import bank
+from scenario import TOKEN, URL
 
-from scenario import TOKEN, URL, check, kill_leader, raises
-
-EXPIRES = datetime(2031, 5, 1, 12, 30)
-
-
-class Base(DeclarativeBase):
-    pass
-
-
-class Account(Base):
-    __tablename__ = "accounts"
-    id: Mapped[int] = mapped_column(primary_key=True)
-    owner: Mapped[str] = mapped_column(unique=True)
-    balance: Mapped[int]
-    cards: Mapped[list["Card"]] = relationship(cascade="all, delete-orphan")
-
-
-class Card(Base):
-    __tablename__ = "cards"
-    id: Mapped[int] = mapped_column(primary_key=True)
-    account: Mapped[int] = mapped_column(ForeignKey("accounts.id"))
-    active: Mapped[bool]
-    expires: Mapped[datetime]
-
-
-engine = create_engine(URL.replace("http:", "sqlite+libsql:"), connect_args={"auth_token": TOKEN})
-Base.metadata.create_all(engine)
-check(inspect(engine).get_table_names(), ["accounts", "cards"])
-check([key["referred_table"] for key in inspect(engine).get_foreign_keys("cards")], ["accounts"])
-
-with Session(engine) as session, session.begin():
-    session.add(Account(owner="Ada", balance=100, cards=[Card(active=True, expires=EXPIRES)]))
-    session.add(Account(owner="Grace", balance=100))
-
-with raises("UNIQUE constraint failed"), Session(engine) as session, session.begin():
-    session.delete(session.get_one(Account, 1))
-    check(session.scalar(select(func.count(Card.id))), 0)
-    session.add(Account(owner="Grace", balance=0))
-
-with Session(engine) as session, session.begin():
-    ada, grace = session.scalars(select(Account).order_by(Account.id))
-    check([(card.active, card.expires) for card in ada.cards], [(True, EXPIRES)])
-    ada.balance -= 30
-    with raises("canceled"), session.begin_nested():
-        ada.balance -= 5
-        session.flush()
-        kill_leader()
-        raise RuntimeError("canceled")
-    check(ada.balance, 70)
-    grace.balance += 30
+bank.run(create_engine(URL.replace("http:", "sqlite+libsql:"), connect_args={"auth_token": TOKEN}))

@@ -40,6 +40,13 @@ class Book(Base):
 Base.metadata.create_all(engine)
 check(sorted(inspect(engine).get_table_names()), ["author", "book"])
 
+# The manual advises against Alembic with this dialect, because reflection fails.
+try:
+    inspect(engine).get_columns("book")
+    raise SystemExit("reflection works now: update the manual")
+except TypeError:
+    pass
+
 with Session(engine) as session:
     author = Author(name="Stanisław Lem – 宇宙 😀", rating=4.5)
     author.books = [Book(title="Solaris", cover=bytes([0, 1, 255])), Book(title="Eden's \"end\"; --")]

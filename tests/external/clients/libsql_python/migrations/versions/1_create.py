@@ -8,7 +8,9 @@ down_revision: str | None = None
 
 
 def upgrade() -> None:
-    branch = op.create_table("branch", sa.Column("id", sa.Integer, primary_key=True), sa.Column("name", sa.String(60), nullable=False))
+    branch = op.create_table(
+        "branch", sa.Column("id", sa.Integer, primary_key=True), sa.Column("name", sa.String(60), nullable=False)
+    )
     tool = op.create_table(
         "tool",
         sa.Column("id", sa.Integer, primary_key=True),
@@ -17,7 +19,9 @@ def upgrade() -> None:
         sa.Column("branch_id", sa.Integer, sa.ForeignKey("branch.id"), nullable=False),
     )
     op.bulk_insert(branch, [{"id": 1, "name": "north"}])
-    op.bulk_insert(tool, [{"name": "rip saw", "price": 25, "branch_id": 1}, {"name": "ladder", "price": 90, "branch_id": 1}])
+    op.bulk_insert(
+        tool, [{"name": "rip saw", "price": 25, "branch_id": 1}, {"name": "ladder", "price": 90, "branch_id": 1}]
+    )
 
 
 def downgrade() -> None:
