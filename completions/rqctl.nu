@@ -4752,6 +4752,7 @@ module completions {
     --no-exact                # Read an export of the console or rqsh --exact as plain CSV, in which quotes do not mark strings
     --keep-spaces             # Keep spaces after delimiters, even if the header has them too
     --trim                    # Trim whitespace around values
+    --ragged                  # Accept rows with fewer or more values than the header
     --mixed                   # Allow text in numeric columns
     --keep-empty              # Insert rows without any value instead of skipping them
     --skip-empty              # Skip rows without any value, even in a file with one column
