@@ -69,6 +69,7 @@ pub(super) fn suites() -> Vec<Suite> {
         suite!("format_8", FORMAT_8, recorded_migrations_are_undone, need_tools),
         suite!("format_8", FORMAT_8, watched_databases_restore, need_tools),
         suite!("format_8", FORMAT_8, a_compatible_node_is_downgraded, need_rqd_8),
+        suite!("format_8", FORMAT_8, a_compatible_node_stops_after_a_missed_switch, need_tools),
         suite!("format_8", FORMAT_8, a_compatible_cluster_is_downgraded, need_rqd_8),
         suite!("format_8", FORMAT_8, alter_column_waits_for_the_last_member, need_rqd_8),
         suite!("format_8", FORMAT_8, mixed_versions_interoperate, need_rqd_8),
@@ -541,6 +542,35 @@ fn a_compatible_node_is_downgraded(release: &Release) {
     assert!(node.log().contains("Start this node without that flag"), "{}", node.log());
     node.restart_with(&flags[..2]);
     assert_eq!(node.value("SELECT sum(x) FROM trial"), 7);
+}
+
+/// The node's own data cannot show that the cluster has switched while the node was down.
+fn a_compatible_node_stops_after_a_missed_switch(release: &Release) {
+    let directory = release.data();
+    let data = directory.path().join("three");
+    let mut cluster =
+        start_with_flags(release.port + 10, &data, binaries::rqd(), &[STAY_COMPATIBLE]);
+    cluster.node(0).execute(r#"["CREATE TABLE trial (x)"]"#);
+    upgrade(&mut cluster, 2);
+    cluster.wait("the third node announces the new rules", || {
+        let mut logs = (0..2).map(|member| cluster.node(member).log());
+        logs.any(|log| log.contains("node 3 now runs a different version")).then_some(())
+    });
+    upgrade(&mut cluster, 1);
+    cluster.stop(2);
+    relaunch(&mut cluster, 0, binaries::rqd(), &[]);
+    wait_until("the cluster has switched", || alters_columns(cluster.node(0)));
+
+    let mut node = Node::builder()
+        .addresses(cluster.http_addr(2), &address(release.port + 15))
+        .flags(["-node-id=3", STAY_COMPATIBLE])
+        .directory(&data.join("node-3"))
+        .errors_expected()
+        .spawn();
+    assert_eq!(node.process().wait(Duration::from_secs(60)).code(), Some(1));
+    assert!(node.log().contains("Start this node without that flag"), "{}", node.log());
+    node.restart_with(&["-node-id=3"]);
+    assert!(alters_columns(&node));
 }
 
 fn a_compatible_cluster_is_downgraded(release: &Release) {

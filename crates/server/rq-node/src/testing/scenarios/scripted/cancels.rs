@@ -114,9 +114,11 @@ fn a_cancel_that_cannot_succeed_interrupts_nobody() {
 #[test]
 fn no_write_is_cancelled_while_the_members_stay_compatible() {
     let adjust = |options: &mut crate::Options| {
+        options.snapshots.entries = 1_000_000;
         options.compatible_with = "0.7".parse().ok();
     };
     of_three_with(adjust, &async |story| {
+        seconds(1).await;
         let (index, write) = story.begin_long_write(0).await;
         let refusal = story.cancel(1, index).await.unwrap_err().to_string();
         assert!(refusal.contains("runs with -stay-compatible"), "{refusal}");
