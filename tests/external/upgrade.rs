@@ -601,6 +601,11 @@ fn one_command_upgrades_the_cluster(release: &Release) {
     if release.format < 8 {
         assert_eq!(hold(), Some(12));
     }
+    // The stored cluster had a mount, whose lease would otherwise expire during the roll.
+    cluster.wait("the lease has expired", || {
+        let status = rqctl("status").output().unwrap().stdout;
+        String::from_utf8_lossy(&status).contains("runs nowhere").then_some(())
+    });
     let mut roll =
         Process::start_command(rqctl("node roll --settle 0 --accept settings -- echo {id}"));
     for turn in 0..3 {
